@@ -1,5 +1,5 @@
 /** How what `spillway up` runs ends, in order or not, with real programs and a fake sidecar. */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
@@ -14,18 +14,15 @@ describe("the end", () => {
     const { child } = await eventually(() => factsOf(up.folder, "web-0"));
     const [state = ""] = readdirSync(up.runtimeFolder);
     const memory = dirname(memoryOf(up));
-    let events = "";
-    const file = join(up.runtimeFolder, state, "events");
-    const watch = setInterval(() => {
-      if (existsSync(file)) events = readFileSync(file, "utf8");
-    }, 5);
-    onTestFinished(() => clearInterval(watch));
+    // An open file stays readable when `up` removes its folder.
+    const events = openSync(join(up.runtimeFolder, state, "events"), "a+");
+    onTestFinished(() => closeSync(events));
     const beganMs = performance.now();
     up.child.kill("SIGINT");
     expect(await up.ended).toBe(0);
     expect(performance.now() - beganMs).toBeLessThan(10_000);
     expect(
-      events
+      readFileSync(events, "utf8")
         .split("\n")
         .map((line) => line.split(" ")[0])
         .slice(0, 6),
