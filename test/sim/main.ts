@@ -26,6 +26,15 @@ const simulations = {
     breaks: ringBreaks,
     load: async () => (await import("./ring/scenario.ts")).runRingSimulation,
   },
+  // Odd seeds are runs of `ring`, even ones of `copies`.
+  sessions: {
+    breaks: [...ringBreaks, ...copiesBreaks],
+    load: async () => {
+      const { runRingSimulation } = await import("./ring/scenario.ts");
+      const { runCopiesSimulation } = await import("./ring/copies-scenario.ts");
+      return (seed: number) => (seed % 2 === 1 ? runRingSimulation : runCopiesSimulation)(seed);
+    },
+  },
   work: {
     breaks: workBreaks,
     load: async () => (await import("./work/scenario.ts")).runWorkSimulation,

@@ -1,6 +1,6 @@
 /**
- * The small sizes of the ring's simulations. The real sizes: `npm run sim -- ring --seeds 2000` and
- * `npm run sim -- copies --seeds 200`.
+ * The small sizes of the ring's simulations. The real size:
+ * `npm run sim -- sessions --seeds 10000`.
  */
 import { expect, test } from "vitest";
 import { runCopiesSimulation } from "./ring/copies-scenario.ts";

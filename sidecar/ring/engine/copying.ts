@@ -115,7 +115,9 @@ export class Copying {
   }
 
   nextDeadlineMs(): number {
-    return Math.min(...[...this.#sources.values()].map(({ dueMs }) => dueMs), Infinity);
+    let earliestMs = Infinity;
+    for (const { dueMs } of this.#sources.values()) earliestMs = Math.min(earliestMs, dueMs);
+    return earliestMs;
   }
 
   /** @returns what to ask now. */
@@ -184,7 +186,7 @@ export class Copying {
   }
 
   #lacks(ofThose: (now: readonly NodeId[]) => boolean): boolean {
-    return [...this.#lacking].some((it) => ofThose(this.#knowledge.ownersOf(it).now));
+    return this.#lacking.values().some((it) => ofThose(this.#knowledge.ownersOf(it).now));
   }
 }
 

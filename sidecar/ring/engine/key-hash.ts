@@ -51,8 +51,17 @@ function changed({ high, low }: Word): Word {
   return { high: low, low: high };
 }
 
-function wordAt(view: DataView, at: number): Word {
-  return { high: view.getInt32(at + 4, true), low: view.getInt32(at, true) };
+/** Little-endian. Bytes beyond the end count as 0. */
+function halfAt(bytes: Uint8Array, from: number): number {
+  let half = 0;
+  for (let at = Math.min(from + 4, bytes.length) - 1; at >= from; at -= 1) {
+    half = (half << 8) | (bytes[at] ?? 0);
+  }
+  return half;
+}
+
+function wordAt(bytes: Uint8Array, at: number): Word {
+  return { high: halfAt(bytes, at + 4), low: halfAt(bytes, at) };
 }
 
 /** Takes the higher 31 bits into the lower ones. */
@@ -70,13 +79,9 @@ export function keyHash(bytes: Uint8Array): Word {
   let h1 = seed;
   let h2 = seed;
   const whole = bytes.length & ~15;
-  // What is beyond the end counts as 0.
-  const padded = new Uint8Array(whole + 16);
-  padded.set(bytes);
-  const view = new DataView(padded.buffer);
   for (let at = 0; at <= whole; at += 16) {
-    h1 = xor(h1, multiply(turn(multiply(wordAt(view, at), c1), 31), c2));
-    const second = multiply(turn(changed(multiply(wordAt(view, at + 8), c2)), 1), c1);
+    h1 = xor(h1, multiply(turn(multiply(wordAt(bytes, at), c1), 31), c2));
+    const second = multiply(turn(changed(multiply(wordAt(bytes, at + 8), c2)), 1), c1);
     if (at < whole) h1 = add(multiply(add(turn(h1, 27), h2), five), { high: 0, low: 0x52dce729 });
     h2 = xor(h2, second);
     if (at < whole) h2 = add(multiply(add(turn(h2, 31), h1), five), { high: 0, low: 0x38495ab5 });

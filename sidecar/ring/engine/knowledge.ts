@@ -1,6 +1,6 @@
 /** What a node knows of the ring. It never goes back to something older. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { type Epoch, type Owners, Ring } from "./owners.ts";
+import { type Epoch, type Owners, type Ring, ringOf } from "./owners.ts";
 
 /**
  * What a message is based on. Who knows something newer refuses it and says so: the sender would
@@ -23,7 +23,7 @@ export class Knowledge {
   readonly #starts = new Map<NodeId, number>();
 
   constructor(epoch: Epoch) {
-    this.#ring = new Ring(epoch);
+    this.#ring = ringOf(epoch);
   }
 
   get epoch(): Epoch {
@@ -62,10 +62,8 @@ export class Knowledge {
 
   /** Whether a message is based on something that is out of date. */
   isNewerThan({ epoch, starts }: View): boolean {
-    return (
-      epoch.number < this.epoch.number ||
-      [...starts].some(([nodeId, start]) => start < this.#startOf(nodeId))
-    );
+    for (const [nodeId, start] of starts) if (start < this.#startOf(nodeId)) return true;
+    return epoch.number < this.epoch.number;
   }
 
   /** @returns whether the epoch is another one now. */
@@ -77,7 +75,7 @@ export class Knowledge {
       this.#views.clear();
     }
     if (epoch.number <= this.epoch.number) return false;
-    this.#ring = new Ring(epoch);
+    this.#ring = ringOf(epoch);
     this.#views.clear();
     return true;
   }

@@ -53,14 +53,13 @@ export function partitionOf(key: string): number {
   return last.partition;
 }
 
-interface ScoredMember extends Member {
+interface ScoredMember extends Required<Member> {
   readonly hash: number;
 }
 
-const scored = (member: Member): ScoredMember => ({
-  ...member,
-  hash: keyHash(bytesOf(member.nodeId)).low,
-});
+function scored({ nodeId, zone = nodeId }: Member): ScoredMember {
+  return { nodeId, zone, hash: keyHash(bytesOf(nodeId)).low };
+}
 
 /** 32 bits that a member and a partition have together. Source: MurmurHash3, `fmix32`. */
 function scoreOf({ hash }: ScoredMember, partition: number): number {
@@ -106,6 +105,15 @@ export class Ring {
   }
 }
 
+const rings = new WeakMap<Epoch, Ring>();
+
+/** The ring of an epoch. All parts of a process share it, so it is worked out once. */
+export function ringOf(epoch: Epoch): Ring {
+  const ring = rings.get(epoch) ?? new Ring(epoch);
+  rings.set(epoch, ring);
+  return ring;
+}
+
 /** The same for partitions whose owners are the same, in whatever order. */
 function groupOf({ now, next }: Owners): string {
   return [now, next].map((nodeIds) => nodeIds.toSorted().join(" ")).join("|");
@@ -113,17 +121,22 @@ function groupOf({ now, next }: Owners): string {
 
 /** The members with the highest scores, of different zones first. */
 function chosen(members: readonly ScoredMember[], partition: number): NodeId[] {
-  const ranked = members
-    .map((member) => ({ member, score: scoreOf(member, partition) }))
-    .toSorted((left, right) => right.score - left.score)
-    .map(({ member }) => member);
-  const zones = new Set<string>();
-  const apart = ranked.filter(({ nodeId, zone = nodeId }) => {
-    const isNew = !zones.has(zone);
-    zones.add(zone);
-    return isNew;
-  });
-  return [...new Set([...apart, ...ranked])].slice(0, copyCount).map(({ nodeId }) => nodeId);
+  const owners: ScoredMember[] = [];
+  while (owners.length < copyCount) {
+    let best: ScoredMember | undefined;
+    let bestScore = -1;
+    for (const member of members) {
+      if (owners.includes(member)) continue;
+      const isApart = owners.every(({ zone }) => zone !== member.zone);
+      const score = scoreOf(member, partition) + (isApart ? 2 ** 32 : 0);
+      if (score <= bestScore) continue;
+      best = member;
+      bestScore = score;
+    }
+    if (best === undefined) break;
+    owners.push(best);
+  }
+  return owners.map(({ nodeId }) => nodeId);
 }
 
 /** Whether a majority of these nodes answered; true where there are none. */

@@ -35,6 +35,7 @@ export function sumsOf(entries: Iterable<Entry>, endsAfterMs: number): Uint8Arra
   for (const [key, { began, stamp, endsAtMs, value }] of entries) {
     restBytes -= most.ofEntry + (value?.length ?? 0);
     if (restBytes < 0) return undefined;
+    sums ??= new DataView(new ArrayBuffer(sumBytes));
     if (endsAtMs <= endsAfterMs) continue;
     const bytes = new Uint8Array(headBytes + key.length);
     const view = new DataView(bytes.buffer);
@@ -44,7 +45,6 @@ export function sumsOf(entries: Iterable<Entry>, endsAfterMs: number): Uint8Arra
     for (let at = 0; at < key.length; at += 1) bytes[headBytes + at] = key.charCodeAt(at);
     const { high, low } = keyHash(bytes);
     const at = sliceBytes * sliceOf(key);
-    sums ??= new DataView(new ArrayBuffer(sumBytes));
     sums.setUint32(at, sums.getUint32(at) ^ high);
     sums.setUint32(at + 4, sums.getUint32(at + 4) ^ low);
   }
@@ -61,7 +61,7 @@ export function joinSums(all: readonly (Uint8Array | undefined)[]): Uint8Array {
   const bytes = new Uint8Array(sumBytes * all.length);
   // Of what is too much nothing is told.
   for (const [index, sums] of all.entries())
-    if (sums !== undefined) bytes.set(sums, sumBytes * index);
+    if (sums !== undefined && sums !== sumsOfNone) bytes.set(sums, sumBytes * index);
   return bytes;
 }
 
@@ -74,6 +74,7 @@ export function lackingBy(
   own: Uint8Array | undefined,
   theirs: Uint8Array,
 ): ((key: string) => boolean) | undefined {
+  if (own === sumsOfNone) return undefined;
   if (own === undefined || theirs.length < sumBytes) return () => true;
   const differing = new Set<number>();
   for (let at = 0; at < sumBytes; at += 1) {

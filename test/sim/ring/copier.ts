@@ -126,6 +126,7 @@ export class Copier {
         wire.carry(() => {
           this.#changed(change);
         });
+        return !wire.isBroken;
       },
       lost: () => {
         if (this.#wires.get(nodeId) === wire) this.#lose(nodeId);

@@ -57,6 +57,7 @@ export function runCopiesSimulation(seed: number): SimResult<CopiesFacts> {
   );
   /** When the session of each key began, or was ended. */
   const began = new Map<string, { readonly version: number; readonly isEnd: boolean }>();
+  const newest = new Map<string, number>();
   let version = 0;
   let looks = 0;
   let fresh = 0;
@@ -66,6 +67,7 @@ export function runCopiesSimulation(seed: number): SimResult<CopiesFacts> {
     const key = random.pick(keys);
     version += 1;
     const own = version;
+    newest.set(key, own);
     const isEnd = random.chance(0.2);
     const before = began.get(key);
     if (isEnd || before?.isEnd !== false) began.set(key, { version: own, isEnd });
@@ -87,11 +89,12 @@ export function runCopiesSimulation(seed: number): SimResult<CopiesFacts> {
       if (world.nowMs - copier.knownMs < 10_000) fresh += 1;
       for (const [key, kept] of copier.copies) {
         copies += 1;
-        const before = (answered.get(key) ?? []).filter(({ atMs }) => atMs <= copier.knownMs);
-        const newest = Math.max(0, ...before.map((it) => it.version));
-        if (kept >= newest) continue;
-        const message = `${key} is kept in version ${String(kept)}, ${String(newest)} was answered`;
-        const isOver = before.some(({ isEnd, version: end }) => isEnd && end > kept);
+        const isMissed = (it: Answered): boolean => it.version > kept && it.atMs <= copier.knownMs;
+        if ((newest.get(key) ?? 0) <= kept) continue;
+        const missed = (answered.get(key) ?? []).filter(isMissed);
+        if (missed.length === 0) continue;
+        const message = `${key} is kept in version ${kept}, ${missed.at(-1)?.version} was answered`;
+        const isOver = missed.some(({ isEnd }) => isEnd);
         const checker = isOver ? "ended-copy" : "stale-copy";
         violation ??= { checker, message, history: world.history() };
       }

@@ -8,6 +8,10 @@ import type { World } from "../world.ts";
 /** Messages that are lost: those to a process, those from it, or all. */
 export type Way = "to" | "from" | "both";
 
+interface Engine {
+  nextDeadlineMs(): number;
+}
+
 /** See the head of the file. Processes are named; a relay is `PROCESS/relay` where it is a part. */
 export class Lines {
   readonly #world: World;
@@ -15,6 +19,7 @@ export class Lines {
   /** Until when messages to a process are late, and until when it stands still, ms. */
   readonly #slow = new Map<string, number>();
   readonly #still = new Map<string, number>();
+  readonly #alarms = new WeakMap<Engine, number>();
   #cut = { process: "", way: "both" satisfies Way as Way, untilMs: 0 };
 
   constructor(world: World, random: SeededRandom) {
@@ -75,8 +80,22 @@ export class Lines {
     if (this.isStill(name)) this.#world.at(this.#still.get(processOf(name)) ?? 0, act);
     else act();
   }
+
+  /** Wakes an engine of a process at its next deadline, once however often this is called. */
+  wake(name: string, engine: Engine, advance: () => void): void {
+    const dueMs = engine.nextDeadlineMs();
+    const isSet = dueMs > this.#world.nowMs && this.#alarms.get(engine) === dueMs;
+    if (dueMs === Infinity || isSet) return;
+    this.#alarms.set(engine, dueMs);
+    this.#world.at(dueMs, () => {
+      this.whenAwake(name, () => {
+        if (engine.nextDeadlineMs() <= this.#world.nowMs) advance();
+      });
+    });
+  }
 }
 
 function processOf(name: string): string {
-  return name.split("/")[0] ?? name;
+  const end = name.indexOf("/");
+  return end < 0 ? name : name.slice(0, end);
 }

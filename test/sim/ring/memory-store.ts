@@ -58,7 +58,7 @@ export class MemoryStore implements RecordStore {
   tagged(tag: string, partitions: ReadonlySet<number>, after = ""): readonly Entry[] {
     const first = after === "" ? 0 : partitionOf(after);
     return [...partitions]
-      .filter((partition) => partition >= first)
+      .filter((partition) => partition >= first && this.#partitions.has(partition))
       .flatMap((partition) => this.list(partition === first ? { partition, after } : { partition }))
       .filter(([, { tags = [] }]) => tags.includes(tag));
   }

@@ -29,7 +29,8 @@ const aheadMs = [0, -3_600_000, 200, -200, 100] as const;
 
 /** Who hears of changes; calls come at once, and the network is the follower's. */
 export interface Follower {
-  changed(change: Change): void;
+  /** @returns false when its connection is broken. */
+  changed(change: Change): boolean;
   /** The pod is gone. */
   lost(): void;
 }
@@ -297,13 +298,11 @@ export class Pods {
   #wake(pod: Pod): void {
     const { world, lines } = this.#components;
     const { owner } = pod;
-    if (owner === undefined || owner.nextDeadlineMs() === Infinity) return;
-    world.at(owner.nextDeadlineMs(), () => {
-      lines.whenAwake(pod.nodeId, () => {
-        if (pod.owner !== owner || owner.nextDeadlineMs() > world.nowMs) return;
-        this.#carryOut(pod, owner.advance(world.nowMs));
-        this.#wake(pod);
-      });
+    if (owner === undefined) return;
+    lines.wake(pod.nodeId, owner, () => {
+      if (pod.owner !== owner) return;
+      this.#carryOut(pod, owner.advance(world.nowMs));
+      this.#wake(pod);
     });
   }
 
@@ -318,7 +317,7 @@ export class Pods {
       if (effect.type === "changed") {
         const change = changeOf(effect.entry);
         pod.changes.add(change, this.#components.world.nowMs);
-        for (const follower of pod.followers) follower.changed(change);
+        for (const it of pod.followers) if (!it.changed(change)) pod.followers.delete(it);
         continue;
       }
       const { to, answer } = effect;

@@ -214,14 +214,10 @@ export class Relay {
   #wake(): void {
     const { world, lines, name } = this.#components;
     const coordinator = this.#coordinator;
-    const dueMs = coordinator.nextDeadlineMs();
-    if (dueMs === Infinity) return;
-    world.at(dueMs, () => {
-      lines.whenAwake(name, () => {
-        if (coordinator !== this.#coordinator || coordinator.nextDeadlineMs() > world.nowMs) return;
-        this.#carryOut(coordinator.advance(world.nowMs));
-        this.#wake();
-      });
+    lines.wake(name, coordinator, () => {
+      if (coordinator !== this.#coordinator) return;
+      this.#carryOut(coordinator.advance(world.nowMs));
+      this.#wake();
     });
   }
 
