@@ -10,8 +10,9 @@ import { SeededRandom } from "../support/seeded-random.ts";
 import { campaign } from "./fault-table.ts";
 import { metricSum, sidecarMetrics } from "./inside-pod.ts";
 import { installChart, optedInNamespace, rolledOut } from "./installed.ts";
-import { kubectl, openedRig } from "./pod-cluster.ts";
-import { containerOf, readPod } from "./pod-object.ts";
+import { kubectl } from "./pod-cluster.ts";
+import { deleteByForce, signalSidecar } from "./pod-faults.ts";
+import { readPod } from "./pod-object.ts";
 import { asksDeployment, Producers, worker, workerLines } from "./producers.ts";
 import { apply, applyPrograms } from "./program-pods.ts";
 import { applyRoute, demandOf } from "./route.ts";
@@ -30,9 +31,7 @@ beforeAll(() => {
   installChart();
   optedInNamespace(namespace);
   applyPrograms(namespace);
-  applyRoute(namespace);
-  const queue = JSON.stringify({ spec: { queue: { durability: "Copy" } } });
-  kubectl(["-n", namespace, "patch", "demand", "asks", "--type=merge", "-p", queue]);
+  applyRoute(namespace, { queue: { durability: "Copy" } });
   apply(namespace, [asksDeployment(3), ...workers.map((it) => worker(it, 5))]);
   rolledOut(namespace, ["asks"]);
 });
@@ -59,16 +58,6 @@ function rescuedAt(pods: readonly string[]): number {
   return metrics.reduce((sum, it) => sum + metricSum(it, "spillway_demand_items_rescued_total"), 0);
 }
 
-function lose(pod: string, how: string): void {
-  if (how === "deleted by force") {
-    kubectl(["-n", namespace, "delete", "pod", pod, "--wait=false", "--grace-period=0", "--force"]);
-    return;
-  }
-  const found = readPod({ namespace, name: pod });
-  const { containerID = "" } = containerOf(found, sidecarName);
-  openedRig().killContainer(found.spec.nodeName, containerID);
-}
-
 function sidecarLog(pod: string): string {
   return kubectl(["-n", namespace, "logs", pod, "-c", sidecarName, "--tail=40"]);
 }
@@ -92,7 +81,8 @@ async function suffer(how: string) {
   expect(copy?.nodeId, "who has the copy").not.toBe(
     readPod({ namespace, name: victim }).metadata.uid,
   );
-  lose(victim, how);
+  if (how === "deleted by force") deleteByForce({ namespace, name: victim });
+  else signalSidecar({ namespace, name: victim }, "SIGKILL");
   const lostAtMs = performance.now();
   const tickets = await adding;
   expect(tickets.length).toBeGreaterThan(itemsBefore / 2);

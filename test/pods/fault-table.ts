@@ -3,10 +3,14 @@ import type { UploadCounts } from "./uploads.ts";
 
 const isReal = process.env["CAMPAIGN"] === "real";
 
+const sharing = isReal
+  ? { sessions: 100_000, awayMs: 60_000, fronts: 20, idleMs: 120_000 }
+  : { sessions: 10_000, awayMs: 20_000, fronts: 4, idleMs: 24_000 };
+
 /** Sizes: small in CI, real by `CAMPAIGN=real`. */
 export const campaign = isReal
-  ? { kills: 20, awayMs: 120_000, cutMs: 30_000, scaleIns: 50, losses: 50 }
-  : { kills: 3, awayMs: 20_000, cutMs: 20_000, scaleIns: 5, losses: 2 };
+  ? { kills: 20, awayMs: 120_000, cutMs: 30_000, scaleIns: 50, losses: 50, sharing }
+  : { kills: 3, awayMs: 20_000, cutMs: 20_000, scaleIns: 5, losses: 2, sharing };
 
 /** One fault. */
 export interface FaultRow extends UploadCounts {

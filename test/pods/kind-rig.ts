@@ -3,7 +3,7 @@
  * `npm run test:pods` with its kubeconfig. Needs Docker.
  */
 import type { Rig } from "./rig.ts";
-import { runProgram } from "./run-program.ts";
+import { runAside, runProgram } from "./run-program.ts";
 
 /** Name in kind.yaml. */
 const cluster = "spillway";
@@ -52,9 +52,17 @@ export class KindRig implements Rig {
     // Its own class makes one for each claim.
   }
 
-  killContainer(node: string, containerId: string): void {
+  killContainer(node: string, containerId: string, signal = "SIGKILL"): void {
     const id = containerId.replace("containerd://", "");
-    inNode(node, `ctr --namespace k8s.io task kill --signal SIGKILL ${id}`);
+    inNode(node, `ctr --namespace k8s.io task kill --signal ${signal} ${id}`);
+  }
+
+  async rebootNode(node: string): Promise<void> {
+    await runAside("docker", ["restart", "--signal", "SIGKILL", node]);
+  }
+
+  iptables(node: string, args: readonly string[]): void {
+    inNode(node, `iptables --wait ${args.join(" ")}`);
   }
 
   stopApiServer(): void {

@@ -2,11 +2,13 @@
  * A cluster whose nodes are network namespaces of this machine: needs root and Linux, no Docker and
  * no image registry. `../shared/cluster/README.md` says how it is built.
  */
-import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { spawn, spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { auditPolicyFile } from "../cluster/audit-log.ts";
 import { clusterCache, clusterPrograms } from "../cluster/programs-folder.ts";
+import { eventually } from "../support/eventually.ts";
 import { top } from "../tidy/tree.ts";
 import type { Rig } from "./rig.ts";
 import { runProgram } from "./run-program.ts";
@@ -107,19 +109,41 @@ export class NamespaceRig implements Rig {
 
   addDisks(count: number): void {
     const items = Array.from({ length: count }, (_, index) => {
-      const path = join(folder, "disks", String(index));
+      const path = join(folder, "disks", randomUUID());
       mkdirSync(path, { recursive: true });
       return diskAt(path, `node${String((index % nodes) + 1)}`);
     });
-    const list = { apiVersion: "v1", kind: "List", items };
+    const list = { apiVersion: "v1", kind: "List", items: [diskClass, ...items] };
     const env = { KUBECONFIG: this.kubeconfig };
     const input = JSON.stringify(list);
     runProgram(join(this.toolsFolder, "kubectl"), ["apply", "-f", "-"], { env, input });
   }
 
-  killContainer(node: string, containerId: string): void {
+  killContainer(node: string, containerId: string, signal = "SIGKILL"): void {
     const id = containerId.replace("containerd://", "");
-    this.#containerd(node, ["task", "kill", "--signal", "SIGKILL", id]);
+    this.#containerd(node, ["task", "kill", "--signal", signal, id]);
+  }
+
+  async rebootNode(node: string): Promise<void> {
+    const pidFile = join(folder, "pids", node);
+    const pid = readFileSync(pidFile, "utf8").trim();
+    const commandOf = (): string => readFileSync(`/proc/${pid}/cmdline`, "utf8");
+    const command = commandOf().split("\0").slice(0, -1);
+    // The node's first process takes all others along, and its parent ends after the last one.
+    runProgram("pkill", ["--signal", "KILL", "--parent", pid]);
+    await eventually(() => !isAlive(pidFile) || commandOf() === "", { what: `the end of ${node}` });
+    // A machine has these in memory.
+    for (const it of ["run", "run-containerd"].map((name) => join(folder, node, name))) {
+      rmSync(it, { recursive: true });
+      mkdirSync(it);
+    }
+    const child = spawn("nsenter", [netOf(node), ...command], { detached: true, stdio: "ignore" });
+    child.unref();
+    writeFileSync(pidFile, String(child.pid));
+  }
+
+  iptables(node: string, args: readonly string[]): void {
+    runProgram("nsenter", [netOf(node), "iptables", "--wait", ...args]);
   }
 
   stopApiServer(): void {
@@ -150,6 +174,17 @@ export class NamespaceRig implements Rig {
   }
 }
 
+/** As in kind, a claim gets its disk on the node that the scheduler chose for its pod. */
+const diskClass = {
+  ...{ apiVersion: "storage.k8s.io/v1", kind: "StorageClass" },
+  metadata: {
+    name: "folders",
+    annotations: { "storageclass.kubernetes.io/is-default-class": "true" },
+  },
+  provisioner: "kubernetes.io/no-provisioner",
+  volumeBindingMode: "WaitForFirstConsumer",
+};
+
 /** A folder of a node as a volume; every node sees those of this machine. */
 function diskAt(path: string, node: string): object {
   const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In", values: [node] }];
@@ -158,6 +193,7 @@ function diskAt(path: string, node: string): object {
     metadata: { name: path.slice(1).replaceAll("/", "-") },
     spec: {
       ...{ capacity: { storage: "1Gi" }, accessModes: ["ReadWriteOnce"], local: { path } },
+      storageClassName: diskClass.metadata.name,
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
     },
   };
@@ -186,6 +222,11 @@ function removeLeftOver(tell: (line: string) => void): void {
 /** Whether the process whose id is in this file is running. */
 function isAlive(pidFile: string): boolean {
   return existsSync(join("/proc", readFileSync(pidFile, "utf8").trim()));
+}
+
+/** Has `nsenter` enter the network of a node. */
+function netOf(node: string): string {
+  return `--net=/run/netns/kc-${node}`;
 }
 
 /** The host's side of the node's veth pair. */

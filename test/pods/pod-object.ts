@@ -32,7 +32,8 @@ export interface PodObject {
   };
   readonly status: {
     readonly phase: string;
-    readonly initContainerStatuses: readonly ContainerStatus[];
+    readonly podIP: string;
+    readonly initContainerStatuses?: readonly ContainerStatus[];
     readonly containerStatuses: readonly ContainerStatus[];
   };
 }
@@ -54,7 +55,7 @@ export async function inPhase(name: PodName, phase: string): Promise<PodObject> 
 
 /** @returns how a container of a pod is. @throws {Error} when it has none of that name. */
 export function containerOf({ status }: PodObject, name: string): ContainerStatus {
-  const all = [...status.initContainerStatuses, ...status.containerStatuses];
+  const all = [...(status.initContainerStatuses ?? []), ...status.containerStatuses];
   const found = all.find((it) => it.name === name);
   if (found === undefined) throw new Error(`there is no container ${name}`);
   return found;

@@ -5,8 +5,8 @@ import type { ProviderLine } from "./programs/provider.ts";
 import { ends } from "./route.ts";
 
 /** Pods that add items. */
-export function asksDeployment(replicas: number): object {
-  const pod = { run: ["facts.ts", "stay"], labels: ends.asks, graceSeconds: 90 };
+export function asksDeployment(replicas: number, graceSeconds = 90): object {
+  const pod = { run: ["facts.ts", "stay"], labels: ends.asks, graceSeconds };
   return {
     ...{ apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "asks" } },
     spec: { replicas, selector: { matchLabels: ends.asks }, template: podTemplate(pod) },

@@ -22,9 +22,7 @@ beforeAll(async () => {
   await eventually(() => spillway(["check"]), { timeoutMs: 60_000, intervalMs: 300 });
   optedInNamespace(namespace);
   applyPrograms(namespace);
-  applyRoute(namespace);
-  const lease = JSON.stringify({ spec: { lease: { maxRuntime: "5m" } } });
-  kubectl(["-n", namespace, "patch", "demand", "asks", "--type=merge", "-p", lease]);
+  applyRoute(namespace, { lease: { maxRuntime: "5m" } });
   apply(namespace, [asksDeployment(2), worker("does-long", longWorkMs)]);
   rolledOut(namespace, ["asks"]);
 });

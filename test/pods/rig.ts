@@ -19,8 +19,12 @@ export interface Rig {
   tagImage(name: string, second: string): void;
   /** Has disks for so many claims that name no class. */
   addDisks(count: number): void;
-  /** Ends a container by SIGKILL. @param containerId as the pod's status has it. */
-  killContainer(node: string, containerId: string): void;
+  /** Signals a container, by default with SIGKILL. @param containerId as in the pod's status. */
+  killContainer(node: string, containerId: string, signal?: NodeJS.Signals): void;
+  /** All processes of a node end at once, and it starts again. Only its disks stay. */
+  rebootNode(node: string): Promise<void>;
+  /** Changes the packet filter of a node. */
+  iptables(node: string, args: readonly string[]): void;
   /** The API server answers nobody any more; connections stay open. */
   stopApiServer(): void;
   startApiServer(): void;

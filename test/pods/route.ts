@@ -25,8 +25,8 @@ interface Resource {
   };
 }
 
-/** Makes both resources and their contract in a namespace. */
-export function applyRoute(namespace: string): void {
+/** Makes both resources and their contract in a namespace. @param demand more of its spec. */
+export function applyRoute(namespace: string, demand: object = {}): void {
   const text = readFileSync(join(exampleFolder, "resources.yaml"), "utf8");
   const resources = parseAllDocuments(text)
     .map((it) => it.toJS() as Resource)
@@ -36,7 +36,7 @@ export function applyRoute(namespace: string): void {
     const end = kind === "Demand" ? "asks" : "does";
     metadata.name = end;
     spec.selector.matchLabels = ends[end];
-    if (kind === "Demand") Object.assign(spec, { desiredProviders: 8, maxProviders: 8 });
+    if (kind === "Demand") Object.assign(spec, { desiredProviders: 8, maxProviders: 8 }, demand);
   }
   apply(namespace, resources);
 }

@@ -2,24 +2,28 @@
  * Sessions that pods share: who signs in at one is signed in at the other, and stays so while every
  * pod is replaced in turn.
  */
-import { beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { skipAfterFailure } from "../support/skip-after-failure.ts";
 import { runInside } from "./inside-pod.ts";
 import { installChart, optedInNamespace } from "./installed.ts";
 import { kubectl, openedRig } from "./pod-cluster.ts";
-import { apply, programImage } from "./program-pods.ts";
+import { cutOff } from "./pod-faults.ts";
+import { apply, applyPrograms, programImage } from "./program-pods.ts";
+import { frontLabels, SharedTier } from "./shared-tier.ts";
 
 const namespace = "shared-sessions";
 const webs = ["web-0", "web-1", "web-2", "web-3"] as const;
 const signedIn = webs.map(() => "Ann");
-const reliefs = [0, 1, 2].map((it) => `sessions-relief-${String(it)}`);
+const tier = new SharedTier(namespace, "sessions");
+const { reliefs } = tier;
 
 const securityContext = { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } };
 
 function webPod(name: string): object {
   const container = {
-    ...{ name: "web", image: programImage, args: ["/app/web.js"] },
+    ...{ name: "app-0", image: programImage, args: ["/app/web.js"] },
+    volumeMounts: [{ name: "programs", mountPath: "/programs" }],
     env: [{ name: "PORT", value: "8080" }],
     resources: { requests: { cpu: "20m", memory: "128Mi" }, limits: { memory: "512Mi" } },
     securityContext: {
@@ -27,21 +31,11 @@ function webPod(name: string): object {
       capabilities: { drop: ["ALL"] },
     },
   };
-  const metadata = { name, labels: { app: "web" } };
+  const metadata = { name, labels: frontLabels };
+  const volumes = [{ name: "programs", configMap: { name: "programs" } }];
   const spec = { securityContext, terminationGracePeriodSeconds: 5, containers: [container] };
-  return { apiVersion: "v1", kind: "Pod", metadata, spec };
+  return { apiVersion: "v1", kind: "Pod", metadata, spec: { ...spec, volumes } };
 }
-
-const tier = (name: string, relief: object): object => {
-  return {
-    ...{ apiVersion: "spillway.dev/v1alpha1", kind: "SessionTier", metadata: { name } },
-    spec: {
-      front: { selector: { matchLabels: { app: "web" } } },
-      table: { entryCount: 500, entrySizeBytes: 16_384 },
-      relief,
-    },
-  };
-};
 
 function ready(pods: readonly string[]): void {
   kubectl(["-n", namespace, "wait", "pod", ...pods, "--for=condition=Ready", "--timeout=100s"]);
@@ -53,7 +47,7 @@ function call(name: string, path: string, options: object) {
   const code =
     `fetch(${JSON.stringify(url)}, ${JSON.stringify(options)}).then(async (it) => ` +
     "console.log(JSON.stringify({ ...(await it.json()), cookie: it.headers.get('set-cookie') })))";
-  return JSON.parse(runInside({ namespace, name }, "web", code)) as {
+  return JSON.parse(runInside({ namespace, name }, "app-0", code)) as {
     readonly user?: string | null;
     readonly cookie: string;
   };
@@ -74,20 +68,20 @@ async function users(): Promise<readonly unknown[]> {
 beforeAll(() => {
   installChart();
   optedInNamespace(namespace);
-  apply(namespace, [tier("sessions", {}), ...webs.map(webPod)]);
+  applyPrograms(namespace);
+  tier.apply({});
+  apply(namespace, webs.map(webPod));
   ready(webs);
+});
+
+afterAll(() => {
+  kubectl(["delete", "namespace", namespace, "--wait=false"]);
 });
 
 skipAfterFailure();
 
 test("a SessionTier with relief gets three pods that keep its sessions", async () => {
-  await eventually(
-    () => {
-      ready(reliefs);
-      return true;
-    },
-    { intervalMs: 1_000, what: "three pods that are ready" },
-  );
+  await tier.ready();
   const said = await eventually(
     () => {
       const table = kubectl(["-n", namespace, "get", "tier"]);
@@ -115,10 +109,7 @@ test("and stays so while each pod that keeps sessions is deleted, and then each 
   for (const pod of reliefs) {
     kubectl(["-n", namespace, "delete", "pod", pod, "--timeout=60s"]);
     expect(await users(), `without ${pod}`).toEqual(signedIn);
-    await eventually(() => {
-      ready([pod]);
-      return true;
-    });
+    await tier.ready();
   }
   for (const pod of webs) {
     kubectl(["-n", namespace, "delete", "pod", pod, "--timeout=60s"]);
@@ -128,69 +119,40 @@ test("and stays so while each pod that keeps sessions is deleted, and then each 
   }
 });
 
-/** Sessions from one number to another. */
-interface Range {
-  readonly from?: number;
-  readonly to: number;
-}
-
-/** Calls of a program about many sessions, 32 at a time. @returns how often each status came. */
-function callForMany(
-  web: string,
-  method: "PUT" | "GET",
-  { from = 0, to }: Range,
-  of = "sessions",
-): Record<string, number> {
-  // While one of those that keep them is away, a write may be refused with 503: it is tried again.
-  const code = `
-    const { request } = require("node:http");
-    const agent = new (require("node:http").Agent)({ keepAlive: true });
-    const counts = {};
-    let next = ${String(from)};
-    const call = (index) => new Promise((resolve) => {
-      const path = "/v1/tiers/${of}/sessions/many-" + index;
-      const headers = { "content-type": "application/octet-stream" };
-      const asked = { socketPath: process.env.SPILLWAY_SOCKET, agent, method: "${method}", path, headers };
-      const sent = request(asked, (answer) => {
-        let text = "";
-        answer.on("data", (chunk) => (text += chunk));
-        answer.on("end", () => resolve([answer.statusCode, text]));
-      });
-      sent.end(${method === "PUT" ? '"value " + index' : ""});
-    });
-    const work = async () => {
-      while (next < ${String(to)}) {
-        const index = next++;
-        let [status, text] = await call(index);
-        for (let tries = 0; status === 503 && tries < 100; tries++) [status, text] = await call(index);
-        if (status === 200 && text !== "value " + index) status = "another one";
-        counts[status] = (counts[status] ?? 0) + 1;
-      }
-    };
-    Promise.all(Array.from({ length: 32 }, work)).then(() => console.log(JSON.stringify(counts)));`;
-  const asked = runInside({ namespace, name: web }, "web", code);
-  return JSON.parse(asked) as Record<string, number>;
-}
+test("while no relay can be reached, a user gets an error and keeps the cookie", async () => {
+  const join = cutOff(reliefs.map((name) => ({ namespace, name })));
+  const answers: ReturnType<typeof call>[] = [];
+  await eventually(() => {
+    answers.push(call("web-0", "/user", { headers }));
+    return answers.at(-1)?.user !== "Ann";
+  });
+  expect(answers.at(-1)).not.toHaveProperty("user");
+  expect(answers.map(({ cookie }) => cookie)).toEqual(answers.map(() => null));
+  join();
+  expect(await users()).toEqual(signedIn);
+  await tier.ready();
+});
 
 /** Each pod calls for a part of 10,000 sessions. @param next 1: for that of the next pod. */
-function callForAll(method: "PUT" | "GET", next = 0): readonly Record<string, number>[] {
-  return webs.map((web, index) => {
+function callForAll(verb: "write" | "read", next = 0): Promise<readonly object[]> {
+  const calls = webs.map((web, index) => {
     const from = ((index + next) % webs.length) * share;
-    return callForMany(web, method, { from, to: from + share });
+    return tier.statuses(web, { verb, from, to: from + share });
   });
+  return Promise.all(calls);
 }
 
 const share = 10_000 / webs.length;
 const each = (status: number) => webs.map(() => ({ [status]: share }));
 
-test("10,000 sessions are all there after a rolling restart of those that keep them", () => {
-  expect(callForAll("PUT")).toEqual(each(201));
+test("10,000 sessions are all there after a rolling restart of those that keep them", async () => {
+  expect(await callForAll("write")).toEqual(each(201));
   kubectl(["-n", namespace, "rollout", "restart", "statefulset/sessions-relief"]);
   // Written anew while they restart.
-  expect(callForAll("PUT")).toEqual(each(204));
+  expect(await callForAll("write")).toEqual(each(204));
   const rollout = ["-n", namespace, "rollout", "status", "statefulset/sessions-relief"];
   kubectl([...rollout, "--timeout=110s"], { timeoutMs: 115_000 });
-  expect(callForAll("GET", 1)).toEqual(each(200));
+  expect(await callForAll("read", 1)).toEqual(each(200));
 });
 
 test.each([
@@ -198,9 +160,9 @@ test.each([
   [3, 0],
 ])("they are all there when %i pods keep them, of which one is deleted", async (count, killed) => {
   const expansion = { minReplicas: count, maxReplicas: count };
-  apply(namespace, [tier("sessions", { expansion })]);
+  tier.apply({ relief: { expansion } });
   kubectl(["-n", namespace, "delete", "pod", reliefs[killed] ?? "", "--timeout=60s"]);
-  expect(callForAll("PUT")).toEqual(each(204));
+  expect(await callForAll("write")).toEqual(each(204));
   const path = "jsonpath={.status.readyReplicas} {.spec.replicas} {.metadata.annotations}";
   await eventually(
     () => {
@@ -211,7 +173,7 @@ test.each([
     },
     { intervalMs: 1_000, what: `${String(count)} pods that keep sessions` },
   );
-  expect(callForAll("GET", 1)).toEqual(each(200));
+  expect(await callForAll("read", 1)).toEqual(each(200));
 });
 
 test("a sign-out everywhere counts at every pod", async () => {
@@ -224,17 +186,10 @@ test("a sign-out everywhere counts at every pod", async () => {
 
 test("sessions on disks are there again when all that keep them were deleted at once", async () => {
   openedRig().addDisks(reliefs.length);
-  apply(namespace, [tier("kept", { aging: { storage: "64Mi" } })]);
-  const kept = reliefs.map((it) => it.replace("sessions", "kept"));
-  await eventually(() => {
-    ready(kept);
-    return true;
-  });
-  expect(callForMany("web-0", "PUT", { to: 200 }, "kept")).toEqual({ 201: 200 });
-  kubectl(["-n", namespace, "delete", "pod", ...kept, "--timeout=60s"]);
-  await eventually(() => {
-    ready(kept);
-    return true;
-  });
-  expect(callForMany("web-1", "GET", { to: 200 }, "kept")).toEqual({ 200: 200 });
+  const kept = new SharedTier(namespace, "kept");
+  kept.apply({ relief: { aging: { storage: "64Mi" } } });
+  await kept.ready();
+  expect(await kept.statuses("web-0", { verb: "write", to: 200 })).toEqual({ 201: 200 });
+  kubectl(["-n", namespace, "delete", "pod", ...kept.reliefs, "--timeout=60s"]);
+  expect(await kept.statuses("web-1", { verb: "read", to: 200 })).toEqual({ 200: 200 });
 });

@@ -1,0 +1,37 @@
+/** What a test does to one pod. */
+import { onTestFinished } from "vitest";
+import { sidecarName } from "../../operator/injection/index.ts";
+import type { PodName } from "./inside-pod.ts";
+import { kubectl, openedRig } from "./pod-cluster.ts";
+import { containerOf, readPod } from "./pod-object.ts";
+
+/** Deletes a pod without a grace period. */
+export function deleteByForce({ namespace, name }: PodName): void {
+  kubectl(["-n", namespace, "delete", "pod", name, "--wait=false", "--grace-period=0", "--force"]);
+}
+
+/** Sends a signal to the sidecar of a pod. */
+export function signalSidecar(name: PodName, signal: NodeJS.Signals): void {
+  const pod = readPod(name);
+  const { containerID = "" } = containerOf(pod, sidecarName);
+  openedRig().killContainer(pod.spec.nodeName, containerID, signal);
+}
+
+/**
+ * No packet passes between these pods and any other, until the test ends. Their kubelets still
+ * reach them. @returns what ends it earlier.
+ */
+export function cutOff(names: readonly PodName[]): () => void {
+  const rules = names.map(readPod).flatMap(({ spec, status }) =>
+    ["--source", "--destination"].map((end) => ({
+      node: spec.nodeName,
+      rule: ["FORWARD", end, status.podIP, "--jump", "DROP"],
+    })),
+  );
+  for (const { node, rule } of rules) openedRig().iptables(node, ["--insert", ...rule]);
+  const join = (): void => {
+    for (const { node, rule } of rules.splice(0)) openedRig().iptables(node, ["--delete", ...rule]);
+  };
+  onTestFinished(join);
+  return join;
+}

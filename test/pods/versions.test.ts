@@ -1,0 +1,122 @@
+/** A rollout from sidecars of the version before, and back. The operator is this version's. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { sidecarName } from "../../operator/injection/index.ts";
+import { eventually } from "../support/eventually.ts";
+import { top } from "../tidy/tree.ts";
+import { version, withImage } from "./images.ts";
+import { installChart, optedInNamespace, rolledOut } from "./installed.ts";
+import { kubectl, kubectlAside, openedRig } from "./pod-cluster.ts";
+import { asksDeployment, Producers, worker } from "./producers.ts";
+import { apply, applyPrograms, programPod } from "./program-pods.ts";
+import { applyRoute } from "./route.ts";
+import { runProgram } from "./run-program.ts";
+import { frontLabels, SharedTier } from "./shared-tier.ts";
+
+vi.setConfig({ testTimeout: 600_000, hookTimeout: 900_000 });
+
+/** Until there is a release: the last commit whose queues ended with their pods. */
+const commitBefore = "3b2f3747cc68d4f1c648781d8165848ba8f08f86";
+const before = "before";
+const namespace = "versions";
+const items = 100;
+const sessions = { to: 1_000 };
+const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
+const producers = new Producers(namespace);
+const tier = new SharedTier(namespace, "sessions");
+
+function loadSidecarBefore(): void {
+  const context = mkdtempSync(join(tmpdir(), "spillway-before-"));
+  try {
+    const sources = join(context, "sources.tar");
+    runProgram("git", ["-C", top, "archive", "--output", sources, commitBefore]);
+    runProgram("tar", ["-xf", sources, "-C", context]);
+    withImage("sidecar", (archive) => openedRig().loadImage(archive), { tag: before, context });
+  } finally {
+    rmSync(context, { recursive: true });
+  }
+}
+
+/** New pods get this sidecar. Waits until the pods that keep sessions have it. */
+async function useSidecar(tag: string): Promise<void> {
+  installChart([`sidecar.image.tag=${tag}`]);
+  tier.apply({});
+  const images = ["get", "pod", ...tier.reliefs, "-o", "jsonpath={..spec.containers[0].image}"];
+  await eventually(() => {
+    const found = kubectl(["-n", namespace, ...images]).split(" ");
+    return found.every((it) => it.endsWith(`:${tag}`));
+  }, waiting);
+  await tier.ready();
+}
+
+async function startWeb(name: string): Promise<void> {
+  apply(namespace, [programPod(name, { run: ["facts.ts", "stay"], labels: frontLabels })]);
+  await tier.ready([name]);
+}
+
+/** Replaces the producer while items wait. @returns the last words of its sidecar. */
+async function replaceProducer(): Promise<string> {
+  const old = producers.pod();
+  const tickets = await producers.add(old, items);
+  expect(tickets).toHaveLength(items);
+  const log = kubectlAside(["-n", namespace, "logs", "--follow", old, "-c", sidecarName]);
+  kubectl(["-n", namespace, "rollout", "restart", "deployment/asks"]);
+  rolledOut(namespace, ["asks"]);
+  const said = await log;
+  await eventually(() => {
+    const [answer, ...others] = Object.keys(producers.look(producers.pod([old]), tickets));
+    expect([answer, others]).toEqual([expect.stringMatching(/QUEUE_LOST|TICKET_ELSEWHERE/), []]);
+    return true;
+  }, waiting);
+  return said;
+}
+
+/** The producer that is there has its work done by a worker with the sidecar of now. */
+async function expectWork(): Promise<void> {
+  apply(namespace, [worker("does", 1)]);
+  const tickets = await producers.add(producers.pod(), items);
+  await eventually(() => producers.look(producers.pod(), tickets)["done"] === items, waiting);
+  kubectl(["-n", namespace, "delete", "pod", "does"]);
+}
+
+async function expectSessions(): Promise<void> {
+  for (const web of ["web-old", "web-new"]) {
+    expect(await tier.statuses(web, { ...sessions, verb: "use" }), web).toEqual({ 204: 1_000 });
+    expect(await tier.statuses(web, { ...sessions, verb: "write" }), web).toEqual({ 204: 1_000 });
+  }
+}
+
+beforeAll(async () => {
+  loadSidecarBefore();
+  optedInNamespace(namespace);
+  await useSidecar(before);
+  applyPrograms(namespace);
+  applyRoute(namespace);
+  apply(namespace, [asksDeployment(1, 15)]);
+  rolledOut(namespace, ["asks"]);
+  await startWeb("web-old");
+  await tier.load("web-old", { ...sessions, verb: "write" });
+});
+
+afterAll(() => {
+  kubectl(["delete", "namespace", namespace, "--wait=false"]);
+  installChart();
+});
+
+test("after an upgrade both versions work together, and an old pod's items are lost", async () => {
+  await useSidecar(version);
+  await startWeb("web-new");
+  await expectSessions();
+  await expectWork();
+  await replaceProducer();
+});
+
+test("on the way back they do too, and a sidecar says how many items it loses", async () => {
+  await useSidecar(before);
+  await expectSessions();
+  await expectWork();
+  const lines = (await replaceProducer()).split("\n");
+  expect(lines.find((it) => it.includes("items are lost"))).toContain(`"items":${items}`);
+});
