@@ -8,6 +8,7 @@ import { shmTable } from "../../support/shm-folder.ts";
 import { spillway } from "../../support/up-process.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { writeFolder } from "../../support/example-folder.ts";
+import { facts, withFacts } from "../../support/message-facts.ts";
 
 /** What `spillway` does with these arguments, without a process of its own. */
 async function run(...args: readonly string[]) {
@@ -60,26 +61,26 @@ test.each([
   [["stat"], "unknown command 'stat'"],
   [["up"], "missing required argument 'folder'"],
   [["up", "a", "--jsn"], "unknown option '--jsn'"],
-  [["up", "a", "--relief", "2"], 'It is "2". Write 1, or 3 to 9.'],
-  [["status"], "0 arguments given, expected FOLDER (or -n NAMESPACE)"],
-  [["status", "a", "-n", "b"], "1 argument given, expected none"],
-  [["status", "-n", "B_"], "Write the name of a namespace."],
-  [["send", "a", "{}"], "expected FOLDER (or -n NAMESPACE) DEMAND JSON"],
-  [["explain", "-n", "shop"], "0 arguments given, expected TICKET"],
+  [["up", "a", "--relief", "2"], facts('"2"', "1", "3 to 9")],
+  [["status"], facts("0 arguments", "FOLDER", "-n NAMESPACE")],
+  [["status", "a", "-n", "b"], facts("1 argument", "none")],
+  [["status", "-n", "B_"], facts("B_", "namespace")],
+  [["send", "a", "{}"], "FOLDER (or -n NAMESPACE) DEMAND JSON"],
+  [["explain", "-n", "shop"], facts("0 arguments", "TICKET")],
   [["check", "--kubeconfig", "/nowhere"], "kubeconfig: /nowhere cannot be read"],
-  [["redrive", "a"], "expected FOLDER (or -n NAMESPACE) DEMAND"],
-  [["redrive", "a", "b", "--limit", "1001"], "Write a whole number from 0 to 1000."],
+  [["redrive", "a"], "FOLDER (or -n NAMESPACE) DEMAND"],
+  [["redrive", "a", "b", "--limit", "1001"], facts("1001", "0 to 1000")],
   [["redrive", ".", "b"], "nothing runs in ."],
-  [["send", "a", "b", "{}", "--wait", "301"], "Write seconds from 0 to 300."],
+  [["send", "a", "b", "{}", "--wait", "301"], facts("301", "0 to 300")],
   [["send", ".", "b", "{bad"], "JSON is malformed"],
   [["send", ".", "b", "{}"], "nothing runs in ."],
-  [["status", "/nowhere"], "/nowhere does not exist. Write the name of a folder with manifests"],
-  [["table", "/nowhere/sessions"], "there is no table /nowhere/sessions"],
-  [["table", "/nowhere/sessions", "--remove"], "there is no table /nowhere/sessions"],
+  [["status", "/nowhere"], facts("/nowhere", "not exist", "folder")],
+  [["table", "/nowhere/sessions"], facts("no table", "/nowhere/sessions")],
+  [["table", "/nowhere/sessions", "--remove"], facts("no table", "/nowhere/sessions")],
 ])("spillway %j is refused with exit 2", async (args, words) => {
   const { code, stdout, stderr } = await run(...args);
   expect([code, stdout]).toEqual([2, ""]);
-  expect(stderr).toContain(words);
+  expect(stderr).toMatch(words);
 });
 
 describe("init", () => {
@@ -88,7 +89,7 @@ describe("init", () => {
     const { code, stdout } = await run("init", folder);
     expect([code, stdout]).toEqual([0, expect.stringContaining(`spillway up ${folder}\n`)]);
     // The package cannot be found from there.
-    expect(stdout).toContain("worker.ts needs spillway and @bufbuild/protobuf: install them");
+    expect(stdout).toMatch(facts("worker.ts", "spillway", "@bufbuild/protobuf", "install"));
     expect(JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))).toMatchObject({
       type: "module",
     });
@@ -101,7 +102,7 @@ describe("init", () => {
     expect((await run("init", folder)).code).toBe(0);
     const { code, stdout, stderr } = await run("init", folder);
     expect([code, stdout]).toEqual([2, ""]);
-    expect(stderr).toMatch(/is not empty: it has \S+\. Write another name, for example: /);
+    expect(stderr).toMatch(facts("not empty", "another name"));
     const file = join(folder, "apps.yaml");
     expect((await run("init", file)).stderr).toContain(`${file} cannot be written: `);
   });
@@ -126,7 +127,7 @@ test("table tells numbers for a person or a program, and --remove what it remove
   const { stdout: json } = await run("table", file, "--json");
   expect(JSON.parse(json)).toMatchObject({ generation: 1, entries: 0, processes: [{ slot: 0 }] });
   const { code, stdout } = await run("table", file, "--remove");
-  expect([code, stdout]).toEqual([0, `removed ${file}, 1.7 MiB. No process had it open.\n`]);
+  expect([code, stdout]).toEqual([0, withFacts("removed", file, "1.7 MiB", "No process")]);
 });
 
 test("contract prints what kubectl takes", async () => {

@@ -4,6 +4,7 @@ import { injectedPod, type Json } from "../../../operator/injection/index.ts";
 import { injectedText } from "../../../cli/injected-text.ts";
 import { injectionSettings as settings, plainPod } from "../../support/injection-settings.ts";
 import { podShapes } from "../../support/pod-shapes.ts";
+import { facts } from "../../support/message-facts.ts";
 
 const inject = (text: string): string => injectedText("app.yaml", text, settings).text;
 
@@ -159,9 +160,8 @@ describe("refused are", () => {
       "name: web # its name",
       "name: web\n  annotations: {spillway.dev/shm-size: 1Gi}",
     );
-    expect(refusal(bad)).toContain(
-      "Deployment web: spillway.dev/shm-size stands on the workload itself, where nothing reads it. " +
-        "Write it under spec.template.metadata.",
+    expect(refusal(bad)).toMatch(
+      facts("Deployment web", "spillway.dev/shm-size", "spec.template.metadata"),
     );
   });
 

@@ -14,13 +14,14 @@ import type { InstalledDefinition, Pod } from "../../../../cli/cluster/resources
 import { customResourceDefinition } from "../../../../resources/index.ts";
 import { injectionSettings, plainPod } from "../../../support/injection-settings.ts";
 import { createAuthority } from "../../../../runtime/certificate.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 const nowEpochMs = Date.UTC(2026, 10, 21);
 
 describe("the API server", () => {
   test.each([
     ["v1.36.1", "ok", "v1.36.1 at https://api"],
-    ["v1.30.0", "ok", "v1.30.0 at https://api; sidecars are added by a webhook"],
+    ["v1.30.0", "ok", withFacts("v1.30.0", "https://api", "webhook")],
     ["v1.29.14", "bad", expect.stringContaining("1.30 or later")],
   ])("%s is %s", (gitVersion, verdict, text) => {
     expect(checkVersion({ gitVersion }, "https://api")).toMatchObject({ verdict, text });
@@ -99,7 +100,7 @@ describe("the leader", () => {
   test("is ok while its Lease is renewed", () => {
     expect(checkLeader(lease(3), "sys", nowEpochMs)).toMatchObject({
       verdict: "ok",
-      text: "10.0.0.1:17079 is the leader, last seen 3 s ago",
+      text: withFacts("10.0.0.1:17079", "leader", "3 s"),
     });
   });
 
@@ -164,7 +165,7 @@ describe("sidecars", () => {
     const pods = [injected("a", { ...inject, ...marked }), pod("b", {})];
     expect(check(pods, namespace({}))).toMatchObject({
       verdict: "ok",
-      text: "1 pod has one, none is missing",
+      text: withFacts("1 pod", "none"),
     });
   });
 

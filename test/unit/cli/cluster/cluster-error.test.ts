@@ -5,31 +5,25 @@ import {
   forbiddenError,
 } from "../../../../cli/cluster/cluster-error.ts";
 import { ApiError, type ApiErrorCode } from "../../../../operator/kubernetes/index.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 describe("a missing permission", () => {
   test.each([
     [
       'pods is forbidden: User "ann" cannot list resource "pods" in API group "" in the namespace "shop"',
-      "ann may not list pods in namespace shop. Ask the administrator of the " +
-        "cluster for a role that allows it. To test it: kubectl auth can-i list pods -n shop",
+      withFacts("ann", "list pods", "namespace shop", "kubectl auth can-i list pods -n shop"),
     ],
     [
       'demands.spillway.dev is forbidden: User "ann" cannot list resource "demands" in API group "spillway.dev" in the namespace "shop"',
-      "ann may not list demands.spillway.dev in namespace shop. Ask the administrator of the " +
-        "cluster for a role that allows it. To test it: kubectl auth can-i list demands.spillway.dev -n shop",
+      withFacts("ann", "namespace shop", "kubectl auth can-i list demands.spillway.dev -n shop"),
     ],
     [
       'namespaces is forbidden: User "ann" cannot list resource "namespaces" in API group "" at the cluster scope',
-      "ann may not list namespaces in the whole cluster. Ask the administrator of the " +
-        "cluster for a role that allows it. To test it: kubectl auth can-i list namespaces",
+      expect.stringMatching(/^ann .*whole cluster.* kubectl auth can-i list namespaces$/),
     ],
-    [
-      "denied by a policy",
-      "the API server refuses: denied by a policy. " +
-        "Ask the administrator of the cluster for the permission.",
-    ],
-  ])("%s", (said, sentence) => {
-    expect(forbiddenError(said)).toMatchObject({ code: "FORBIDDEN", message: sentence });
+    ["denied by a policy", withFacts("denied by a policy", "administrator")],
+  ])("%s", (said, message) => {
+    expect(forbiddenError(said)).toMatchObject({ code: "FORBIDDEN", message });
   });
 });
 

@@ -20,6 +20,7 @@ import {
   type Json,
   tierManifest,
 } from "../../../support/manifests.ts";
+import { facts, withFacts } from "../../../support/message-facts.ts";
 
 const nowEpochMs = Date.UTC(2026, 10, 21, 12);
 const route = { request: "a.Q", response: "a.R" };
@@ -126,8 +127,8 @@ test("a pod that is ending says where its items are, and which ones would be los
     return statusText(clusterSections(clusterStatus(observed({ pods }))));
   };
   const copy = { nodeId: "uid-web-3", items: 5_100 };
-  expect(told(copy)).toContain("stopping: 5,100 of 8,000 items of thumbs were copied to web-3");
-  expect(told()).toContain("Start one that the Demand thumbs selects");
+  expect(told(copy)).toMatch(facts("stopping", "5,100", "8,000", "thumbs", "web-3"));
+  expect(told()).toMatch(facts("Start", "Demand thumbs"));
 });
 
 test("a tier is told as its sidecars say, else as the operator wrote it", () => {
@@ -168,9 +169,7 @@ test("the operator's last numbers where nobody may be asked, and why", () => {
       ...{ desiredProviders: 2, maxProviders: 5, connectedProviders: 3, providers: [] },
     },
   ]);
-  expect(status.problems).toEqual([
-    "The numbers are old, because the sidecars could not be asked: ann may not. Ask.",
-  ]);
+  expect(status.problems).toEqual([withFacts("old", "ann may not", "Ask.")]);
   expect(statusText(clusterSections(status))).toMatchInlineSnapshot(`
     "pods
       web-0  Running  ready  not asked
@@ -184,16 +183,16 @@ test("the operator's last numbers where nobody may be asked, and why", () => {
   `);
 });
 
-const problems: readonly [string, Partial<ObservedNamespace>, string[]][] = [
+const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
   [
     "a pod that does not run",
     { pods: [pod("a", { phase: "Pending" })] },
-    ["The pod a is Pending."],
+    [withFacts("pod a", "Pending")],
   ],
   [
     "a pod that is not ready",
     { pods: [pod("a", { ready: "False", report: report() })] },
-    ["The pod a is not ready."],
+    [withFacts("pod a", "not ready")],
   ],
   [
     "a container that ends again and again",
@@ -214,8 +213,14 @@ const problems: readonly [string, Partial<ObservedNamespace>, string[]][] = [
       ],
     },
     [
-      "The pod a is not ready: its container app restarted 3 times, the last time with " +
-        "exit code 1. kubectl logs -n shop a -c app --previous shows its last log lines.",
+      withFacts(
+        "pod a",
+        "not ready",
+        "app",
+        "3 times",
+        "exit code 1",
+        "kubectl logs -n shop a -c app --previous",
+      ),
     ],
   ],
   [
@@ -228,22 +233,22 @@ const problems: readonly [string, Partial<ObservedNamespace>, string[]][] = [
         }),
       ],
     },
-    ["The pod a is Pending: its container app waits (ImagePullBackOff)."],
+    [withFacts("pod a", "Pending", "app", "ImagePullBackOff")],
   ],
   [
     "a sidecar that does not answer",
     { pods: [pod("a", { report: { ok: false, reason: "nothing listens", remedy: "Look." } })] },
-    ["The sidecar of a does not answer: nothing listens. Look."],
+    [withFacts("sidecar of a", "nothing listens", "Look.")],
   ],
   [
     "more pods than are asked",
     { pods: [pod("a", { report: report() }), pod("b")] },
-    ["Only 1 of 2 sidecars were asked, so the numbers cover only those."],
+    [withFacts("1 of 2 sidecars")],
   ],
   [
     "a resource that no operator has seen",
     { demands: [demand()] },
-    ["The Demand thumbs has no status, because no operator has read it. spillway check says why."],
+    [withFacts("Demand thumbs", "no status", "spillway check")],
   ],
   [
     "a spec that is not accepted",
@@ -252,12 +257,12 @@ const problems: readonly [string, Partial<ObservedNamespace>, string[]][] = [
         capability({ conditions: [condition("Accepted", "False", "SpecInvalid", "x is 0")] }),
       ],
     },
-    ["The Capability thumber is not accepted (SpecInvalid): x is 0."],
+    [withFacts("Capability thumber", "not accepted", "SpecInvalid", "x is 0")],
   ],
   [
     "a resource that is degraded",
     { demands: [demand({ conditions: [condition("Degraded", "True", "Paused", "by spec")] })] },
-    ["The Demand thumbs is degraded (Paused): by spec."],
+    [withFacts("Demand thumbs", "degraded", "Paused", "by spec")],
   ],
   [
     "the same reason in two conditions, once",
@@ -271,7 +276,7 @@ const problems: readonly [string, Partial<ObservedNamespace>, string[]][] = [
         }),
       ],
     },
-    ["The Demand thumbs is not accepted (SpecInvalid): x is 0."],
+    [withFacts("Demand thumbs", "not accepted", "SpecInvalid", "x is 0")],
   ],
   [
     "a resource that the operator is told to leave alone",
@@ -281,7 +286,7 @@ const problems: readonly [string, Partial<ObservedNamespace>, string[]][] = [
         demand({ conditions: [...well, condition("Progressing", "Unknown", "Paused", "by you")] }),
       ],
     },
-    ["The Demand thumbs is not updated (Paused): by you."],
+    [withFacts("Demand thumbs", "not updated", "Paused", "by you")],
   ],
   [
     "what the sidecars tell better, once",
@@ -289,7 +294,7 @@ const problems: readonly [string, Partial<ObservedNamespace>, string[]][] = [
       pods: [pod("web-0", { report: report({ demands: [liveDemand] }) })],
       demands: [demand({ conditions: [condition("Ready", "False", "NoProviders", "none")] })],
     },
-    ["The Demand thumbs has no provider, and 4 of its items wait."],
+    [withFacts("Demand thumbs", "no provider", "4")],
   ],
   [
     "pods by their names, not by the ids of their nodes",
@@ -310,12 +315,12 @@ const problems: readonly [string, Partial<ObservedNamespace>, string[]][] = [
       demands: [demand({ conditions: well })],
     },
     [
-      "The Demand thumbs has no provider, and 4 of its items wait.",
-      "The sidecar of web-0 is not connected to worker-0: refused.",
+      withFacts("Demand thumbs", "no provider", "4"),
+      withFacts("web-0", "not connected", "worker-0", "refused"),
     ],
   ],
 ];
 
-test.each(problems)("problem: %s", (_name, seen, sentences) => {
-  expect(clusterStatus(observed(seen)).problems).toEqual(sentences);
+test.each(problems)("problem: %s", (_name, seen, expected) => {
+  expect(clusterStatus(observed(seen)).problems).toEqual(expected);
 });

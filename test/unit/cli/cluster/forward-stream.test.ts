@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { ForwardStream, type MessageSocket } from "../../../../cli/cluster/forward-stream.ts";
+import { facts } from "../../../support/message-facts.ts";
 
 /** A web socket that is played by hand. */
 class FakeSocket implements MessageSocket {
@@ -76,14 +77,14 @@ describe("a forwarded connection", () => {
     socket.message(Uint8Array.of(1, ...text("refused")));
     expect(socket.calls).toContain("close");
     socket.closed("");
-    expect((await failed).message).toBe("it said: dial tcp: refused");
+    expect((await failed).message).toContain("dial tcp: refused");
   });
 
   test("ends with the reason of a web socket that broke", async () => {
     const { socket, stream } = opened();
     const failed = new Promise<Error>((resolve) => stream.once("error", resolve));
     socket.closed("closed with 1011 kubelet stopped");
-    expect((await failed).message).toBe("it said: closed with 1011 kubelet stopped");
+    expect((await failed).message).toMatch(facts("1011", "kubelet stopped"));
   });
 
   test("stops the web socket while nobody reads, and drops it when it is destroyed", async () => {

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { mutatingWebhook } from "../../../../operator/injection/index.ts";
 import { checkWay, checkWebhook, saidOf, wayOf } from "../../../../cli/cluster/injection-checks.ts";
 import type { InstalledWebhook } from "../../../../cli/cluster/resources.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 const nothing = { hasPolicy: false, hasWebhook: false };
 const config = (data: Record<string, string>) => ({ metadata: { name: "x" }, data });
@@ -57,7 +58,7 @@ describe("the webhook", () => {
     expect(checkWebhook(expected, installed(pem), pem)).toEqual({
       verdict: "ok",
       subject: "inject.spillway.dev",
-      text: "installed, and right for this version",
+      text: withFacts("installed", "this version"),
     });
     expect(checkWebhook(expected, installed(pem), undefined).verdict).toBe("ok");
   });

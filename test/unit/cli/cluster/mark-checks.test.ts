@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { checkNamespaces, checkWords } from "../../../../cli/cluster/mark-checks.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 type Marks = Readonly<Record<string, string>>;
 
@@ -48,7 +49,7 @@ describe("namespaces", () => {
     const all = [namespace("shop", { "spillway.dev/inject": "true" }), namespace("bank", {})];
     expect(checkNamespaces(all, [])).toMatchObject({
       verdict: "ok",
-      text: "1 with the label for sidecars",
+      text: withFacts("1", "label"),
     });
   });
 

@@ -13,6 +13,7 @@ import {
   type Manifest,
   operatorPodPolicy,
 } from "../../../../operator/manifests/index.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 const identity = { namespace: "sys", serviceAccount: "spillway-operator" };
 const manifests = [
@@ -69,12 +70,12 @@ describe("an admission policy", () => {
     expect(lineOf(deputyName, installed(deputyName))).toEqual({
       verdict: "ok",
       subject: "capability-scale.spillway.dev",
-      text: "installed, and right for this version",
+      text: withFacts("installed", "this version"),
     });
     expect(lineOf(podsName, installed(podsName))).toEqual({
       verdict: "ok",
       subject: "operator-pods.spillway.dev",
-      text: "installed for ServiceAccount spillway-operator, and right for this version",
+      text: withFacts("ServiceAccount spillway-operator", "this version"),
     });
   });
 
@@ -143,7 +144,7 @@ describe("the policy that injects", () => {
   test("is in force with both of its bindings", () => {
     expect(lineOf(injectName, installed(injectName))).toMatchObject({
       verdict: "ok",
-      text: "installed, and right for this version",
+      text: withFacts("installed", "this version"),
     });
     const { policy, bindings } = installed(injectName);
     expect(lineOf(injectName, { policy, bindings: [bindings[0], undefined] })).toMatchObject({

@@ -7,6 +7,7 @@ import { openForward } from "../../../../cli/cluster/port-forward.ts";
 import type { Answer, Call } from "../../../../cli/inspect/index.ts";
 import type { Credentials } from "../../../../operator/kubernetes/index.ts";
 import { FakeKubelet } from "../../../support/fake-kubelet.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 const get: Call = { method: "GET", path: "/v1/demands?limit=2", timeoutMs: 5_000 };
 let kubelet: FakeKubelet;
@@ -84,7 +85,7 @@ describe("a call through a port forward", () => {
     kubelet.opsPorts.set("shop/web-0", (silent.address() as AddressInfo).port);
     expect(await call({ ...get, timeoutMs: 100 })).toEqual({
       ok: false,
-      reason: "no answer within 100 ms",
+      reason: withFacts("no answer", "100 ms"),
     });
     silent.closeAllConnections();
     silent.close();
@@ -93,13 +94,13 @@ describe("a call through a port forward", () => {
   test("says that the pod is gone", async () => {
     const body = JSON.stringify({ kind: "Status", message: 'pods "web-0" not found' });
     kubelet.refused.set("shop/web-0", { status: 404, body });
-    expect(await call()).toMatchObject({ ok: false, reason: "pod web-0 no longer exists" });
+    expect(await call()).toMatchObject({ ok: false, reason: withFacts("web-0", "no longer") });
   });
 
   test("quotes what else the API server says of the pod", async () => {
     const body = JSON.stringify({ message: "pod web-0 does not have a host assigned" });
     kubelet.refused.set("shop/web-0", { status: 400, body });
-    const reason = "the port forward to pod web-0 failed: pod web-0 does not have a host assigned";
+    const reason = withFacts("port forward", "web-0", "pod web-0 does not have a host assigned");
     expect(await call()).toMatchObject({ ok: false, reason });
     kubelet.refused.set("shop/web-0", { status: 502, body: "" });
     expect(await call()).toMatchObject({ ok: false, reason: expect.stringMatching(/status 502$/) });

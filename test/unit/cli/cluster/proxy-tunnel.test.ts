@@ -10,6 +10,7 @@ import type { Answer } from "../../../../cli/inspect/index.ts";
 import type { Credentials, TlsOptions } from "../../../../operator/kubernetes/index.ts";
 import { ConnectProxy, type ConnectProxyOptions } from "../../../support/connect-proxy.ts";
 import { FakeKubelet } from "../../../support/fake-kubelet.ts";
+import { facts, withFacts } from "../../../support/message-facts.ts";
 
 const name = "api.cluster.internal";
 const target = { namespace: "shop", pod: "web-0", port: 17_080 };
@@ -37,7 +38,7 @@ function call(over: Partial<Credentials>, tls: TlsOptions = {}): Promise<Answer>
   return callPod(() => openForward(credentials, target), asked);
 }
 
-const gone = { ok: false, reason: "pod web-0 no longer exists" };
+const gone = { ok: false, reason: withFacts("web-0", "no longer") };
 
 test("a port forward goes through the proxy, which finds the server's name", async () => {
   const { port } = await apiServer(false);
@@ -67,7 +68,7 @@ test("user and password of the address are shown to the proxy, and never told", 
   const at = `127.0.0.1:${proxy.port}`;
   expect(await call({ server, proxy: `http://ann:p%40ss@${at}` })).toMatchObject(gone);
   const refused = await call({ server, proxy: `http://ann:wrong@${at}` }).catch(String);
-  expect(refused).toContain(`the proxy ${at} refuses to connect to 127.0.0.1:${port}: 407`);
+  expect(refused).toMatch(facts(`proxy ${at}`, `127.0.0.1:${port}`, "407"));
   expect(refused).not.toContain("wrong");
 });
 

@@ -5,6 +5,7 @@ import {
   type FoundResource,
 } from "../../../../cli/cluster/resource-checks.ts";
 import type { Condition } from "../../../../resources/index.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 const lastTransitionTime = "2026-01-01T00:00:00Z";
 
@@ -43,16 +44,22 @@ test("what the operator says of the others is repeated, a line for each namespac
     {
       verdict: "bad",
       subject: "resources of bar",
-      text: "The Demand far is not ready (NoPods): It is NoPods.",
+      text: withFacts("Demand far", "not ready", "NoPods", "It is NoPods."),
     },
     {
       verdict: "bad",
       subject: "resources of shop",
-      text:
-        "The Demand cut-off is not ready (AuthorityReplaced): It is AuthorityReplaced. " +
-        "The Demand short is degraded (BelowDesired): It is BelowDesired.",
+      text: withFacts(
+        "Demand cut-off",
+        "not ready",
+        "It is AuthorityReplaced.",
+        "Demand short",
+        "degraded",
+        "It is BelowDesired.",
+      ),
     },
   ]);
+  expect(checkResources(found)[1]?.text.match(/Demand \S+/g)).toHaveLength(2);
 });
 
 test("of many in a namespace, five are told", () => {

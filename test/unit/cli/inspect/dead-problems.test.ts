@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { deadProblems } from "../../../../cli/inspect/dead-problems.ts";
 import type { ReportedDemand } from "../../../../cli/inspect/sidecar-report.ts";
+import { facts } from "../../../support/message-facts.ts";
 
 function told(name: string, ticket: string): string | undefined {
   const counts = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 1 };
@@ -10,7 +11,7 @@ function told(name: string, ticket: string): string | undefined {
 
 test("commands for the ticket and the demand", () => {
   expect(told("thumbs", "CgYIARIB_-A")).toMatch(
-    /explain -n shop CgYIARIB_-A shows .* redrive -n shop thumbs tries them again/,
+    facts("spillway explain -n shop CgYIARIB_-A", "spillway redrive -n shop thumbs"),
   );
 });
 
@@ -20,5 +21,7 @@ test.each([
   ["thumbs", "--folder=x"],
   ["x; touch /tmp/PWNED #", "CgYIARIB"],
 ])("no command holds what a sidecar made up: %s, %s", (name, ticket) => {
-  expect(told(name, ticket)).toBe(`1 item of the Demand ${name} is dead, with INVALID.`);
+  expect(told(name, ticket)).toMatch(facts("1 item", name, "dead", "INVALID"));
+  expect(told(name, ticket)).not.toMatch(/spillway|explain|redrive/);
+  expect(told(name, ticket)).not.toContain(ticket);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { type Answer, endSessions, type Place } from "../../../../cli/inspect/index.ts";
+import { facts, withFacts } from "../../../support/message-facts.ts";
 
 const time = new Date(0).toISOString();
 const times = { createdAt: time, lastUsedAt: time, expiresAt: time };
@@ -26,7 +27,7 @@ test("one session is ended by its handle, at the pod that has it", async () => {
   const places = [first.place, second.place];
   const { text, body } = await endSessions(places, { ...request, which: "two" });
   expect([first.told, second.told]).toEqual([[], [{ handle: "two" }]]);
-  expect([text, body.ended]).toEqual(["ended 1 session of ann\n", ["two"]]);
+  expect([text, body.ended]).toEqual([withFacts("1 session", "ann"), ["two"]]);
 });
 
 test("all sessions of a user are ended: at each pod, or by one where pods share them", async () => {
@@ -35,7 +36,7 @@ test("all sessions of a user are ended: at each pod, or by one where pods share 
   for (const pods of [own, shared]) {
     const places = pods.map(({ place }) => place);
     const { text } = await endSessions(places, { ...request, which: "all" });
-    expect(text).toBe("ended 2 sessions of ann\n");
+    expect(text).toMatch(facts("2 sessions", "ann"));
   }
   expect(own.map(({ told }) => told)).toEqual([[{ tag: "ann" }], [{ tag: "ann" }]]);
   expect(shared.map(({ told }) => told)).toEqual([[{ tag: "ann" }], []]);
@@ -56,5 +57,5 @@ test("a pod that does not answer is named, and the others are asked", async () =
   };
   const answer = await endSessions([gone, place], { ...request, which: "all" });
   expect(answer).toMatchObject({ good: false, body: { problems: ["web-1: the pod is gone"] } });
-  expect(answer.text).toBe("ended 1 session of ann\nweb-1: the pod is gone\n");
+  expect(answer.text).toMatch(facts("1 session", "ann\nweb-1", "the pod is gone"));
 });

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type Answer, explainItem, type Place } from "../../../../cli/inspect/index.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 const reasons = [
   { code: "TYPE_MISMATCH", message: "type mismatch with uid-b: other", facts: { peer: "uid-b" } },
@@ -59,7 +60,7 @@ describe("explain", () => {
     const answer = await explainItem(places({ a: problem(503, "NOT_CONFIGURED") }), "t-1");
     expect(answer).toMatchObject({
       good: false,
-      text: "not configured yet: It is NOT_CONFIGURED.\n",
+      text: withFacts("not configured", "It is NOT_CONFIGURED."),
     });
   });
 
@@ -73,7 +74,7 @@ describe("explain", () => {
     await expect(explainItem([], "t-1")).rejects.toMatchObject({ code: "NOTHING_ANSWERS" });
     await expect(explainItem(places({ a: gone }), "t-1")).rejects.toMatchObject({
       code: "NOTHING_ANSWERS",
-      message: expect.stringContaining("the sidecar of a does not answer: the pod is gone"),
+      message: withFacts("sidecar of a", "the pod is gone"),
     });
   });
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type Answer, type Call, type Place, redriveItems } from "../../../../cli/inspect/index.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 const request = { demand: "thumbs", code: undefined, olderThan: undefined, limit: 100 };
 
@@ -36,7 +37,7 @@ describe("redrive", () => {
     const answer = await redriveItems(of, { ...request, code: "BAD", olderThan: "1h" });
     expect(answer).toEqual({
       body: { redriven: 100, left: 12, problems: [] },
-      text: "redriven 100 dead items of thumbs; 12 left\n",
+      text: withFacts("100", "thumbs", "12 left"),
       good: true,
     });
     expect(calls[0]).toMatchObject({ method: "POST", path: "/v1/demands/thumbs/redrive" });

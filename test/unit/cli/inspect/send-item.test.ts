@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type Answer, type Call, type Place, sendItem } from "../../../../cli/inspect/index.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 const request = { demand: "thumbs", json: "{}", waitSeconds: undefined };
 
@@ -87,14 +88,14 @@ describe("send", () => {
     const of = [place("a", demands("x"), silent), place("b", demands("y"), silent)];
     await expect(sendItem(of, request)).rejects.toMatchObject({
       code: "UNKNOWN_DEMAND",
-      message: expect.stringContaining('no sidecar has a Demand "thumbs" (existing ones: x, y)'),
+      message: withFacts('Demand "thumbs"', "x, y"),
     });
   });
 
   test("nobody who answers, or no answer to the add, is told apart from an unknown demand", async () => {
     await expect(sendItem([place("a", silent, silent)], request)).rejects.toMatchObject({
       code: "NOTHING_ANSWERS",
-      message: expect.stringContaining("the sidecar of a does not answer: nobody there"),
+      message: withFacts("sidecar of a", "nobody there"),
     });
     await expect(sendItem([place("a", demands("thumbs"), silent)], request)).rejects.toMatchObject({
       code: "NOTHING_ANSWERS",

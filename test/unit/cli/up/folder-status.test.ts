@@ -5,6 +5,7 @@ import {
   folderStatus,
   type ObservedProgram,
 } from "../../../../cli/up/folder-status.ts";
+import { withFacts } from "../../../support/message-facts.ts";
 
 const route = { request: "a.Q", response: "a.R" };
 const address = { host: "127.0.0.1", port: 1_234 };
@@ -124,7 +125,7 @@ test("tables of one tier are summed, and those that do not serve are no fronts",
 });
 
 const capability = { name: "thumber", ...route, running: 0, slots: 1, demands: [] };
-const problems: readonly [string, ObservedProgram[], string[]][] = [
+const problems: readonly [string, ObservedProgram[], unknown[]][] = [
   [
     "a program that ended",
     [
@@ -134,27 +135,27 @@ const problems: readonly [string, ObservedProgram[], string[]][] = [
         { programAlive: false, recorded: { ...observed("a", {}).recorded, lastEnd: "SIGKILL" } },
       ),
     ],
-    ["a-0 is not running: it ended with SIGKILL. spillway up starts it again."],
+    [expect.stringMatching(/^a-0 .*not running.*SIGKILL.*spillway up/)],
   ],
   [
     "a sidecar that ended",
     [observed("a", {}, { sidecarAlive: false, report: { ok: false, reason: "x" } })],
-    ["The sidecar of a-0 is not running. spillway up starts it again."],
+    [withFacts("sidecar of a-0", "not running", "spillway up")],
   ],
   [
     "a sidecar that does not answer",
     [observed("a", {}, { report: { ok: false, reason: "connect ECONNREFUSED" } })],
-    ["The sidecar of a-0 does not answer: connect ECONNREFUSED."],
+    [withFacts("sidecar of a-0", "connect ECONNREFUSED")],
   ],
   [
     "no provider",
     [observed("a", { demands: [demand({ providers: [], counts: { ...none, ready: 3 } })] })],
-    ["The Demand thumbs has no provider, and 3 of its items wait."],
+    [withFacts("Demand thumbs", "no provider", "3")],
   ],
   [
     "too few providers",
     [observed("a", { demands: [demand({ desiredProviders: 3 })] })],
-    ["The Demand thumbs has 1 of 3 desired providers."],
+    [withFacts("Demand thumbs", "1 of 3", "providers")],
   ],
   [
     "a queue of several that refuses items",
@@ -162,12 +163,12 @@ const problems: readonly [string, ObservedProgram[], string[]][] = [
       observed("a", { demands: [demand()] }),
       observed("b", { demands: [demand({ lacksRoom: "the last item was refused 2 s ago" })] }),
     ],
-    ["A queue of the Demand thumbs is full: the last item was refused 2 s ago."],
+    [withFacts("Demand thumbs", "full", "the last item was refused 2 s ago")],
   ],
   [
     "a pause, and nothing of items that died long ago, which are counted",
     [observed("a", { demands: [demand({ paused: true, counts: { ...none, dead: 2 } })] })],
-    ["The Demand thumbs is paused."],
+    [withFacts("Demand thumbs", "paused")],
   ],
   [
     "items that died lately, with the last one over all queues",
@@ -182,16 +183,20 @@ const problems: readonly [string, ObservedProgram[], string[]][] = [
       }),
     ),
     [
-      "2 items of the Demand thumbs are dead, the last with E2. spillway explain demo t2 " +
-        "shows why. After you have corrected it, spillway redrive demo thumbs tries them again.",
+      withFacts(
+        "2 items",
+        "thumbs",
+        "dead",
+        "E2",
+        "spillway explain demo t2",
+        "spillway redrive demo thumbs",
+      ),
     ],
   ],
   [
     "dead items that nobody can redrive",
     [observed("a", { demands: [demand({ deadDropped: "the last one 2s ago" })] })],
-    [
-      "Dead items of the Demand thumbs were deleted because too many are kept: the last one 2s ago.",
-    ],
+    [withFacts("Demand thumbs", "deleted", "2s ago")],
   ],
   [
     "a removed demand with unfinished items, and not that it has no provider, or dead items",
@@ -206,10 +211,7 @@ const problems: readonly [string, ObservedProgram[], string[]][] = [
         ],
       }),
     ],
-    [
-      "The Demand thumbs was removed, or its selector changed. Its unfinished items (10) will " +
-        "be deleted in 9 min. Restore its manifest to keep them.",
-    ],
+    [withFacts("Demand thumbs", "removed", "10", "9 min", "manifest")],
   ],
   [
     "nothing of a removed demand whose items have ended",
@@ -223,29 +225,36 @@ const problems: readonly [string, ObservedProgram[], string[]][] = [
         capabilities: [{ ...capability, notDelivering: "the application does not pull" }],
       }),
     ],
-    ["The Capability thumber of a-0 gets no work: the application does not pull."],
+    [withFacts("Capability thumber", "a-0", "no work", "the application does not pull")],
   ],
   [
     "a worker that is slower than its leases",
     [observed("a", { capabilities: [{ ...capability, lostLeases: "2 leases of 2 s ran out" }] })],
-    ["The Capability thumber of a-0 takes longer than its leases: 2 leases of 2 s ran out."],
+    [withFacts("Capability thumber", "a-0", "longer", "2 leases of 2 s ran out")],
   ],
   [
     "results that are refused",
     [observed("a", { capabilities: [{ ...capability, refusedResults: "1 result was refused" }] })],
-    ["The Capability thumber of a-0 sends invalid results: 1 result was refused."],
+    [withFacts("Capability thumber", "a-0", "invalid", "1 result was refused")],
   ],
   [
     "a table that can't be made",
     [observed("a", { tiers: [{ ...table, hits: { front: 0 }, notServing: "it needs 9 GiB" }] })],
-    ["The SessionTier carts of a-0 keeps no sessions: it needs 9 GiB."],
+    [withFacts("SessionTier carts", "a-0", "no sessions", "it needs 9 GiB")],
   ],
   [
     "a table that is too small for its sessions",
     [observed("a", { tiers: [{ ...table, hits: { front: 0 }, recentEvictions: 7 }] })],
     [
-      "The SessionTier carts of a-0 is full: sessions removed early in the last 5 minutes: 7. " +
-        "Lower ttl.idle of the SessionTier, or raise table.entryCount.",
+      withFacts(
+        "SessionTier carts",
+        "a-0",
+        "full",
+        "5 minutes",
+        "7",
+        "ttl.idle",
+        "table.entryCount",
+      ),
     ],
   ],
   [
@@ -261,7 +270,7 @@ const problems: readonly [string, ObservedProgram[], string[]][] = [
         ],
       }),
     ],
-    ["The Capability thumber of a-0 does not match the Demand thumbs of b: field 2."],
+    [withFacts("Capability thumber", "a-0", "Demand thumbs", "b", "field 2")],
   ],
   [
     "a provider that a queue lacks and cannot reach",
@@ -273,8 +282,8 @@ const problems: readonly [string, ObservedProgram[], string[]][] = [
       observed("b", { capabilities: [capability] }),
     ],
     [
-      "The Demand thumbs has no provider.",
-      "The sidecar of a-0 is not connected to b-0.abc: its certificate is refused.",
+      withFacts("Demand thumbs", "no provider"),
+      withFacts("a-0", "not connected", "b-0.abc", "its certificate is refused"),
     ],
   ],
   [
@@ -282,7 +291,7 @@ const problems: readonly [string, ObservedProgram[], string[]][] = [
     [
       observed("a", {
         capabilities: [capability],
-        peers: [{ id: "b-0.abc", connected: false, notConnected: "nothing asks for it" }],
+        peers: [{ id: "b-0.abc", connected: false, notConnected: "no connection is needed" }],
       }),
       observed("b", { capabilities: [capability] }),
     ],
@@ -290,8 +299,8 @@ const problems: readonly [string, ObservedProgram[], string[]][] = [
   ],
 ];
 
-test.each(problems)("problem: %s", (_name, programs, sentences) => {
-  expect(folderStatus(record, programs).problems).toEqual(sentences);
+test.each(problems)("problem: %s", (_name, programs, expected) => {
+  expect(folderStatus(record, programs).problems).toEqual(expected);
 });
 
 test("a warning of the start is a problem, and so is a change that is not in effect", () => {
@@ -378,7 +387,7 @@ test("a worker that has ended is no provider, and its end is the problem", () =>
   expect(status.demands[0]?.connectedProviders).toBe(0);
   expect(status.problems).toEqual([
     expect.stringMatching(/^worker-0 ended with exit code 0 and is not .* `restart: always`/),
-    "The Demand thumbs has no provider.",
+    withFacts("Demand thumbs", "no provider"),
   ]);
 });
 

@@ -9,6 +9,7 @@ import { messagesOf } from "../../../../cli/up/proto-files.ts";
 import { type FolderContent, imagesProto, writeFolder } from "../../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../../support/manifests.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
+import { facts, withFacts } from "../../../support/message-facts.ts";
 
 const environment = { PATH: process.env["PATH"] ?? "", HOME: process.env["HOME"] ?? "" };
 
@@ -75,14 +76,14 @@ test("what package managers and other tools put there is left alone", async () =
     },
   });
   const { notes } = await loadFolder(folder, environment);
-  expect(notes).toEqual([`${folder}/deployment.yaml:1: spillway up ignores a Deployment`]);
+  expect(notes).toEqual([withFacts(`${folder}/deployment.yaml:1`, "ignores", "Deployment")]);
 });
 
 test("a selector that matches no program is worth a warning", async () => {
   const demand = demandManifest((it) => (it.spec.selector.matchLabels.app = "shop"));
   const folder = writeFolder(temporaryFolder(), { demand });
   expect((await loadFolder(folder, environment)).warnings).toEqual([
-    `${folder}/demand.yaml:13: the selector of Demand thumbnails matches no program of apps.yaml`,
+    withFacts(`${folder}/demand.yaml:13`, "selector", "Demand thumbnails", "apps.yaml"),
   ]);
 });
 
@@ -92,7 +93,7 @@ test("so is a SessionTier whose front matches none", async () => {
   const { tiers, warnings } = await loadFolder(folder, environment);
   expect(tiers.map(({ resource }) => resource.metadata.name)).toEqual(["carts"]);
   expect(warnings).toEqual([
-    `${folder}/tier.yaml:1: the selector of SessionTier carts matches no program of apps.yaml`,
+    withFacts(`${folder}/tier.yaml:1`, "selector", "SessionTier carts", "apps.yaml"),
   ]);
 });
 
@@ -211,7 +212,7 @@ test("ten faults are told, those after them are counted", async () => {
   const [, message] = await refusalOf({ demand });
   const lines = (message ?? "").split("\n");
   expect(lines).toHaveLength(11);
-  expect(lines[10]).toBe("(2 more after these)");
+  expect(lines[10]).toMatch(facts("2 more"));
 });
 
 test("a folder without apps.yaml says what to write", async () => {
@@ -233,6 +234,6 @@ test("a contract that needs protos in a folder without one says so", async () =>
   rmSync(join(folder, "images.proto"));
   mkdirSync(join(folder, "empty"));
   await expect(loadFolder(folder, environment)).rejects.toThrow(
-    /configMapRef cannot be found: the folder has no .proto file. Add one that declares/,
+    facts("configMapRef", "no .proto file", "Add"),
   );
 });

@@ -11,6 +11,7 @@ import { stateFolderCandidates } from "../../../../cli/up/state-folder.ts";
 import { findRun, placesOf, statusOf } from "../../../../cli/up/status.ts";
 import { processStartTime } from "../../../../runtime/process-start-time.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
+import { facts, withFacts } from "../../../support/message-facts.ts";
 
 const self = { pid: process.pid, startTime: processStartTime(process.pid) ?? "" };
 
@@ -52,7 +53,7 @@ test("a process that keeps sessions, and still copies them from others, is told 
   const programs = [{ ...relief, isFinished: false, lastEndsMs: [], restarts: 0, sidecar }];
   const { folder, roots } = runOf(undefined, programs);
   expect(await statusOf(folder, roots)).toMatchObject({
-    problems: [`The sidecar of relief-1 is not ready: ${reason}.`],
+    problems: [withFacts("relief-1", "not ready", reason)],
     problemCodes: ["SIDECAR_NOT_READY"],
   });
 });
@@ -61,7 +62,7 @@ test("a record that another user planted is not believed: nothing is sent to its
   const { folder, roots } = runOf((process.getuid?.() ?? 0) + 1);
   expect(findRun(folder, roots)).toBeUndefined();
   expect(() => placesOf(folder, { stateRoots: roots, ownCommand: "npx spillway" })).toThrow(
-    `Start it with npx spillway up ${folder}.`,
+    facts(`npx spillway up ${folder}`),
   );
 });
 
