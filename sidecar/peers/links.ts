@@ -253,7 +253,7 @@ export class Links {
   refuse(link: LinkId, reason: string): void {
     const route = this.#links.get(link)?.route;
     if (route?.kind === "local") {
-      throw new Error(`the node does not understand itself: ${reason}`);
+      throw new Error(`the node refused its own message: ${reason}`);
     }
     route?.entry.session.close("MALFORMED", reason);
   }

@@ -284,7 +284,7 @@ export class Neighbourhood {
   #closeIdle(nodeId: NodeId): void {
     const session = this.#sessions.get(nodeId);
     if (session !== undefined && !this.links.inUse(session)) {
-      session.close("IDLE", "nothing is sent or wanted over this session");
+      session.close("IDLE", "the connection is not in use");
     }
   }
 
@@ -307,7 +307,7 @@ export class Neighbourhood {
     );
     const base = { id: neighbour.nodeId, addresses, sources: neighbour.sources };
     if (session === undefined) {
-      const notConnected = this.#whyNotConnected.get(neighbour.nodeId) ?? "nothing asks for it";
+      const notConnected = this.#whyNotConnected.get(neighbour.nodeId) ?? "no connection is needed";
       return { ...base, connected: false, notConnected };
     }
     const { laneCount, sentBytes, receivedBytes } = session.stats;

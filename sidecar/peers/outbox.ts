@@ -152,7 +152,7 @@ export class Outbox implements WaitingMessages {
 
   /** For the budget only. */
   revoke(): void {
-    this.#end(`takes next to nothing, and more than ${outboxBudgetBytes} bytes wait for all peers`);
+    this.#end(`reads too slowly, and more than ${outboxBudgetBytes} bytes wait for all peers`);
   }
 
   #end(what: string): void {
@@ -166,7 +166,7 @@ export class Outbox implements WaitingMessages {
     this.#stopWatch = this.#components.timers.after(nothingTakenMs, () => {
       if (this.#lines.size === 0) return;
       if (this.#takenBytes > before) this.#watch();
-      else this.#end(`has taken nothing for ${nothingTakenMs} ms`);
+      else this.#end(`has read nothing for ${nothingTakenMs} ms`);
     });
   }
 

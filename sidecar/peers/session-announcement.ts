@@ -57,7 +57,7 @@ export function readSessionAnnouncement(
   peer: PeerIdentity,
 ): SessionAnnouncement {
   if (bytes.length > maxAnnouncementBytes) {
-    const reason = `an announcement of ${bytes.length} bytes; at most ${maxAnnouncementBytes}`;
+    const reason = `the announcement has ${bytes.length} bytes; allowed: ${maxAnnouncementBytes}`;
     return { ok: false, code: "LIMIT_EXCEEDED", reason };
   }
   let announcement: Announcement;
@@ -65,7 +65,7 @@ export function readSessionAnnouncement(
     announcement = readMessage(AnnouncementSchema, bytes.slice());
   } catch (error) {
     const reason = errorText(error);
-    return { ok: false, code: "MALFORMED", reason: `no announcement: ${reason}` };
+    return { ok: false, code: "MALFORMED", reason: `the announcement cannot be read: ${reason}` };
   }
   const same =
     announcement.nodeId === peer.nodeId &&
@@ -78,7 +78,7 @@ export function readSessionAnnouncement(
   }
   const count = announcement.demands.length;
   if (count > maxAnnouncedDemands) {
-    const reason = `${String(count)} demands; at most ${String(maxAnnouncedDemands)}`;
+    const reason = `the announcement has ${count} Demands; allowed: ${maxAnnouncedDemands}`;
     return { ok: false, code: "LIMIT_EXCEEDED", reason };
   }
   if (!announcement.demands.every(({ name }) => isName(name))) {

@@ -125,7 +125,7 @@ export class OwnerHost {
       onMessage: (_link, bytes) => {
         const message = decodeToOwner(bytes);
         if (message === undefined) {
-          this.#components.links.refuse(link, "no request to a ring's owner");
+          this.#components.links.refuse(link, "the request to a ring's owner cannot be read");
           return;
         }
         this.#take({ nodeId, link }, message);

@@ -70,7 +70,7 @@ export class OwnerLinks {
         lost: () => lost?.(nodeId),
         message: (bytes) => {
           const message = decodeToAsker(bytes);
-          if (message === undefined) link.refuse("no answer of a ring's owner");
+          if (message === undefined) link.refuse("the answer of a ring's owner cannot be read");
           else answered(nodeId, message);
         },
       },

@@ -38,7 +38,7 @@ export class IncomingLink implements LinkOwner {
     const { links, demands } = this.#components;
     const decoded = decodeToDemand(message);
     if (!decoded.ok || decoded.value.kind.case !== "hello") {
-      links.refuse(link, decoded.ok ? "a link begins with Hello" : decoded.reason);
+      links.refuse(link, decoded.ok ? "a link must begin with Hello" : decoded.reason);
       return undefined;
     }
     const { demand } = decoded.value.kind.value;

@@ -139,11 +139,11 @@ export class AgentConnection {
     const { clusterId } = this.#security;
     const peer = peerOf(socket);
     if (peer?.clusterId !== clusterId) {
-      socket.destroy(new Error(`the agent is not of cluster ${clusterId}`));
+      socket.destroy(new Error(`the agent does not belong to cluster ${clusterId}`));
       return;
     }
     atCertificateEnd({ peer, socket, timers: this.#components.timers }, () => {
-      socket.destroy(new Error("the agent's certificate has ended"));
+      socket.destroy(new Error("the agent's certificate has expired"));
     });
     const reader = new PacketReader({
       packet: (bytes) => {
@@ -177,7 +177,7 @@ export class AgentConnection {
       return;
     }
     socket.destroy();
-    this.#tell(reason === "SILENT" ? "it gave no sign of life" : "it did not answer in time");
+    this.#tell(reason === "SILENT" ? "it stopped answering" : "it did not answer in time");
   }
 
   #lost(reason: string): void {

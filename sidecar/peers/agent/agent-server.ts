@@ -138,9 +138,9 @@ export class AgentServer {
     // A reset connection is an end like any other; without a listener it would end the process.
     socket.on("error", () => undefined);
     const peer = peerOf(socket);
-    if (peer === undefined) return this.#refuse("NO_NODE", socket, "it names no node");
+    if (peer === undefined) return this.#refuse("NO_NODE", socket, "its certificate names no node");
     if (peer.clusterId !== this.#security.clusterId) {
-      return this.#refuse("OTHER_CLUSTER", socket, `it is of cluster ${peer.clusterId}`);
+      return this.#refuse("OTHER_CLUSTER", socket, `it belongs to cluster ${peer.clusterId}`);
     }
     // The relay bounds how many sidecars there are, and has one connection of each.
     this.#sockets.keep(socket);

@@ -93,7 +93,7 @@ function resolvePattern(pattern: string): RegExp {
   try {
     return new RegExp(pattern === "" ? defaultSkippedInterfaces : pattern);
   } catch (error) {
-    const message = `skipInterfaces ${JSON.stringify(pattern)} is no regular expression`;
+    const message = `skipInterfaces ${JSON.stringify(pattern)} is not a regular expression`;
     throw new MulticastError("INVALID_PATTERN", message, { cause: error });
   }
 }

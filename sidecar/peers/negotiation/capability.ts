@@ -77,7 +77,7 @@ export function u32Capability(
 
 function encodeU32(name: string, value: number): Uint8Array {
   if (!Number.isInteger(value) || value < 0 || value > 0xffff_ffff) {
-    throw new CapabilityError("VALUE_NOT_DECODABLE", `capability ${name}: ${value} is no u32`);
+    throw new CapabilityError("VALUE_NOT_DECODABLE", `capability ${name}: ${value} is not a u32`);
   }
   const bytes = new Uint8Array(4);
   new DataView(bytes.buffer).setUint32(0, value, true);

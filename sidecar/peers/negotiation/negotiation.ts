@@ -72,12 +72,12 @@ export function negotiationMismatch(
     const other = theirs.get(name);
     if (other === undefined) return `capability ${name}: the peer's result lacks it`;
     if (!equalBytes(other, value)) {
-      return `capability ${name}: ${hex(value)} here, ${hex(other)} at the peer`;
+      return `capability ${name}: this node chose ${hex(value)}, the peer chose ${hex(other)}`;
     }
     theirs.delete(name);
   }
   for (const name of theirs.keys()) {
-    return `capability ${JSON.stringify(name.slice(0, 64))}: not shared, but in the peer's result`;
+    return `capability ${JSON.stringify(name.slice(0, 64))} is not shared, but the peer chose it`;
   }
   return undefined;
 }

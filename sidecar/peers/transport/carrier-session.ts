@@ -126,10 +126,7 @@ export class CarrierSession implements PeerSession {
       },
     });
     this.#account = components.budget.open(() => {
-      this.close(
-        "LIMIT_EXCEEDED",
-        "this session held the most of a receive memory that is used up",
-      );
+      this.close("LIMIT_EXCEEDED", "the receive memory is full, and this connection used the most");
     });
   }
 
@@ -174,9 +171,9 @@ export class CarrierSession implements PeerSession {
     if (!this.dialled) {
       throw new TransportError("ACCEPTOR_OPENS_LANE", "only the dialling side opens lanes");
     }
-    if (!this.#protocol.open) throw new TransportError("CLOSED", "the session is not open");
+    if (!this.#protocol.open) throw new TransportError("CLOSED", "the connection is not open");
     if (this.#lanes.length >= maxDataLanes) {
-      throw new TransportError("TOO_MANY_LANES", `a session has at most ${maxDataLanes} lanes`);
+      throw new TransportError("TOO_MANY_LANES", `a connection has at most ${maxDataLanes} lanes`);
     }
     return this.#addLane(this.#carrier.openLane());
   }
@@ -287,7 +284,7 @@ export class CarrierSession implements PeerSession {
     }
     if (!this.#protocol.open) {
       dropBytes(byteLane);
-      this.#onBreach({ code: "MALFORMED", reason: "a data lane before the opening" });
+      this.#onBreach({ code: "MALFORMED", reason: "the peer opened a data lane too early" });
       return;
     }
     if (this.#lanes.length >= maxDataLanes) {
@@ -388,7 +385,7 @@ export class CarrierSession implements PeerSession {
   /** Lanes live as long as their session: one that ends takes it along. */
   #onLaneEnd(): void {
     if (this.#end !== undefined) return;
-    this.#handle({ type: "lost", reason: "a lane ended before its session" });
+    this.#handle({ type: "lost", reason: "a lane ended before its connection" });
     this.#carrier.close("a lane ended");
   }
 }

@@ -156,7 +156,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
 
   /** For sessions only. */
   admit(session: CarrierSession, hello: HelloContent): SessionRefusal | undefined {
-    if (this.#closed) return { code: "SHUTDOWN", reason: "the node stops" };
+    if (this.#closed) return { code: "SHUTDOWN", reason: "the node is stopping" };
     const existing = this.#open.get(hello.nodeId);
     if (existing === undefined) {
       this.#open.set(hello.nodeId, session);
@@ -237,7 +237,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
       return new TransportError("IDENTITY_MISMATCH", `node ${nodeId} is this node itself`);
     }
     if (this.#alive.size + this.#dials.size >= this.#maxSessions) {
-      const bound = `${this.#maxSessions} sessions are the most`;
+      const bound = `the limit of ${this.#maxSessions} connections is reached`;
       return new TransportError("LIMIT_EXCEEDED", `node ${nodeId} is not dialled: ${bound}`);
     }
     return undefined;
@@ -257,7 +257,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     };
     const { openTimeoutMs } = this.#session.timing;
     const cancelTimer = this.#session.timers.after(openTimeoutMs, () => {
-      abort(`no session within ${openTimeoutMs} ms`);
+      abort(`the connection did not open within ${openTimeoutMs} ms`);
     });
     const settled = (): void => {
       cancelTimer();
@@ -268,7 +268,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     const sinceMs = this.#session.clock.nowMs();
     this.#factory.dial(target, controller.signal).then(
       (carrier) => {
-        if (controller.signal.aborted) carrier.close("the dial was given up");
+        if (controller.signal.aborted) carrier.close("the dial was cancelled");
         else session = this.#begin(carrier, sinceMs, { target, opening: { resolve, reject } });
       },
       (error: unknown) => {
@@ -281,7 +281,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
   #accept(carrier: Carrier): void {
     if (this.#closed || this.#alive.size >= this.#maxSessions) {
       this.#logger.warn({ address: carrier.remoteAddress }, "a connection was refused: too many");
-      carrier.close("no more sessions are taken");
+      carrier.close("the node accepts no more connections");
       return;
     }
     this.#begin(carrier, this.#session.clock.nowMs());
@@ -300,7 +300,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     });
     this.#alive.add(session);
     if (dialled !== undefined) this.#openings.set(session, dialled.opening);
-    else this.#unopened.opened(session, carrier.peer.nodeId)?.cut("it gave way to a newer one");
+    else this.#unopened.opened(session, carrier.peer.nodeId)?.cut("a newer one replaced it");
     session.start();
     return session;
   }

@@ -58,7 +58,7 @@ export class ControlLane {
       sink: {
         onFrame: (type, channel, body) => {
           if (channel === 0) return owner.onFrame(type, body);
-          this.#breach(malformed(`channel ${channel} on the control lane`));
+          this.#breach(malformed(`channel ${channel} is not allowed on the control lane`));
           return false;
         },
       },

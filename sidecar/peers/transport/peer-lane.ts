@@ -113,14 +113,14 @@ export class PeerLane implements Lane {
   }
 
   openChannel(service = firstService): number {
-    if (this.#stopped) throw new TransportError("CLOSED", "the session has ended");
+    if (this.#stopped) throw new TransportError("CLOSED", "the connection has ended");
     if (service !== firstService && this.#limits.framing < 3) {
       throw new TransportError("NO_SERVICE", `the peer is too old for the service ${service}`);
     }
     const channel = this.#mux.openChannel(service);
     if (channel !== undefined) return channel;
     const bound = this.#limits.maxChannels;
-    throw new TransportError("TOO_MANY_CHANNELS", `a lane has at most ${bound} channels a side`);
+    throw new TransportError("TOO_MANY_CHANNELS", `each side may open ${bound} channels per lane`);
   }
 
   serviceOf(channel: number): string | undefined {
@@ -179,7 +179,7 @@ export class PeerLane implements Lane {
     const waitingBytes = this.#byteLane.bufferedBytes + this.#queue.bytes;
     if (waitingBytes > this.#limits.sessionQueueBytes) {
       const reason = `${waitingBytes} bytes wait for the network`;
-      this.#owner.onBreach(limitExceeded(`${reason}, at most ${this.#limits.sessionQueueBytes}`));
+      this.#owner.onBreach(limitExceeded(`${reason}; allowed: ${this.#limits.sessionQueueBytes}`));
     }
   }
 

@@ -4,7 +4,7 @@
  * 1. The newer incarnation of the peer wins: the older process is gone.
  * 2. Same dialler: the newer session wins (`SUPERSEDED`), since a node dials again only when it has
  *    lost the older one, even if the other side has not noticed yet.
- * 3. Both dialled: the session dialled by the lower node id wins (`DUPLICATE_SESSION`).
+ * 3. Both dialled: the connection dialled by the lower node id wins (`DUPLICATE_SESSION`).
  */
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { SessionCloseCode } from "./frames/close-code.ts";
@@ -42,7 +42,7 @@ export function judgeSessions(
     };
   }
   if (candidate.dialled === existing.dialled) {
-    const reason = "the same dialler has a newer session";
+    const reason = "the same node opened a newer connection";
     return { goes: "existing", code: "SUPERSEDED", reason };
   }
   const lowerIsLocal = ids.localId < ids.peerId;
@@ -50,6 +50,6 @@ export function judgeSessions(
   return {
     goes: candidate.dialled === lowerIsLocal ? "existing" : "candidate",
     code: "DUPLICATE_SESSION",
-    reason: `both sides dialled; the session dialled by ${lower} stays`,
+    reason: `both sides dialled; the connection dialled by ${lower} stays`,
   };
 }

@@ -207,7 +207,7 @@ export class RelayClient {
     try {
       message = readMessage(ToFrontSchema, Buffer.from(bytes));
     } catch {
-      this.#link?.refuse("no answer of a relay");
+      this.#link?.refuse("the answer of a relay cannot be read");
       return;
     }
     const { kind } = message;

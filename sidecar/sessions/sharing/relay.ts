@@ -188,7 +188,7 @@ export class Relay {
   #take(link: LinkId, pod: string, bytes: Uint8Array): void {
     const message = relayCallOf(bytes);
     if (message === undefined) {
-      this.#components.links.refuse(link, "no request to a relay of sessions");
+      this.#components.links.refuse(link, "the request to a relay cannot be read");
       return;
     }
     const { call, kind } = message;

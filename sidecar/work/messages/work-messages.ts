@@ -86,7 +86,7 @@ function decode<M extends { kind: { case?: string | undefined } }>(
     value = parse(new Uint8Array(bytes));
   } catch (error) {
     const reason = errorText(error);
-    return { ok: false, reason: `no work message: ${reason}` };
+    return { ok: false, reason: `the work message cannot be read: ${reason}` };
   }
   // A kind of a later version is no fault of its sender's: the engines leave it be.
   return bounded(value, breachOf);
@@ -175,16 +175,18 @@ function breachOfToProvider(message: ToProvider): string | undefined {
 /** It is sent back in Hello, so it has to be a number that is kept exactly. */
 function incarnationBreach(incarnation: bigint): string | undefined {
   return incarnation > BigInt(Number.MAX_SAFE_INTEGER)
-    ? `incarnation ${String(incarnation)}; at most ${String(Number.MAX_SAFE_INTEGER)}`
+    ? `the incarnation is ${String(incarnation)}; allowed: ${String(Number.MAX_SAFE_INTEGER)}`
     : undefined;
 }
 
 function tooMany(what: string, count: number, max: number): string | undefined {
-  return count > max ? `${String(count)} ${what}; at most ${String(max)}` : undefined;
+  return count > max
+    ? `the message has ${String(count)} ${what}; allowed: ${String(max)}`
+    : undefined;
 }
 
 function tooLong(what: string, text: string, max: number): string | undefined {
   return text.length > max
-    ? `${what} of ${String(text.length)} characters; at most ${String(max)}`
+    ? `the ${what} field has ${String(text.length)} characters; allowed: ${String(max)}`
     : undefined;
 }

@@ -60,7 +60,7 @@ export class QueueAnswers implements LinkOwner {
   onMessage(link: LinkId, bytes: Uint8Array): void {
     const message = callOfBytes(bytes);
     if (message === undefined) {
-      this.#components.links.refuse(link, "no call to a queue");
+      this.#components.links.refuse(link, "the call to a queue cannot be read");
       return;
     }
     const { call } = message;

@@ -57,7 +57,7 @@ export class QueueCalls {
         },
         message: (bytes) => {
           const message = answerOfBytes(bytes);
-          if (message === undefined) this.#link.refuse("no answer of a queue");
+          if (message === undefined) this.#link.refuse("the answer of a queue cannot be read");
           else if (message.kind.case === "ending") events.ending();
           else this.#end(Number(message.call), message.kind);
         },

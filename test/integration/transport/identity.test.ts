@@ -152,7 +152,7 @@ describe("mutual TLS", () => {
   });
 
   it.each<[string, Partial<CertificateName>, RegExp]>([
-    ["another node", { nodeId: "imposter" }, /node far was dialled, imposter answered/],
+    ["another node", { nodeId: "imposter" }, /far was dialled.* imposter answered/],
     ["another namespace", { namespace: "other" }, /namespace other/],
     ["another cluster", { clusterId: "other" }, /cluster other/],
   ])("refuses to be answered by %s", async (_case, over, message) => {

@@ -210,7 +210,7 @@ export class ChannelMux implements FrameSink {
     const channel = last !== undefined && last.id === id ? last : this.#lookup(id);
     if (channel === undefined) return this.#checked(this.#onUnknown(type, id, body));
     if (channel.peerClosed) {
-      return this.#checked(malformed(`a frame of type ${type} after the end of channel ${id}`));
+      return this.#checked(malformed(`a frame of type ${type} came after channel ${id} ended`));
     }
     switch (type) {
       case frameType.message:
@@ -224,7 +224,7 @@ export class ChannelMux implements FrameSink {
       case frameType.close:
         return this.#checked(this.#onClose(channel, body));
       case frameType.open:
-        return this.#checked(malformed(`channel ${id} is opened twice`));
+        return this.#checked(malformed(`channel ${id} was opened twice`));
       default:
         return this.#checked(malformed(`frame type ${type} is not known on a data lane`));
     }
@@ -255,7 +255,7 @@ export class ChannelMux implements FrameSink {
       return malformed(`frame type ${type} is not known on a data lane`);
     }
     const over = own ? id < this.#nextOwn : id <= this.#highestOfPeer;
-    return over ? undefined : malformed(`a frame of type ${type} for channel ${id}, never opened`);
+    return over ? undefined : malformed(`a frame of type ${type} is for unopened channel ${id}`);
   }
 
   #onOpen(id: number, own: boolean, body: Uint8Array): WireBreach | undefined {
@@ -277,7 +277,7 @@ export class ChannelMux implements FrameSink {
     const sizeRight = bytes > 0 && body.length === varintSize(bytes);
     // Above the window means that credit was given back for what was never sent.
     if (!sizeRight || channel.credit + bytes > this.#limits.windowBytes) {
-      return malformed(`credit of ${bytes} bytes on channel ${channel.id}, which has all of it`);
+      return malformed(`channel ${channel.id}: a credit of ${bytes} bytes is malformed or too big`);
     }
     channel.credit += bytes;
     if (this.#markReady(channel)) this.#listener.onPending();
@@ -305,18 +305,18 @@ export class ChannelMux implements FrameSink {
     const costBytes = message.length + limits.queuedCostBytes;
     if (message.length > limits.maxMessageBytes) {
       this.#breach(
-        limitExceeded(`a message of ${message.length} bytes, at most ${limits.maxMessageBytes}`),
+        limitExceeded(`a message has ${message.length} bytes; allowed: ${limits.maxMessageBytes}`),
       );
       return false;
     }
     if (channel.queuedBytes + costBytes > limits.channelQueueBytes) {
       const what = `channel ${channel.id}: more than ${limits.channelQueueBytes} bytes wait`;
-      this.#breach(limitExceeded(`${what} for a peer that takes nothing`));
+      this.#breach(limitExceeded(`${what} for a peer that does not read`));
       return false;
     }
     if (this.#queue.bytes + costBytes > limits.sessionQueueBytes) {
       const what = `more than ${limits.sessionQueueBytes} bytes wait`;
-      this.#breach(limitExceeded(`${what} for a peer that takes too little`));
+      this.#breach(limitExceeded(`${what} for a peer that reads too slowly`));
       return false;
     }
     // Short ones are parts of larger pieces of memory, which they would hold back.

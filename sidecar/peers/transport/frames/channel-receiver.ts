@@ -47,7 +47,7 @@ export class ChannelReceiver {
     if (charge > channel.allowance) return overCredit(channel);
     channel.allowance -= charge;
     if (channel.assembly !== undefined) {
-      return malformed(`channel ${channel.id}: a message before the last one was complete`);
+      return malformed(`channel ${channel.id}: a message began before the last one was complete`);
     }
     if (body.length > this.#limits.maxMessageBytes) return this.#tooLarge(body.length);
     if (this.#delivers(channel) && channel.waiting.empty) {
@@ -72,7 +72,7 @@ export class ChannelReceiver {
     if (charge > channel.allowance) return overCredit(channel);
     channel.allowance -= charge;
     if (total < 0 || partBytes === 0 || partBytes >= total || channel.assembly !== undefined) {
-      return malformed(`channel ${channel.id}: the first segment of a message is not one`);
+      return malformed(`channel ${channel.id}: the first segment of a message is not valid`);
     }
     if (total > this.#limits.maxMessageBytes) return this.#tooLarge(total);
     if (!this.#reserve(total)) return noMemory(total);
@@ -95,7 +95,7 @@ export class ChannelReceiver {
     const rest = assembly === undefined ? 0 : assembly.bytes.length - assembly.filled;
     if (assembly === undefined || body.length === 0 || body.length > rest) {
       return malformed(
-        `channel ${channel.id}: a segment of ${body.length} bytes, ${rest} expected`,
+        `channel ${channel.id}: a segment has ${body.length} bytes, but ${rest} remain`,
       );
     }
     assembly.bytes.set(body, assembly.filled);
@@ -169,13 +169,13 @@ export class ChannelReceiver {
 
   #tooLarge(sizeBytes: number): WireBreach {
     return limitExceeded(
-      `a message of ${sizeBytes} bytes, at most ${this.#limits.maxMessageBytes}`,
+      `a message has ${sizeBytes} bytes; allowed: ${this.#limits.maxMessageBytes}`,
     );
   }
 }
 
 function overCredit(channel: Channel): WireBreach {
-  return limitExceeded(`channel ${channel.id}: more was sent than credit was given for`);
+  return limitExceeded(`channel ${channel.id}: the peer sent more than its credit allows`);
 }
 
 function noMemory(sizeBytes: number): WireBreach {

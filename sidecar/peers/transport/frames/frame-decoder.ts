@@ -134,9 +134,9 @@ export class FrameDecoder {
 
   #sizeBreach(size: number): WireBreach | undefined {
     if (size > this.#maxFrameBytes) {
-      return limitExceeded(`a frame of ${size} bytes, at most ${this.#maxFrameBytes}`);
+      return limitExceeded(`a frame has ${size} bytes; allowed: ${this.#maxFrameBytes}`);
     }
-    return size < 2 ? malformed(`a frame of ${size} bytes, at least 2`) : undefined;
+    return size < 2 ? malformed(`a frame has ${size} bytes; it needs at least 2`) : undefined;
   }
 
   #frame(source: Uint8Array, start: number, size: number): WireBreach | undefined {
@@ -146,7 +146,7 @@ export class FrameDecoder {
     const first = source[start + 1] ?? 0;
     // Nearly every channel fits into one byte.
     const channel = first < 0x80 ? first : readVarint(source, start + 1, end);
-    if (channel < 0) return malformed("the channel of a frame is no number");
+    if (channel < 0) return malformed("the channel of a frame is not a number");
     const bodyStart = start + 1 + varintSize(channel);
     const body = new Uint8Array(source.buffer, source.byteOffset + bodyStart, end - bodyStart);
     if (!this.#sink.onFrame(source[start] ?? 0, channel, body)) this.#stopped = true;

@@ -28,7 +28,7 @@ export class OpeningReader {
     if (this.#blob === undefined) {
       const size = readU32(this.#length, 0);
       if (size > maxOpeningBytes) {
-        const reason = `an opening of ${size} bytes, at most ${maxOpeningBytes}`;
+        const reason = `the opening has ${size} bytes; allowed: ${maxOpeningBytes}`;
         return { type: "breach", breach: limitExceeded(reason) };
       }
       this.#blob = new Uint8Array(size);

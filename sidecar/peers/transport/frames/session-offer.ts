@@ -68,7 +68,7 @@ export class SessionOffer {
     const decoded = decodeHandshake(peerBlob);
     if (!decoded.ok) {
       const breach = malformed(
-        `the capability advertisement is no such thing: ${decoded.error.code}`,
+        `the capability advertisement cannot be read: ${decoded.error.code}`,
       );
       return { ok: false, breach };
     }

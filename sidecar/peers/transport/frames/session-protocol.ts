@@ -148,7 +148,7 @@ export class SessionProtocol {
       case "open":
         return this.#live(state.liveness, nowMs);
       case "closing":
-        return nowMs < state.deadlineMs ? [] : this.#closed("GOODBYE has had its time");
+        return nowMs < state.deadlineMs ? [] : this.#closed("the wait after GOODBYE timed out");
       case "closed":
         return [];
       default:
@@ -182,7 +182,7 @@ export class SessionProtocol {
   }
 
   #onBlob(blob: Uint8Array, nowMs: number): SessionEffect[] {
-    if (this.#state.type !== "handshake") return this.#malformed(nowMs, "a second opening");
+    if (this.#state.type !== "handshake") return this.#malformed(nowMs, "the opening came twice");
     const result = this.#options.offer.agree(blob);
     if (!result.ok) return this.#goodbye(nowMs, result.breach.code, result.breach.reason);
     this.#state = { type: "hello", agreed: result.agreed };
@@ -205,9 +205,9 @@ export class SessionProtocol {
 
   #onHello(body: Uint8Array, nowMs: number): SessionEffect[] {
     const state = this.#state;
-    if (state.type !== "hello") return this.#malformed(nowMs, "a HELLO out of turn");
+    if (state.type !== "hello") return this.#malformed(nowMs, "HELLO came at the wrong time");
     const hello = decodeHello(body);
-    if (hello === undefined) return this.#malformed(nowMs, "a HELLO that cannot be read");
+    if (hello === undefined) return this.#malformed(nowMs, "HELLO cannot be read");
     const stranger = this.#identityMismatch(hello);
     if (stranger !== undefined) return this.#goodbye(nowMs, "IDENTITY_MISMATCH", stranger);
     const mismatch = state.agreed.mismatch(hello.negotiated);
@@ -221,15 +221,17 @@ export class SessionProtocol {
     const { certificate, local, expectedNodeId } = this.#options;
     for (const field of ["clusterId", "namespace", "nodeId"] as const) {
       if (hello[field] !== certificate[field]) {
-        return `HELLO says ${field} ${hello[field]}, the certificate ${certificate[field]}`;
+        return `HELLO says ${field} ${hello[field]}, but the certificate has ${certificate[field]}`;
       }
     }
     for (const field of ["clusterId", "namespace"] as const) {
-      if (hello[field] !== local[field]) return `${field} ${hello[field]}, here ${local[field]}`;
+      if (hello[field] !== local[field]) {
+        return `the peer has ${field} ${hello[field]}, but this node has ${local[field]}`;
+      }
     }
     if (hello.nodeId === local.nodeId) return `node ${hello.nodeId} is this node itself`;
     if (expectedNodeId !== undefined && hello.nodeId !== expectedNodeId) {
-      return `node ${expectedNodeId} was dialled, ${hello.nodeId} answered`;
+      return `node ${expectedNodeId} was dialled, but ${hello.nodeId} answered`;
     }
     return undefined;
   }
@@ -246,7 +248,7 @@ export class SessionProtocol {
 
   #onGoodbye(body: Uint8Array, nowMs: number): SessionEffect[] {
     const goodbye = decodeGoodbye(body);
-    if (goodbye === undefined) return this.#malformed(nowMs, "a GOODBYE that cannot be read");
+    if (goodbye === undefined) return this.#malformed(nowMs, "GOODBYE cannot be read");
     this.#state = { type: "closed" };
     return [
       { type: "ended", code: goodbye.code, reason: goodbye.reason, clean: true },
@@ -255,8 +257,8 @@ export class SessionProtocol {
   }
 
   #onPing(type: number, body: Uint8Array, nowMs: number): SessionEffect[] {
-    if (this.#state.type !== "open") return this.#malformed(nowMs, "a ping before the opening");
-    if (body.length !== 4) return this.#malformed(nowMs, `a ping of ${body.length} bytes, not 4`);
+    if (this.#state.type !== "open") return this.#malformed(nowMs, "a ping came before HELLO");
+    if (body.length !== 4) return this.#malformed(nowMs, `a ping has ${body.length} bytes, not 4`);
     if (type === frameType.ping) {
       return [{ type: "send-frame", frameType: frameType.pong, body: body.slice() }];
     }
@@ -267,7 +269,7 @@ export class SessionProtocol {
   #live(liveness: Liveness, nowMs: number): SessionEffect[] {
     const due = this.#life.due(nowMs);
     if (due === "end") {
-      return this.#goodbye(nowMs, "CERTIFICATE_ENDED", "a certificate of this session has ended");
+      return this.#goodbye(nowMs, "CERTIFICATE_ENDED", "a certificate of this connection expired");
     }
     const replace = due === "replace" && this.#options.dialled;
     return [...(replace ? [{ type: "replace" } as const] : []), ...this.#beat(liveness, nowMs)];
@@ -277,7 +279,7 @@ export class SessionProtocol {
     if (liveness.dead(nowMs)) {
       // No GOODBYE: a peer that only stood still keeps what it holds when it comes back in time.
       this.#state = { type: "closed" };
-      const reason = `no frame for ${this.#options.timing.deadAfterMs} ms`;
+      const reason = `the peer sent nothing for ${this.#options.timing.deadAfterMs} ms`;
       return [
         { type: "ended", code: "HEARTBEAT_TIMEOUT", reason, clean: false },
         { type: "disconnect", reason },
@@ -323,6 +325,6 @@ export class SessionProtocol {
 
   #openTimeoutReason(): string {
     const awaited = this.#state.type === "handshake" ? "advertisement" : "HELLO";
-    return `no ${awaited} within ${this.#options.timing.openTimeoutMs} ms`;
+    return `the peer sent no ${awaited} within ${this.#options.timing.openTimeoutMs} ms`;
   }
 }

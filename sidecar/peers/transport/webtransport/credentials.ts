@@ -58,14 +58,14 @@ export async function readCredentials(options: CredentialOptions): Promise<Crede
     : await Promise.all(options.authorities.map((source) => readPem(source, "authority")));
   const authorities = texts.flatMap(splitCertificates);
   if (!noCa && authorities.length === 0) {
-    throw new TransportError("BAD_CREDENTIALS", "no authority: its PEM holds no certificate");
+    throw new TransportError("BAD_CREDENTIALS", "the PEM of the authority has no certificate");
   }
   const leaf = parseLeaf(cert);
   const name = nameInSubjectAltName(leaf.subjectAltName ?? "");
   if (name === undefined) {
     throw new TransportError(
       "BAD_CREDENTIALS",
-      "the certificate's SAN has not exactly one spiffe://CLUSTER/ns/NAMESPACE/node/NODEID",
+      "the certificate's SAN must have exactly one spiffe://CLUSTER/ns/NAMESPACE/node/NODEID",
     );
   }
   const secureContext = {
@@ -121,7 +121,7 @@ function parseLeaf(cert: string): X509Certificate {
   try {
     return new X509Certificate(cert);
   } catch (cause) {
-    throw new TransportError("BAD_CREDENTIALS", `the certificate is no PEM: ${sentence(cause)}`, {
+    throw new TransportError("BAD_CREDENTIALS", `the certificate is not PEM: ${sentence(cause)}`, {
       cause,
     });
   }

@@ -64,7 +64,7 @@ class DialAttempt {
 
   async run(signal: AbortSignal): Promise<WebTransportCarrier> {
     const abort = () => {
-      this.#fail("DIAL_FAILED", `${this.#where()}: the time for the opening is over`);
+      this.#fail("DIAL_FAILED", `${this.#where()}: the connection did not open in time`);
     };
     const timer = setTimeout(abort, openTimeoutMs);
     signal.addEventListener("abort", abort, { once: true });

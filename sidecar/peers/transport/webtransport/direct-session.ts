@@ -114,15 +114,15 @@ export class DirectSession implements LaneSession {
    * @throws {TransportError} `CLOSED`, `TOO_MANY_LANES`, `PACKAGE_CHANGED`.
    */
   openLane(): DirectLane {
-    if (this.#ended) throw new TransportError("CLOSED", "the session has ended");
+    if (this.#ended) throw new TransportError("CLOSED", "the connection has ended");
     if (this.#lanes.size >= maxLanes) {
-      throw new TransportError("TOO_MANY_LANES", `a session has at most ${maxLanes} lanes`);
+      throw new TransportError("TOO_MANY_LANES", `a connection has at most ${maxLanes} lanes`);
     }
     this.#madeId = undefined;
     this.#native.orderBidiStream({ sendGroup: null, sendOrder: 0, waitUntilAvailable: false });
     const id = this.#takeMadeId();
     if (id === undefined) {
-      throw new TransportError("TOO_MANY_LANES", "the peer's allowance of streams is used up");
+      throw new TransportError("TOO_MANY_LANES", "the peer allows no more streams");
     }
     this.#nextId = id + 4;
     return this.#addLane(id);
@@ -260,7 +260,7 @@ export class DirectSession implements LaneSession {
       this.#events.fault(
         this.#dialled
           ? `the acceptor opened stream ${id}; only the dialler opens lanes`
-          : `stream ${id} was opened where ${this.#nextId} was next, of ${maxLanes} lanes`,
+          : `stream ${id} was opened, but ${this.#nextId} is next; allowed: ${maxLanes} lanes`,
       );
       return undefined;
     }
@@ -268,7 +268,7 @@ export class DirectSession implements LaneSession {
     this.#madeId = undefined;
     this.#parser.newStream(BigInt(id), { sendOrder: 0, sendGroupId: 0n });
     if (this.#takeMadeId() !== id) {
-      this.#events.fault(`stream ${id} is beyond the allowance`);
+      this.#events.fault(`stream ${id} is over the limit of streams`);
       return undefined;
     }
     const lane = this.#addLane(id);

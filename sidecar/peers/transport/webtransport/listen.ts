@@ -235,7 +235,11 @@ export class WebTransportListener implements CarrierListener {
     const peer = http2Session === undefined ? undefined : this.#peers.get(http2Session);
     if (http2Session === undefined || peer === undefined || peer.open) {
       if (peer !== undefined) {
-        this.#refuse("REQUEST_REFUSED", "a second session on one connection", peer.address);
+        this.#refuse(
+          "REQUEST_REFUSED",
+          "the peer opened a second WebTransport session",
+          peer.address,
+        );
       }
       native.capsParser.stream.destroy();
       return;
@@ -281,9 +285,9 @@ export class WebTransportListener implements CarrierListener {
 
   #refuseOpening(why: "full" | "late", address: string): void {
     if (why === "late") {
-      this.#refuse("OPEN_TIMEOUT", `not open after ${openTimeoutMs} ms`, address);
+      this.#refuse("OPEN_TIMEOUT", `it did not open within ${openTimeoutMs} ms`, address);
     } else {
-      this.#refuse("LIMIT_EXCEEDED", `more than ${maxOpening} connections at opening`, address);
+      this.#refuse("LIMIT_EXCEEDED", `more than ${maxOpening} connections are opening`, address);
     }
   }
 

@@ -40,13 +40,13 @@ export function nameDifference(
 ): string | undefined {
   if (peer === undefined) return "the peer's certificate names no node (SAN URI spiffe://…)";
   if (peer.clusterId !== own.clusterId) {
-    return `the peer is of cluster ${peer.clusterId}, this node of ${own.clusterId}`;
+    return `the peer is in cluster ${peer.clusterId}, but this node is in ${own.clusterId}`;
   }
   if (peer.namespace !== own.namespace) {
-    return `the peer is of namespace ${peer.namespace}, this node of ${own.namespace}`;
+    return `the peer is in namespace ${peer.namespace}, but this node is in ${own.namespace}`;
   }
   if (dialledNodeId !== undefined && peer.nodeId !== dialledNodeId) {
-    return `node ${dialledNodeId} was dialled, ${peer.nodeId} answered`;
+    return `node ${dialledNodeId} was dialled, but ${peer.nodeId} answered`;
   }
   return undefined;
 }

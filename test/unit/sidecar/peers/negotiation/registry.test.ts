@@ -221,13 +221,13 @@ describe("comparing the two results", () => {
   });
 
   test.each([
-    ["another value", [u32(1), u32(3)], ["a", "b"], "capability b: 02000000 here, 03000000"],
+    ["another value", [u32(1), u32(3)], ["a", "b"], /capability b: .*02000000.*03000000/],
     ["a missing name", [u32(1)], ["a"], "capability b: the peer's result lacks it"],
-    ["an extra name", [u32(1), u32(2), u32(1)], ["a", "b", "c"], 'capability "c": not shared'],
+    ["an extra name", [u32(1), u32(2), u32(1)], ["a", "b", "c"], /"c".* not shared/],
     ["a doubled name", [u32(1), u32(2), u32(2)], ["a", "b", "b"], "names a capability twice"],
   ])("%s is named", (_, values, names, sentence) => {
     const claimed = names.map((name, i) => ({ name, value: values[i] ?? u32(0) }));
-    expect(negotiationMismatch(result, claimed)).toContain(sentence);
+    expect(negotiationMismatch(result, claimed)).toMatch(sentence);
   });
 
   test("long values that differ only at their end differ", () => {

@@ -57,7 +57,7 @@ test.each<[what: string, kind: Kind]>([
   const asked = vi.fn<() => () => boolean>();
   const { refuse, say } = rig({ watch: asked, tagged: asked });
   say(kind);
-  expect(refuse).toHaveBeenCalledExactlyOnceWith(7, "no request to a relay of sessions");
+  expect(refuse).toHaveBeenCalledExactlyOnceWith(7, expect.stringMatching(/request.*relay/));
   expect(asked).not.toHaveBeenCalled();
 });
 

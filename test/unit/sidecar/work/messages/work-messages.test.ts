@@ -193,7 +193,7 @@ describe("work messages by hand", () => {
     const many = create(ToProviderSchema, { kind: { case: "deliver", value: { items } } });
     expect(decodeToProvider(encodeToProvider(many))).toEqual({
       ok: false,
-      reason: expect.stringMatching(/^1001 items.* 1000/),
+      reason: expect.stringMatching(/ 1001 items.* 1000/),
     });
     const ticket = "t".repeat(workMessageLimits.nameLength + 1);
     const long = create(ToProviderSchema, {
@@ -204,7 +204,7 @@ describe("work messages by hand", () => {
     });
     expect(decodeToProvider(encodeToProvider(long))).toEqual({
       ok: false,
-      reason: expect.stringMatching(/^ticket .*513.* 512/),
+      reason: expect.stringMatching(/ ticket .*513.* 512/),
     });
   });
 
@@ -251,7 +251,7 @@ describe("work messages by hand", () => {
     const obstacle = create(ToDemandSchema, { kind: { case: "obstacle", value: { detail } } });
     expect(decodeToDemand(encodeToDemand(obstacle))).toEqual({
       ok: false,
-      reason: expect.stringMatching(/^obstacle .*4097.* 4096/),
+      reason: expect.stringMatching(/ obstacle .*4097.* 4096/),
     });
   });
 

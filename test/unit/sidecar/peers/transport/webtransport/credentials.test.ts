@@ -56,8 +56,8 @@ describe("readCredentials", () => {
 
   it.each<[string, () => Promise<Partial<CredentialOptions>>, RegExp]>([
     ["a missing file", async () => ({ certificate: { file: "/no/such" } }), /certificate: ENOENT/],
-    ["no PEM", async () => ({ certificate: { pem: "x" } }), /no PEM/],
-    ["no authority", async () => ({ authorities: [{ pem: "x" }] }), /no authority/],
+    ["no PEM", async () => ({ certificate: { pem: "x" } }), /not PEM/],
+    ["no authority", async () => ({ authorities: [{ pem: "x" }] }), /authority.* no certificate/],
     [
       "another leaf's key",
       async () => ({ privateKey: { pem: (await cluster.leaf("b")).privateKeyPem } }),
