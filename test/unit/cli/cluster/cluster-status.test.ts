@@ -243,7 +243,8 @@ const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
   [
     "more pods than are asked",
     { pods: [pod("a", { report: report() }), pod("b")] },
-    [withFacts("1 of 2 sidecars")],
+    // docs/what-can-break.md quotes these words.
+    [withFacts("1 of 2", "sidecars were asked, so the numbers cover only those")],
   ],
   [
     "a resource that no operator has seen",
