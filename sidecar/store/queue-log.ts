@@ -149,7 +149,7 @@ export class QueueLog {
     await this.#writes.run(async () => {
       let isFirst = true;
       for (const group of groupsOf(items)) {
-        const written = group.map((item) => ({ ...item, writtenAtMs: nowEpochMs }));
+        const written = group.map(({ key, bytes }) => ({ key, bytes, writtenAtMs: nowEpochMs }));
         await this.#add({ queue, isWhole: isWhole && isFirst, items: written });
         isFirst = false;
       }

@@ -1,5 +1,4 @@
 /** The items of one queue on the node's disk, by their tickets, which they keep over starts. */
-import { toBinary } from "@bufbuild/protobuf";
 import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
@@ -7,6 +6,7 @@ import { refusal, type Result } from "../http/refusal.ts";
 import type { LastingEffect, LastingInput } from "./engine/index.ts";
 import type { QueueStore } from "./host-components.ts";
 import { messageOfBytes } from "./messages/message-of-bytes.ts";
+import { bytesOfItem } from "./messages/record-codec.ts";
 
 const isFull = refusal(
   "STORAGE_FULL",
@@ -32,7 +32,7 @@ export class QueueOnDisk {
   readonly #queue: string;
   readonly #components: QueueOnDiskComponents;
   /** Of items that are there: one that is gone from the queue has its number only. */
-  readonly #tickets = new Map<bigint, string>();
+  readonly #tickets = new Map<number, string>();
   #isBad = false;
 
   constructor(queue: string, components: QueueOnDiskComponents) {
@@ -57,7 +57,7 @@ export class QueueOnDisk {
 
   /** The queue has an item of an earlier start by this number. */
   name(sequence: number, ticket: string): void {
-    this.#tickets.set(BigInt(sequence), ticket);
+    this.#tickets.set(sequence, ticket);
   }
 
   /** @returns why nothing can be added; undefined: it can, and `addEnded` is to follow. */
@@ -76,15 +76,17 @@ export class QueueOnDisk {
   async keep({ records, isWhole }: Pick<Keep, "records" | "isWhole">): Promise<boolean> {
     const { store, wallClock, logger } = this.#components;
     if (isWhole) this.#tickets.clear();
-    const gone: [bigint, string][] = [];
+    const gone: [number, string][] = [];
     try {
-      const items = records.flatMap(({ sequence, item }) => {
-        const key = item?.ticket ?? this.#tickets.get(sequence);
-        if (key === undefined) return [];
-        if (item === undefined) gone.push([sequence, key]);
-        else this.#tickets.set(sequence, key);
-        return { key, bytes: item && toBinary(ItemSchema, item) };
-      });
+      const items = [];
+      for (const { sequence, item } of records) {
+        const number = Number(sequence);
+        const key = this.#tickets.get(number) ?? item?.ticket;
+        if (key === undefined) continue;
+        if (item === undefined) gone.push([number, key]);
+        else this.#tickets.set(number, key);
+        items.push({ key, bytes: item && bytesOfItem(item) });
+      }
       for (const [sequence] of gone) this.#tickets.delete(sequence);
       await store.write(this.#queue, { items, isWhole }, wallClock.nowEpochMs());
     } catch (error) {

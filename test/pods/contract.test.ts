@@ -84,7 +84,7 @@ function factsOf(namespace: string, { metadata, spec }: PodObject): Facts[] {
 }
 
 function expectSidecarEndedLast({ status }: PodObject): void {
-  const sidecar = status.initContainerStatuses.find(({ name }) => name === sidecarName);
+  const sidecar = (status.initContainerStatuses ?? []).find(({ name }) => name === sidecarName);
   const ended = sidecar?.state.terminated;
   expect(ended?.exitCode, "exit code of the sidecar").toBe(0);
   for (const { state } of status.containerStatuses) {

@@ -186,7 +186,7 @@ export class Copying {
   }
 
   #lacks(ofThose: (now: readonly NodeId[]) => boolean): boolean {
-    return this.#lacking.values().some((it) => ofThose(this.#knowledge.ownersOf(it).now));
+    return [...this.#lacking].some((it) => ofThose(this.#knowledge.ownersOf(it).now));
   }
 }
 

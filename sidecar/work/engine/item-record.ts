@@ -2,55 +2,61 @@
  * Items as another pod of the Demand is told them, so that it can go on with the queue. Times are
  * what has passed or remains.
  */
-import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import {
+  ApplicationErrorSchema,
   type Item as ItemRecord,
-  ItemSchema,
   type Outcome as OutcomeRecord,
-  OutcomeSchema,
+  SystemErrorSchema,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { Item, type KnownItem, type Outcome } from "./item.ts";
 import { ticketOf } from "./item-snapshot.ts";
 import { shortErrors } from "./settlement.ts";
 import type { Tickets } from "./ticket.ts";
 
-/** An item as it is now. */
+const noBytes = new Uint8Array(0);
+
+/** An item as it is now. Without `create`, which takes as long as all other work on an item. */
 export function recordOf(item: KnownItem, tickets: Tickets, nowMs: number): ItemRecord {
-  const { outcome, idempotencyKey, submitter } = item;
-  return create(ItemSchema, {
+  const pending = item instanceof Item ? item : undefined;
+  return {
+    $typeName: "spillway.queues.v1.Item",
     ticket: ticketOf(item, tickets),
-    ...{ state: item.state, priority: item.priority, run: item.run },
-    ...{ acquired: item.acquired, failed: item.failed, digest: item.digest },
+    state: item.state,
+    priority: item.priority,
+    run: item.run,
+    acquired: item.acquired,
+    failed: item.failed,
+    digest: item.digest,
     createdMsAgo: nowMs - item.createdAtMs,
-    ...(submitter !== undefined && { submitter }),
-    ...(idempotencyKey !== undefined && { idempotencyKey }),
-    ...(outcome !== undefined && { outcome: outcomeRecord(outcome) }),
-    ...(item instanceof Item && pendingPart(item, nowMs)),
-  });
+    submitter: item.submitter,
+    idempotencyKey: item.idempotencyKey,
+    outcome: item.outcome && outcomeRecord(item.outcome),
+    request: pending?.request ?? noBytes,
+    traceparent: pending?.traceparent ?? "",
+    delivery: pending?.delivery ?? 0,
+    errors: (pending?.errors ?? []).map(({ code, message }) => {
+      return { $typeName: "spillway.queues.v1.AttemptError", code, message };
+    }),
+    readyInMs: pending?.state === "delayed" ? pending.delayedUntilMs - nowMs : 0,
+    readyMsAgo: pending === undefined || pending.order === 0 ? 0 : nowMs - pending.readySinceMs,
+    orderingKey: pending?.orderingKey,
+    deadlineInMs: pending && finite(pending.deadlineAtMs - nowMs),
+    lifetimeMs: pending && finite(pending.lifetimeMs),
+  };
 }
 
-function pendingPart(item: Item, nowMs: number): MessageInitShape<typeof ItemSchema> {
-  const { orderingKey, deadlineAtMs, lifetimeMs } = item;
-  return {
-    ...{ request: item.request, traceparent: item.traceparent, delivery: item.delivery },
-    errors: item.errors.map(({ code, message }) => ({ code, message })),
-    readyInMs: item.state === "delayed" ? item.delayedUntilMs - nowMs : 0,
-    readyMsAgo: item.order === 0 ? 0 : nowMs - item.readySinceMs,
-    ...(orderingKey !== undefined && { orderingKey }),
-    ...(deadlineAtMs !== Infinity && { deadlineInMs: deadlineAtMs - nowMs }),
-    ...(lifetimeMs !== Infinity && { lifetimeMs }),
-  };
+function finite(ms: number): number | undefined {
+  return ms === Infinity ? undefined : ms;
 }
 
 /** Characters of why its attempts failed, and of how it ended. */
 export function wordsOf({ errors, outcome }: ItemRecord): number {
-  const { kind } = outcome ?? {};
-  const last = kind?.case === "error" || kind?.case === "system" ? [kind.value] : [];
-  const details = kind?.case === "error" ? kind.value.details.length : 0;
-  return [...errors, ...last].reduce(
-    (sum, { code = "", message }) => sum + code.length + message.length,
-    details,
-  );
+  const kind = outcome?.kind;
+  let length = kind?.case === "error" ? kind.value.details.length : 0;
+  const all = kind?.case === "error" || kind?.case === "system" ? [...errors, kind.value] : errors;
+  for (const { code = "", message } of all) length += code.length + message.length;
+  return length;
 }
 
 /** Deliveries between those of two pods: what one granted and nobody was told of is none here. */
@@ -96,17 +102,17 @@ export function itemOfRecord(record: ItemRecord, sequence: number, nowMs: number
 
 /** An outcome as it is told. */
 export function outcomeRecord(outcome: Outcome): OutcomeRecord {
-  return create(OutcomeSchema, { run: outcome.run, kind: kindOf(outcome) });
+  return { $typeName: "spillway.queues.v1.Outcome", run: outcome.run, kind: kindOf(outcome) };
 }
 
-function kindOf(outcome: Outcome): MessageInitShape<typeof OutcomeSchema>["kind"] {
+function kindOf(outcome: Outcome): OutcomeRecord["kind"] {
   switch (outcome.kind) {
     case "result":
       return { case: "result", value: outcome.result };
     case "error":
-      return { case: "error", value: outcome.error };
+      return { case: "error", value: create(ApplicationErrorSchema, outcome.error) };
     case "system":
-      return { case: "system", value: outcome.system };
+      return { case: "system", value: create(SystemErrorSchema, outcome.system) };
   }
 }
 

@@ -1,9 +1,5 @@
 /** A copy of a queue at another pod, as the queue's own pod sees it: what is told and known. */
-import { create } from "@bufbuild/protobuf";
-import {
-  type Record as QueueRecord,
-  RecordSchema,
-} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { DemandQueue } from "./demand-queue.ts";
 import { wordsOf } from "./item-record.ts";
@@ -148,5 +144,5 @@ export class QueueCopy {
 /** An item as it is now, or that it is not kept any more. */
 export function recordAt(queue: DemandQueue, sequence: number, nowMs: number): QueueRecord {
   const item = queue.record(sequence, nowMs);
-  return create(RecordSchema, { sequence: BigInt(sequence), ...(item && { item }) });
+  return { $typeName: "spillway.queues.v1.Record", sequence: BigInt(sequence), item };
 }

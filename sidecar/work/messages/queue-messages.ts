@@ -22,6 +22,7 @@ import {
 import { reasonCodes } from "../http/reason-code.ts";
 import type { ExplanationView } from "../work-service.ts";
 import { messageOfBytes } from "./message-of-bytes.ts";
+import { decodeHotRecords, encodeHotRecords } from "./record-codec.ts";
 
 /** A request, without its number. */
 export type QueueCall = NonNullable<MessageInitShape<typeof ToQueueSchema>["kind"]>;
@@ -31,7 +32,8 @@ export type QueueAnswer = NonNullable<MessageInitShape<typeof FromQueueSchema>["
 
 /** @returns bytes that nobody else holds. */
 export function bytesOfCall(call: number, kind: QueueCall): Uint8Array {
-  return toBinary(ToQueueSchema, create(ToQueueSchema, { call: BigInt(call), kind }));
+  const message = create(ToQueueSchema, { call: BigInt(call), kind });
+  return encodeHotRecords(message) ?? toBinary(ToQueueSchema, message);
 }
 
 /** @returns bytes that nobody else holds. */
@@ -41,7 +43,7 @@ export function bytesOfAnswer(call: bigint, kind: QueueAnswer): Uint8Array {
 
 /** @returns undefined when the bytes are no request, or name impossible numbers. */
 export function callOfBytes(bytes: Uint8Array): ToQueue | undefined {
-  const message = messageOfBytes(ToQueueSchema, bytes);
+  const message = decodeHotRecords(bytes) ?? messageOfBytes(ToQueueSchema, bytes);
   const { kind } = message ?? {};
   const isSane =
     (kind?.case !== "records" || kind.value.records.every(isSaneRecord)) &&

@@ -14,7 +14,8 @@ import type {
   ToDemand,
   ToProvider,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { varintSize, writeVarint } from "../../peers/transport/frames/frame.ts";
+import { varintSize } from "../../peers/transport/frames/frame.ts";
+import { FieldWriter, isAscii, isUint32 } from "./field-writer.ts";
 
 /** Field numbers and wire types of proto/spillway/work/v1/work.proto: `(number << 3) | type`. */
 export const workTag = {
@@ -67,7 +68,7 @@ export function encodeHotToProvider({ kind, $unknown }: ToProvider): Uint8Array 
 function encodeCredit({ limit, revision, $unknown }: Credit): Uint8Array | undefined {
   const limitNumber = Number(limit);
   if ($unknown !== undefined || !isUint32(limitNumber) || !isUint32(revision)) return undefined;
-  const writer = new Writer(
+  const writer = writerOf(
     workTag.toDemand.credit,
     numberFieldSize(limitNumber) + numberFieldSize(revision),
   );
@@ -78,18 +79,18 @@ function encodeCredit({ limit, revision, $unknown }: Credit): Uint8Array | undef
 
 function encodeStarted({ leases, $unknown }: Started): Uint8Array | undefined {
   if ($unknown !== undefined || !leases.every(isPlainLease)) return undefined;
-  const writer = new Writer(workTag.toDemand.started, leasesSize(leases));
-  for (const lease of leases) writer.lease(workTag.started.leases, lease);
+  const writer = writerOf(workTag.toDemand.started, leasesSize(leases));
+  for (const lease of leases) writeLease(writer, workTag.started.leases, lease);
   return writer.bytes;
 }
 
 function encodeComplete({ lease, result, $unknown }: Complete): Uint8Array | undefined {
   if ($unknown !== undefined || !isPlainLease(lease)) return undefined;
-  const writer = new Writer(
+  const writer = writerOf(
     workTag.toDemand.complete,
     2 + leaseSize(lease) + chunkFieldSize(result.length),
   );
-  writer.lease(workTag.complete.lease, lease);
+  writeLease(writer, workTag.complete.lease, lease);
   writer.chunk(workTag.complete.result, result);
   return writer.bytes;
 }
@@ -97,11 +98,11 @@ function encodeComplete({ lease, result, $unknown }: Complete): Uint8Array | und
 function encodeSettled({ leases, status, state, $unknown }: Settled): Uint8Array | undefined {
   const odd = $unknown !== undefined || !leases.every(isPlainLease) || !isUint32(status);
   if (odd || !isAscii(state)) return undefined;
-  const writer = new Writer(
+  const writer = writerOf(
     workTag.toProvider.settled,
     leasesSize(leases) + numberFieldSize(status) + chunkFieldSize(state.length),
   );
-  for (const lease of leases) writer.lease(workTag.settled.leases, lease);
+  for (const lease of leases) writeLease(writer, workTag.settled.leases, lease);
   writer.number(workTag.settled.status, status);
   writer.ascii(workTag.settled.state, state);
   return writer.bytes;
@@ -117,7 +118,7 @@ function encodeDeliver({ items, $unknown }: Deliver): Uint8Array | undefined {
     sizes.push(size);
     sizeBytes += 1 + varintSize(size) + size;
   }
-  const writer = new Writer(workTag.toProvider.deliver, sizeBytes);
+  const writer = writerOf(workTag.toProvider.deliver, sizeBytes);
   for (const [index, item] of items.entries()) {
     writer.head(workTag.deliver.items, sizes[index] ?? 0);
     writeDelivery(writer, item);
@@ -142,8 +143,8 @@ function deliverySize(item: Delivery): number | undefined {
   );
 }
 
-function writeDelivery(writer: Writer, item: Delivery): void {
-  if (item.lease !== undefined) writer.lease(workTag.delivery.lease, item.lease);
+function writeDelivery(writer: FieldWriter, item: Delivery): void {
+  if (item.lease !== undefined) writeLease(writer, workTag.delivery.lease, item.lease);
   writer.ascii(workTag.delivery.ticket, item.ticket);
   writer.chunk(workTag.delivery.request, item.request);
   writer.number(workTag.delivery.attempt, item.attempt);
@@ -152,64 +153,17 @@ function writeDelivery(writer: Writer, item: Delivery): void {
   writer.ascii(workTag.delivery.traceparent, item.traceparent);
 }
 
-/** Fills a message whose size is known. Fields at their default are left out, as proto3 does. */
-class Writer {
-  readonly bytes: Uint8Array;
-  #at: number;
-
-  constructor(kindTag: number, bodyBytes: number) {
-    this.bytes = takeRoom(1 + varintSize(bodyBytes) + bodyBytes);
-    this.bytes[0] = kindTag;
-    this.#at = writeVarint(this.bytes, 1, bodyBytes);
-  }
-
-  head(tag: number, value: number): void {
-    this.bytes[this.#at] = tag;
-    this.#at = writeVarint(this.bytes, this.#at + 1, value);
-  }
-
-  number(tag: number, value: number): void {
-    if (value !== 0) this.head(tag, value);
-  }
-
-  chunk(tag: number, value: Uint8Array): void {
-    if (value.length === 0) return;
-    this.head(tag, value.length);
-    this.bytes.set(value, this.#at);
-    this.#at += value.length;
-  }
-
-  ascii(tag: number, text: string): void {
-    if (text === "") return;
-    this.head(tag, text.length);
-    const { bytes } = this;
-    let at = this.#at;
-    for (let index = 0; index < text.length; index += 1) bytes[at++] = text.charCodeAt(index);
-    this.#at = at;
-  }
-
-  lease(tag: number, lease: Lease): void {
-    this.head(tag, leaseSize(lease));
-    this.number(workTag.lease.sequence, Number(lease.sequence));
-    this.number(workTag.lease.delivery, lease.delivery);
-  }
+/** Begins a message that has nothing but its kind. */
+function writerOf(kindTag: number, bodyBytes: number): FieldWriter {
+  const writer = new FieldWriter(1 + varintSize(bodyBytes) + bodyBytes);
+  writer.head(kindTag, bodyBytes);
+  return writer;
 }
 
-/** Memory of its own for each message would cost more than all that is written into it. */
-const roomBytes = 8 * 1024;
-let room = new ArrayBuffer(0);
-let roomUsed = 0;
-
-/** @returns zeroed bytes that are given out once; small ones lie side by side in 8 KiB. */
-function takeRoom(sizeBytes: number): Uint8Array {
-  if (sizeBytes > roomBytes / 8) return new Uint8Array(sizeBytes);
-  if (roomUsed + sizeBytes > room.byteLength) {
-    room = new ArrayBuffer(roomBytes);
-    roomUsed = 0;
-  }
-  const bytes = new Uint8Array(room, roomUsed, sizeBytes);
-  roomUsed += sizeBytes;
-  return bytes;
+function writeLease(writer: FieldWriter, tag: number, lease: Lease): void {
+  writer.head(tag, leaseSize(lease));
+  writer.number(workTag.lease.sequence, Number(lease.sequence));
+  writer.number(workTag.lease.delivery, lease.delivery);
 }
 
 /** At most 12 bytes, so that its length takes one. */
@@ -235,15 +189,4 @@ function chunkFieldSize(sizeBytes: number): number {
 function isPlainLease(lease: Lease | undefined): lease is Lease {
   if (lease === undefined || lease.$unknown !== undefined) return false;
   return isUint32(Number(lease.sequence)) && isUint32(lease.delivery);
-}
-
-function isUint32(value: number): boolean {
-  return value >>> 0 === value;
-}
-
-function isAscii(text: string): boolean {
-  for (let index = 0; index < text.length; index += 1) {
-    if (text.charCodeAt(index) >= 0x80) return false;
-  }
-  return true;
 }

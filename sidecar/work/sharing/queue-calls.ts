@@ -88,7 +88,10 @@ export class QueueCalls {
       // Here an error is the caller's. When the connection opens it would end the process.
       const bytes = bytesOfCall(number, kind);
       let cancelTimer = timers.after(patienceMs, () => {
-        if (!call.isSent || waitMs === 0) this.#end(number, undefined);
+        if (!call.isSent || waitMs === 0) {
+          this.#end(number, undefined);
+          return;
+        }
         cancelTimer = timers.after(waitMs, () => {
           this.#end(number, undefined);
         });

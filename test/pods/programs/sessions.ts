@@ -38,7 +38,7 @@ async function ask(index: number): Promise<Answer> {
   const path = `/v1/tiers/${tier}/sessions/many-${String(index)}`;
   if (verb === "delete") return call({ method: "DELETE", path });
   if (verb === "write") {
-    const tags = tag === undefined ? {} : { "spillway-tags": tag };
+    const tags = tag === undefined ? undefined : { "spillway-tags": tag };
     const headers = { "content-type": "application/octet-stream", ...tags };
     return call({ method: "PUT", path, headers, body: { index, rest: "x".repeat(sizeBytes) } });
   }

@@ -1,0 +1,116 @@
+/** Reads by hand what field-writer.ts wrote. */
+import type { PayloadRoom } from "../../../runtime/pure/payload-room.ts";
+import { readVarint, varintSize } from "../../peers/transport/frames/frame.ts";
+
+const double = new DataView(new ArrayBuffer(8));
+const noBytes = new Uint8Array(0);
+
+/**
+ * Reads field after field up to `end`. What it does not understand stays unread, and `done` false;
+ * values read after that mean nothing.
+ */
+export class FieldReader {
+  readonly #bytes: Uint8Array;
+  readonly #room: PayloadRoom;
+  readonly #size: number;
+  at = 0;
+  end: number;
+
+  constructor(bytes: Uint8Array, room: PayloadRoom) {
+    this.#bytes = bytes;
+    this.#room = room;
+    this.#size = bytes.length;
+    this.end = bytes.length;
+  }
+
+  /** True when everything was understood. */
+  get done(): boolean {
+    return this.at === this.#size;
+  }
+
+  /** The next tag; -1 at the end. */
+  get next(): number {
+    const first = this.at < this.end ? (this.#bytes[this.at] ?? -1) : -1;
+    return first < 0x80 ? first : readVarint(this.#bytes, this.at, this.end);
+  }
+
+  /**
+   * Enters a field that holds bytes: `end` is the field's own.
+   * @returns false when it is not next.
+   */
+  chunk(tag: number): boolean {
+    if (this.next !== tag) return false;
+    const length = readVarint(this.#bytes, this.at + varintSize(tag), this.end);
+    const start = this.at + varintSize(tag) + varintSize(length);
+    if (length < 0 || start + length > this.end) return false;
+    this.at = start;
+    this.end = start + length;
+    return true;
+  }
+
+  /** @param least a default value is never written, so one that is there is left unread. */
+  number(tag: number, least = 1): number {
+    if (this.next !== tag) return 0;
+    const value = readVarint(this.#bytes, this.at + varintSize(tag), this.end);
+    if (value < least) return 0;
+    this.at += varintSize(tag) + varintSize(value);
+    return value;
+  }
+
+  double(tag: number): number {
+    const start = this.at + varintSize(tag);
+    if (this.next !== tag || start + 8 > this.end) return 0;
+    for (let at = 0; at < 8; at += 1) double.setUint8(at, this.#bytes[start + at] ?? 0);
+    this.at = start + 8;
+    return double.getFloat64(0, true);
+  }
+
+  /** @returns a copy. */
+  payload(tag: number): Uint8Array {
+    const { end } = this;
+    if (!this.#filled(tag)) return noBytes;
+    const payload = this.#room.copy(this.#bytes, this.at, this.end);
+    this.at = this.end;
+    this.end = end;
+    return payload;
+  }
+
+  ascii(tag: number): string {
+    const { at, end } = this;
+    if (!this.#filled(tag)) return "";
+    const bytes = this.#bytes;
+    for (let index = this.at; index < this.end; index += 1) {
+      if ((bytes[index] ?? 0) >= 0x80) {
+        this.at = at;
+        this.end = end;
+        return "";
+      }
+    }
+    const text = latin1(bytes, this.at, this.end);
+    this.at = this.end;
+    this.end = end;
+    return text;
+  }
+
+  /** As `chunk`, but an empty field, which is never written, is left unread. */
+  #filled(tag: number): boolean {
+    const { at, end } = this;
+    if (!this.chunk(tag)) return false;
+    if (this.at < this.end) return true;
+    this.at = at;
+    this.end = end;
+    return false;
+  }
+}
+
+/** The longest text that is put together letter by letter faster than by a Buffer. */
+const shortText = 12;
+
+function latin1(bytes: Uint8Array, start: number, end: number): string {
+  if (end - start > shortText) {
+    return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
+  }
+  let text = "";
+  for (let at = start; at < end; at += 1) text += String.fromCharCode(bytes[at] ?? 0);
+  return text;
+}

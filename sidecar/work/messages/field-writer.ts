@@ -1,0 +1,77 @@
+/** Writes fields of protobuf by hand. A tag is `(number << 3) | wire type`. */
+import { writeVarint } from "../../peers/transport/frames/frame.ts";
+
+const double = new DataView(new ArrayBuffer(8));
+
+/** Fills a message whose size is known. Fields at their default are left out, as proto3 does. */
+export class FieldWriter {
+  readonly bytes: Uint8Array;
+  #at = 0;
+
+  constructor(sizeBytes: number) {
+    this.bytes = takeRoom(sizeBytes);
+  }
+
+  /** A tag, and a number or a length, also if that is 0. */
+  head(tag: number, value: number): void {
+    this.#at = writeVarint(this.bytes, writeVarint(this.bytes, this.#at, tag), value);
+  }
+
+  number(tag: number, value: number): void {
+    if (value !== 0) this.head(tag, value);
+  }
+
+  double(tag: number, value: number): void {
+    if (value === 0) return;
+    double.setFloat64(0, value, true);
+    let at = writeVarint(this.bytes, this.#at, tag);
+    for (let index = 0; index < 8; index += 1) this.bytes[at++] = double.getUint8(index);
+    this.#at = at;
+  }
+
+  chunk(tag: number, value: Uint8Array): void {
+    if (value.length === 0) return;
+    this.head(tag, value.length);
+    this.bytes.set(value, this.#at);
+    this.#at += value.length;
+  }
+
+  ascii(tag: number, text: string): void {
+    if (text === "") return;
+    this.head(tag, text.length);
+    const { bytes } = this;
+    let at = this.#at;
+    for (let index = 0; index < text.length; index += 1) bytes[at++] = text.charCodeAt(index);
+    this.#at = at;
+  }
+}
+
+/** Memory of its own for each message would cost more than all that is written into it. */
+const roomBytes = 8 * 1024;
+let room = new ArrayBuffer(0);
+let roomUsed = 0;
+
+/** @returns zeroed bytes that are given out once; small ones lie side by side in 8 KiB. */
+function takeRoom(sizeBytes: number): Uint8Array {
+  if (sizeBytes > roomBytes / 8) return new Uint8Array(sizeBytes);
+  if (roomUsed + sizeBytes > room.byteLength) {
+    room = new ArrayBuffer(roomBytes);
+    roomUsed = 0;
+  }
+  const bytes = new Uint8Array(room, roomUsed, sizeBytes);
+  roomUsed += sizeBytes;
+  return bytes;
+}
+
+/** Whether `number` can write it. */
+export function isUint32(value: number): boolean {
+  return value >>> 0 === value;
+}
+
+/** Whether `ascii` can write it. */
+export function isAscii(text: string): boolean {
+  for (let index = 0; index < text.length; index += 1) {
+    if (text.charCodeAt(index) >= 0x80) return false;
+  }
+  return true;
+}
