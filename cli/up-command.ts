@@ -2,6 +2,7 @@
 import { InvalidArgumentError } from "commander";
 import {
   createOutput,
+  drainGraceMs,
   LocalError,
   type RunningFolder,
   startFolder,
@@ -66,7 +67,7 @@ export async function runUp(
     const reason = await asked;
     output.event(
       "info",
-      `${reason}: finishing the current work, then stopping. Press Ctrl-C again to stop now.`,
+      `${reason}: stopping. Running work has ${drainGraceMs / 1_000} s to finish. Press Ctrl-C again to stop now.`,
     );
     await running.stop();
     output.event("info", "stopped");

@@ -13,7 +13,7 @@ import {
   type StatusSections,
   statusText,
 } from "./inspect/index.ts";
-import { folderSections, statusOf } from "./up/index.ts";
+import { folderSections, notRunning, statusOf } from "./up/index.ts";
 import type { CommandContext } from "./command-context.ts";
 import { answering, type ExitCode, exitCode, parseCount, parseWaitSeconds } from "./exit-code.ts";
 import { printable } from "./printable.ts";
@@ -87,8 +87,8 @@ async function lookAt(target: Target, surroundings: Surroundings): Promise<Seen 
   const { folder } = target;
   const status = await statusOf(folder, surroundings.stateRoots);
   if (status !== undefined) return { json: jsonText(status), sections: folderSections(status) };
-  const hint = `Start it with ${surroundings.ownCommand} up ${folder}.`;
-  process.stderr.write(`spillway: nothing runs in ${folder}. ${hint}\n`);
+  const { text, remedy } = notRunning(folder, surroundings.ownCommand);
+  process.stderr.write(`spillway: ${text}. ${remedy}\n`);
   return undefined;
 }
 

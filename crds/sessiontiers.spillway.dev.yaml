@@ -227,7 +227,7 @@ spec:
                           default: 160Mi
                     aging:
                       type: object
-                      description: "Sessions lie on a disk, and in memory as far as it reaches: they are there when all these pods were gone at once. Absent: in memory alone. On one machine they outlive `spillway up`."
+                      description: Saves sessions on disks, and caches them in memory. They then survive when all these pods stop together, or when `spillway up` stops. Without it they are in memory only.
                       properties:
                         storage:
                           type: string

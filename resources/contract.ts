@@ -49,7 +49,7 @@ const configMapRef = z
   .meta({
     "x-kubernetes-map-type": "atomic",
     description:
-      "A ConfigMap with the compiled .proto files (a descriptor set). `spillway contract FOLDER` makes it. `spillway up` does not need it: it reads the .proto files of the folder.",
+      "A ConfigMap with the compiled .proto files (a descriptor set). `spillway contract FOLDER` makes it. For `spillway up` write any name and key: it reads the .proto files of the folder.",
   });
 
 const oneSource = {

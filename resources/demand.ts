@@ -92,7 +92,7 @@ const queue = z
     ).optional(),
     durability: z.enum(["Memory", "Copy", "Disk"]).default("Memory").meta({
       description:
-        "What the queue survives. Memory: a planned end of its pod. Copy: also a crash or the loss of the pod. Disk: a planned end, and a crash of the sidecar.",
+        "What the queue survives. Memory: a planned stop, if another pod takes over. Copy: also a crash or the loss of the pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`.",
     }),
   })
   .meta({ description: "Limits of the queue, and what it survives." });

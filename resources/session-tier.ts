@@ -98,8 +98,8 @@ const aging = z
   })
   .meta({
     description:
-      "Sessions lie on a disk, and in memory as far as it reaches: they are there when all these " +
-      "pods were gone at once. Absent: in memory alone. On one machine they outlive `spillway up`.",
+      "Saves sessions on disks, and caches them in memory. They then survive when all these pods " +
+      "stop together, or when `spillway up` stops. Without it they are in memory only.",
   });
 
 /** A field that is there for as long as the tier lives, or never. */

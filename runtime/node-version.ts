@@ -13,7 +13,7 @@ const leastMajor = 24;
 export function nodeVersionProblem(version: string): string | undefined {
   if (Number.parseInt(version, 10) >= leastMajor) return undefined;
   return (
-    `Spillway needs Node ${leastMajor} or later, but this is ${version}. Install it, or ` +
-    `start the program with: npx --package=node@${leastMajor} -- node FILE`
+    `Spillway needs Node ${leastMajor} or later, but this is ${version}. Install it. For ` +
+    `npx and npm scripts in this folder, this is enough: npm install node@${leastMajor}`
   );
 }

@@ -48,6 +48,10 @@ export async function redriveItems(
   request: RedriveRequest,
 ): Promise<RedriveAnswer> {
   const { demand, code, olderThan, limit } = request;
+  if (/[A-Z]/.test(demand)) {
+    const remedy = "Name the Demand, not a ticket. Choose items with --code and --older-than.";
+    throw new InspectError("UNKNOWN_DEMAND", `"${demand}" is not the name of a Demand`, remedy);
+  }
   const path = `/v1/demands/${encodeURIComponent(demand)}/redrive`;
   const problems: string[] = [];
   let [queues, redriven, left] = [0, 0, 0];

@@ -101,7 +101,7 @@ function messageProblems(it: Resource, protos: CompiledProtos | undefined): Prob
     const name = contract[field];
     if (messages.includes(name)) return [];
     const near = nearestMessage(name, messages);
-    const where = inline === undefined ? "of the folder's .proto files" : "of descriptorSet";
+    const where = inline === undefined ? "in the folder's .proto files" : "in descriptorSet";
     const problem = `is "${name}", but there is no such message ${where}`;
     const remedy =
       near === undefined

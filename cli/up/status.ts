@@ -69,6 +69,10 @@ export function placesOf(
 ): Place[] {
   const record = findRun(shownFolder, stateRoots);
   if (record !== undefined) return record.programs.map(placeOf);
-  const remedy = `Start it with ${ownCommand} up ${shownFolder}.`;
-  throw new LocalError("NOT_RUNNING", [{ text: `nothing runs in ${shownFolder}`, remedy }]);
+  throw new LocalError("NOT_RUNNING", [notRunning(shownFolder, ownCommand)]);
+}
+
+/** What to say of a folder that is not up. A full stop after its name would change the path. */
+export function notRunning(folder: string, ownCommand: string) {
+  return { text: `nothing runs in "${folder}"`, remedy: `Start it: ${ownCommand} up ${folder}` };
 }

@@ -1,8 +1,7 @@
 /**
- * A map whose keys are numbers that were given out in order: items, calls. Picture a ledger with
- * loose leaves: a number names its leaf and its line, a leaf is taken out once every line of it is
- * crossed out. No hashing of members, and what has gone is held by nothing (see churn-map.ts for
- * what a Map does instead).
+ * A map whose keys are numbers that were given out in order: items, calls. A number names a page
+ * and a place in it, and an empty page is removed. Members are not hashed, and nothing holds those
+ * that have gone (see churn-map.ts for what a Map does instead).
  * Cost: O(1); memory: a page of 64 places for each 64 numbers of which one at least is in it.
  */
 const pageSize = 64;

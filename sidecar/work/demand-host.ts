@@ -40,6 +40,7 @@ import { explanationViewOf } from "./explanation-view.ts";
 import { type HostComponents, hostPump } from "./host-components.ts";
 import { demandViewOf, itemViewOf, type TwoClocks } from "./item-view.ts";
 import type { LinkId, LinkOwner } from "../peers/links.ts";
+import { tellLoss, warnOfLoss } from "./lost-items.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { PendingCalls, refusalOf, type Unanswered } from "./pending-calls.ts";
 import { QueueOnDisk } from "./queue-on-disk.ts";
@@ -329,27 +330,18 @@ export class DemandHost implements LinkOwner {
   drain(): Promise<void> {
     this.#pump.handle({ type: "drain" });
     this.#pump.handle({ type: "handOver" });
-    return this.#drained.promise;
+    return this.#drained.promise.finally(warnOfLoss(this.name, this.#lasting, this.#components));
   }
 
   /** Ends every pending item with `code` and the host with it. */
   close(code: SystemCode, reason: string): void {
-    if (code === "SHUTDOWN") this.#tellLost();
+    if (code === "SHUTDOWN") tellLoss(this.name, this.#lasting, this.#components);
     this.#pump.handle({ type: "close", code, reason });
     if (this.#queue.isOnDisk && code !== "SHUTDOWN") void this.#disk?.forget();
     this.#pump.close();
     this.#calls.closeAll();
     this.#podCalls.closeAll();
     this.#drained.resolve();
-  }
-
-  /** Nobody goes on with what is left. */
-  #tellLost(): void {
-    const { isStateKept, logger } = this.#components;
-    const items = this.#queue.openItems;
-    if (items === 0 || this.isGiven || (isStateKept === true && this.#queue.isOnDisk)) return;
-    const message = "unfinished items are lost: no other pod of the Demand took them over";
-    logger.warn({ demand: this.name, items }, message);
   }
 
   #change(type: "cancel" | "redrive", sequence: number): Promise<Result<ItemView>> {

@@ -67,8 +67,8 @@ Variables of your shell are not passed on: with \`SESSION_SECRET=… spillway up
 
 A program that fails is started again after 0.1 s. The wait doubles each time, up to 5 s, and begins at 0.1 s again once a program
 has run for 10 s. With \`restart: on-failure\`, the default, a program that ends with exit code 0 is done. \`spillway status FOLDER\`
-tells which programs end again and again, with their last error line. A changed \`apps.yaml\` counts from the next start of
-\`spillway up\`.
+tells which programs end again and again, with their last error line. After you change \`apps.yaml\`, restart
+\`spillway up\`. Start Python with \`-u\`, or you see its output only when it ends.
 
 ## Fields
 

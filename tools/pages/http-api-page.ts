@@ -180,7 +180,7 @@ export const opsRoutes = [
 const pushAnswers = [
   ["2xx", "The item is done. The body must be the response message, otherwise the attempt fails"],
   [
-    "404 or 405 before the first 2xx of the path",
+    "404 or 405, if this path has never answered 2xx",
     "The path seems to be wrong. The item is kept, and no attempt is counted. `spillway status` " +
       "names the path",
   ],
@@ -205,6 +205,7 @@ JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Attempt\` and \`traceparen
 ${["| your answer | meaning |", "|---|---|", ...rows].join("\n")}
 
 If the item itself is wrong, answer 410 or 422. Do not use 404, because it may also mean that the path is wrong.
+To give a reason, send JSON such as \`{"error": {"code": "NO_RATE", "message": "no rate for CHF"}}\`.
 `;
 }
 

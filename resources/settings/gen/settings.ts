@@ -40,7 +40,7 @@ export interface DemandSettings {
     readonly overflow: "refuse" | "wait";
     /** Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire. ms, 1,000 to 604,800,000. */
     readonly deadlineMs?: number;
-    /** What the queue survives. Memory: a planned end of its pod. Copy: also a crash or the loss of the pod. Disk: a planned end, and a crash of the sidecar. @default "memory" */
+    /** What the queue survives. Memory: a planned stop, if another pod takes over. Copy: also a crash or the loss of the pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`. @default "memory" */
     readonly durability: "memory" | "copy" | "disk";
   };
   /** How many dead items are kept, and for how long. */

@@ -1,7 +1,6 @@
 /**
- * The sidecar's end of the control stream. Picture a branch office: it keeps a copy of its orders,
- * so that it can open in the morning without a call to the head office; it calls, says which copy
- * it has, gets only what changed, says what of it is in force, and tells how business goes.
+ * The sidecar's end of the control stream. It keeps a copy of its configuration, so that it can
+ * start without the operator. It says which copy it has, gets the changes, and sends reports.
  *
  * States, and what leaves them:
  * - `stopped`: before `start` and after `stop`. → `connecting`.

@@ -1,8 +1,7 @@
 /**
- * Where and when the stream is opened next. Picture a caller whose shop moves: told the new
- * address it goes there at once, a few times in a row at most; told only that it moves, it asks
- * around in short steps for a while; when nobody opens it waits longer each time, and after a crash
- * of the shop not all callers come in the same second.
+ * Where and when the stream is opened next. A named leader is called at once, a few times in a row
+ * at most. While the leader changes, tries follow in short steps. When nobody answers, each wait is
+ * longer, and random, so that not all sidecars come in the same second.
  * Full jitter: AWS Architecture Blog, Exponential Backoff And Jitter.
  */
 import { type Refusal, RefusalCode } from "../../../proto/gen/spillway/control/v1/control_pb.ts";

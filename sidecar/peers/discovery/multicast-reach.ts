@@ -1,8 +1,7 @@
 /**
  * Whether multicast reaches other nodes: measured, not assumed. Each announcement is a probe: every
- * node sends one at its start, one more after 50–150 ms and one each period. Picture a roll-call in
- * the fog: who is on the list by other sources and has had time to call out, is either heard or
- * not.
+ * node sends one at its start, one more after 50–150 ms and one each period. A node counts when
+ * other sources know it and it has had time to announce itself.
  */
 import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
 import type { DiscoverySource } from "./sighting.ts";

@@ -56,7 +56,7 @@ export function whichToRevoke(which: SessionsToRevoke | undefined): SessionsToRe
     if (handle !== undefined && new RegExp(handlePattern).test(handle)) return { handle };
     throw invalid("`handle` must be the handle of a session, from `list`");
   }
-  throw invalid("`revoke` takes exactly one of { id }, { handle } and { tag }");
+  throw invalid("`revoke` takes exactly one of { id }, { handle } and { tag }, with a value");
 }
 
 /** @throws {SdkError} `INVALID_OPTION`. */

@@ -58,7 +58,7 @@ export class Relief {
         this.#relay.restarted();
       },
       state: (problem) => {
-        const reason = problem && `the sessions of the tier ${tier.name}: ${problem}`;
+        const reason = problem && `SessionTier ${tier.name}: ${problem}`;
         components.health.set(`relief ${tier.name}`, reason);
       },
     });

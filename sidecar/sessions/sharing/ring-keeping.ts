@@ -121,12 +121,12 @@ export class RingKeeping implements Keeping {
   }
 
   get #problem(): string | undefined {
-    if (this.#isDamaged) return "the file in which they are kept cannot be read";
-    if (!this.#answersAll) return "they are being copied from others that keep them";
+    if (this.#isDamaged) return "the file with its sessions cannot be read";
+    if (!this.#answersAll) return "its sessions are still being copied to this pod";
     // After a first start nobody knows anything for a while.
     const { silenceMs } = looking;
     const isYoung = this.#components.clock.nowMs() - this.#startedMs <= silenceMs;
     if (isYoung || this.store.ageMs <= silenceMs) return undefined;
-    return "too few of the others that keep them answer";
+    return "too few of the other pods that keep its sessions answer";
   }
 }

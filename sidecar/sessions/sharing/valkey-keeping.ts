@@ -30,7 +30,7 @@ export class ValkeyKeeping implements Keeping {
   ) {
     this.#epoch = sharing.epoch.number;
     const { hashSeed } = sharing;
-    events.state("their server could not be reached yet");
+    events.state("its server could not be reached yet");
     this.store = new ValkeyStore(
       { tier, hashSeed, place: placeOf(settings, secrets) },
       components,

@@ -1,8 +1,6 @@
 /**
- * One Demand of the node: its queue, its providers, its outcomes. Picture a counter with a line of
- * parcels: couriers who were let in say how many more they can carry, the clerk hands out the next
- * parcels in turn, each with a slip that runs out unless the courier calls in, and writes every
- * receipt into the book before saying thank you.
+ * One Demand of the node: its queue, its providers, its outcomes. Providers say how many items they
+ * can take, and get leases in turn. A result is recorded before it is confirmed.
  */
 import { create } from "@bufbuild/protobuf";
 import {

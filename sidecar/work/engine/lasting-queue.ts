@@ -109,6 +109,16 @@ export class LastingQueue {
     return this.#place.state();
   }
 
+  /** Unfinished items that were neither given to another pod nor kept for the next start. */
+  get unsavedItems(): number {
+    return this.isGiven || (this.#isStateKept && this.queue.isOnDisk) ? 0 : this.queue.openItems;
+  }
+
+  /** Whether a pod that stays has a copy, or is getting one. */
+  get hasSuccessor(): boolean {
+    return this.#place.hasGoodCopy || this.#place.isBeginning;
+  }
+
   /** Whether something is kept here of queues of other pods. */
   get hasCopies(): boolean {
     return this.#others.hasCopies;

@@ -300,7 +300,7 @@ function presenceRoute(
       operationId: "openPresence",
       summary: "Opens a stream that renews leases, so that you need no heartbeats.",
       description:
-        "The first event is `presence` with `{presence}`. Send this id as `Spillway-Presence` with each pull. The event `lease-ended` with `{lease, reason}` means that an item was cancelled or its lease has ended. Stop the work, and send `release`: it answers `STALE_LEASE` and frees the slot. When you close the stream, its leases end.",
+        "The first event is `presence` with `{presence}`. Send this id as `Spillway-Presence` with each pull. The event `lease-ended` with `{lease, reason}` means that an item was cancelled or its lease has ended. Stop the work and call `release`, so that you can get a new item. The answer `STALE_LEASE` is normal here. When you close the stream, its leases end.",
       params: capabilityParams,
       response: {
         200: {

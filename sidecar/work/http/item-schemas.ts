@@ -57,6 +57,7 @@ const outcomeSchema = {
 export const itemStateSchema = {
   type: "string",
   enum: itemStates,
+  description: `The state of an item: ${itemStates.join(", ")}.`,
 } as const;
 
 /** How far an application says that it is. */

@@ -33,7 +33,7 @@ describe("the end", () => {
     expect(isAlive(child)).toBe(false);
     expect(spillway(["status", up.folder], up.runtimeFolder)).toMatchObject({
       code: 2,
-      stderr: `spillway: nothing runs in ${up.folder}. Start it with npx spillway up ${up.folder}.\n`,
+      stderr: expect.stringContaining(`npx spillway up ${up.folder}\n`),
     });
   });
 

@@ -27,6 +27,13 @@ function socketOf(running: RunningFolder): string {
   return web?.sidecar.socketPath ?? "";
 }
 
+function addTen(socketPath: string): Promise<string[]> {
+  const headers = { "content-type": "application/json" };
+  const added = { path: "/v1/demands/thumbnails/items", method: "POST", headers, body: "{}" };
+  const add = async () => JSON.parse((await socketCall(socketPath, added)).text).ticket;
+  return Promise.all(Array.from({ length: 10 }, add));
+}
+
 /** How many items of these tickets are in which state. */
 async function statesOf(socketPath: string, tickets: readonly string[]): Promise<Json> {
   const states: Record<string, number> = {};
@@ -52,13 +59,7 @@ test("items are there again after a sidecar was killed, and after up was ended a
   const first = await startFolder(folder, webPort);
   onTestFinished(() => first.remove());
   const socketPath = socketOf(first);
-  const tickets = await Promise.all(
-    Array.from({ length: 10 }, async () => {
-      const headers = { "content-type": "application/json" };
-      const added = { path: "/v1/demands/thumbnails/items", method: "POST", headers, body: "{}" };
-      return (JSON.parse((await socketCall(socketPath, added)).text) as { ticket: string }).ticket;
-    }),
-  );
+  const tickets = await addTen(socketPath);
 
   const before = first.status().programs[0]?.sidecar.pid ?? 0;
   process.kill(before, "SIGKILL");
@@ -71,6 +72,7 @@ test("items are there again after a sidecar was killed, and after up was ended a
   );
 
   expect(await first.end("SIGINT"), first.output()).toBe(0);
+  expect(first.output()).not.toContain("items=10");
   writeFileSync(join(folder, "apps.yaml"), stringify({ apps: [web, app("worker", workerPort)] }));
   const second = await startFolder(folder, webPort);
   onTestFinished(() => second.remove());
@@ -82,4 +84,15 @@ test("items are there again after a sidecar was killed, and after up was ended a
     },
     { intervalMs: 300, what: "the outcomes" },
   );
+});
+
+test("without Disk, Ctrl-C says how many items are lost and how to keep them", async () => {
+  const port = await freePort();
+  const files = { "program.mjs": program };
+  const folder = writeFolder(temporaryFolder(), { apps: [app("web", port)], files });
+  const running = await startFolder(folder, port);
+  onTestFinished(() => running.remove());
+  await addTen(socketOf(running));
+  await running.end("SIGINT");
+  expect(running.output()).toMatch(/spec\.queue\.durability.*items=10/);
 });

@@ -49,7 +49,7 @@ test("the program's --help lists the commands and the exit codes", () => {
 test("the program ends with the code of its command", () => {
   const { code, stdout, stderr } = spillway(["explain", ".", "t"], temporaryFolder());
   expect([code, stdout]).toEqual([2, ""]);
-  expect(stderr).toContain("nothing runs in .");
+  expect(stderr).toContain('nothing runs in "."');
 });
 
 test("--version is the package's", async () => {
@@ -70,10 +70,10 @@ test.each([
   [["check", "--kubeconfig", "/nowhere"], "kubeconfig: /nowhere cannot be read"],
   [["redrive", "a"], "FOLDER (or -n NAMESPACE) DEMAND"],
   [["redrive", "a", "b", "--limit", "1001"], facts("1001", "0 to 1000")],
-  [["redrive", ".", "b"], "nothing runs in ."],
+  [["redrive", ".", "b"], 'nothing runs in "."'],
   [["send", "a", "b", "{}", "--wait", "301"], facts("301", "0 to 300")],
   [["send", ".", "b", "{bad"], "JSON is malformed"],
-  [["send", ".", "b", "{}"], "nothing runs in ."],
+  [["send", ".", "b", "{}"], 'nothing runs in "."'],
   [["status", "/nowhere"], facts("/nowhere", "not exist", "folder")],
   [["table", "/nowhere/sessions"], facts("no table", "/nowhere/sessions")],
   [["table", "/nowhere/sessions", "--remove"], facts("no table", "/nowhere/sessions")],

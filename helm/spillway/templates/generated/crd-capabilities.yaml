@@ -94,7 +94,7 @@ spec:
                             - name
                             - key
                           x-kubernetes-map-type: atomic
-                          description: "A ConfigMap with the compiled .proto files (a descriptor set). `spillway contract FOLDER` makes it. `spillway up` does not need it: it reads the .proto files of the folder."
+                          description: "A ConfigMap with the compiled .proto files (a descriptor set). `spillway contract FOLDER` makes it. For `spillway up` write any name and key: it reads the .proto files of the folder."
                           properties:
                             name:
                               type: string

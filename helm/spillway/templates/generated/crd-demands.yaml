@@ -98,7 +98,7 @@ spec:
                             - name
                             - key
                           x-kubernetes-map-type: atomic
-                          description: "A ConfigMap with the compiled .proto files (a descriptor set). `spillway contract FOLDER` makes it. `spillway up` does not need it: it reads the .proto files of the folder."
+                          description: "A ConfigMap with the compiled .proto files (a descriptor set). `spillway contract FOLDER` makes it. For `spillway up` write any name and key: it reads the .proto files of the folder."
                           properties:
                             name:
                               type: string
@@ -330,7 +330,7 @@ spec:
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('168h'))"
                           message: is out of range. Write a duration from 1s to 168h.
                     durability:
-                      description: "What the queue survives. Memory: a planned end of its pod. Copy: also a crash or the loss of the pod. Disk: a planned end, and a crash of the sidecar."
+                      description: "What the queue survives. Memory: a planned stop, if another pod takes over. Copy: also a crash or the loss of the pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`."
                       type: string
                       enum:
                         - Memory

@@ -82,4 +82,9 @@ describe("redrive", () => {
   ])("is refused when no queue was asked: %#", async (of, code) => {
     await expect(redriveItems(of, request)).rejects.toMatchObject({ code });
   });
+
+  test("is refused for a ticket in the place of the Demand", async () => {
+    const asked = redriveItems([place("a", silent)], { ...request, demand: "ChNwcm9k" });
+    await expect(asked).rejects.toMatchObject({ code: "UNKNOWN_DEMAND" });
+  });
 });

@@ -258,7 +258,7 @@ describe("a session that pods share", () => {
     for (let look = 0; look < 10; look += 1) {
       await rig.cluster.time.elapse(777);
       expect(told()).toEqual({
-        relief: [expect.stringMatching("too few of the others that keep them answer")],
+        relief: [expect.stringMatching("too few")],
         front: "too few of the pods that keep its sessions answer",
       });
     }

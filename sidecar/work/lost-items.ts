@@ -1,0 +1,31 @@
+/** What the log says of items that end with their process. */
+import type { LastingQueue } from "./engine/index.ts";
+import type { HostComponents } from "./host-components.ts";
+
+/** Another pod has usually offered to take the queue by then, ms. */
+const warnAfterMs = 1_000;
+
+type Components = Pick<HostComponents, "logger" | "timers">;
+
+/**
+ * Warns while the queue waits for another pod: the process may be killed before the wait is over.
+ * @returns what cancels it.
+ */
+export function warnOfLoss(demand: string, queue: LastingQueue, components: Components) {
+  return components.timers.after(warnAfterMs, () => {
+    const items = queue.unsavedItems;
+    if (items === 0 || queue.hasSuccessor) return;
+    components.logger.warn(
+      { demand, items },
+      "unfinished items are lost when this sidecar ends, unless another pod takes them over. " +
+        "Run a second pod. With spillway up, set spec.queue.durability to Disk",
+    );
+  });
+}
+
+/** The process ends now. */
+export function tellLoss(demand: string, queue: LastingQueue, { logger }: Components): void {
+  const items = queue.unsavedItems;
+  const message = "unfinished items are lost: no other pod of the Demand took them over";
+  if (items > 0) logger.warn({ demand, items }, message);
+}
