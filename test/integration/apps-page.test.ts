@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { installPacked } from "../support/packed-package.ts";
 import { freePort, repository, startFolder } from "../support/running-folder.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
@@ -14,6 +15,7 @@ test("the example answers what the page says", async () => {
   writeFileSync(join(folder, "apps.yaml"), textOf("yaml").replace("8080", String(port)));
   writeFileSync(join(folder, "web.mjs"), textOf("js"));
 
+  installPacked(folder);
   const running = await startFolder(folder, port);
   onTestFinished(() => running.remove());
   const [, said = ""] = /prints `(hello from 8080)`/.exec(page) ?? [];

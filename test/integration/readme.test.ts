@@ -4,10 +4,12 @@ import { globSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
+import { usersFolder } from "../support/packed-package.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { top } from "../tidy/tree.ts";
 
 const run = promisify(execFile);
+const cwd = usersFolder();
 const page = readFileSync(join(top, "README.md"), "utf8");
 const programs = blocksOf(page).filter(({ language }) => language === "ts");
 /** What each prints: "It prints `a`, then `b`." */
@@ -23,9 +25,8 @@ test.each(programs.map(({ text }, index) => [index + 1, text, said[index]] as co
       for (const file of globSync("/dev/shm/readme-sessions.*")) rmSync(file);
     });
     expect(program.split("\n").length, "a reader takes in ten lines").toBeLessThanOrEqual(11);
-    // From the top folder, so that `spillway` is this package by its own name.
     const args = ["--input-type=module-typescript", "--eval", program];
-    const { stdout } = await run(process.execPath, args, { cwd: top });
+    const { stdout } = await run(process.execPath, args, { cwd });
     expect(stdout.trim().split("\n")).toEqual(lines);
   },
 );

@@ -7,11 +7,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { check, schemas } from "../../resources/index.ts";
 import { eventually } from "../support/eventually.ts";
+import { usersFolder } from "../support/packed-package.ts";
 import { freePort, repository } from "../support/running-folder.ts";
 import { Browser } from "../support/session-apps.ts";
 import { shmTable } from "../support/shm-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
+const cwd = usersFolder(["express", "express-session", "@fastify/cookie", "@fastify/session"]);
 const page = readFileSync(join(repository, "docs/sessions.md"), "utf8");
 const programs = blocksOf(page).filter(({ language }) => language === "ts");
 
@@ -29,7 +31,7 @@ test.each([
   const text = programs.find((block) => block.text.includes(part))?.text ?? "";
   const program = text.replace("/dev/shm/shop", shmTable());
   const args = ["--input-type=module-typescript", "--eval", program];
-  const output = execFileSync(process.execPath, args, { cwd: repository, encoding: "utf8" });
+  const output = execFileSync(process.execPath, args, { cwd, encoding: "utf8" });
   expect(output).toBe(printed);
 });
 
@@ -37,9 +39,8 @@ test.each(["express-session", "@fastify/session"])("the program with %s signs in
   const text = programs.find((block) => block.text.includes(`from "${name}"`))?.text ?? "";
   const port = await freePort();
   const program = text.replace("3000", String(port)).replace("/dev/shm/shop", shmTable());
-  // From the top folder, so that `spillway` is this package by its own name.
   const args = ["--input-type=module-typescript", "--eval", program];
-  const child = spawn(process.execPath, args, { cwd: repository, stdio: "inherit" });
+  const child = spawn(process.execPath, args, { cwd, stdio: "inherit" });
   const ended = once(child, "exit");
   onTestFinished(async () => {
     child.kill();

@@ -37,9 +37,9 @@ test("who signs out while a pod and a keeper stand still for 30 s is signed out 
   expect(await look(nodes, "web-1", 100, 200)).toMatchObject({ wrong: [] });
 });
 
-test.skipIf(!hasWrongClocks)("nobody is signed out by clocks that are 50 minutes off", async () => {
-  // Sessions live for 30 minutes, and the certificates of this test for an hour.
-  const nodes = await startNodes({ "relief-1": clockAhead(3_000), "web-1": clockAhead(3_000) });
+test.skipIf(!hasWrongClocks)("nobody is signed out by clocks that are an hour off", async () => {
+  // Sessions live for 30 minutes.
+  const nodes = await startNodes({ "relief-1": clockAhead(3_600), "web-1": clockAhead(3_600) });
   await nodes.ask("web-0", { type: "fill", from: 0, to: 200 });
   expect(await look(nodes, "web-1", 0, 200)).toMatchObject({ wrong: [] });
   await nodes.kill("relief-0");

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { writeFolder } from "../support/example-folder.ts";
 import { demandManifest, type Json } from "../support/manifests.ts";
+import { installPacked } from "../support/packed-package.ts";
 import {
   freePort,
   repository,
@@ -57,6 +58,7 @@ async function startPage(): Promise<RunningFolder> {
       "web_worker.py": webWorker,
     },
   });
+  installPacked(folder);
   return startFolder(folder, port);
 }
 

@@ -22,8 +22,11 @@ export interface TestCluster {
 }
 
 /** Makes an authority for a cluster named `test` unless told. */
-export async function createTestCluster(clusterId = "test"): Promise<TestCluster> {
-  const validity = { nowMs: Date.now(), validForMs: hourMs };
+export async function createTestCluster(
+  clusterId = "test",
+  validForMs = hourMs,
+): Promise<TestCluster> {
+  const validity = { nowMs: Date.now(), validForMs };
   const authority = await createAuthority({ clusterId, ...validity });
   return {
     clusterId,

@@ -4,7 +4,15 @@
  * ports of its own, so that several tests can run at once.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -112,10 +120,16 @@ export async function startFolder(
   port: number,
   flags: readonly string[] = [],
 ): Promise<RunningFolder> {
-  const up = spawn(process.execPath, [cli, "up", folder, ...flags], {
-    cwd: repository,
-    stdio: ["ignore", "pipe", "pipe"],
-  });
+  // As npx does, it takes the package that is installed in the folder.
+  const installed = join(folder, "node_modules/spillway/dist/cli/main.js");
+  const up = spawn(
+    process.execPath,
+    [existsSync(installed) ? installed : cli, "up", folder, ...flags],
+    {
+      cwd: repository,
+      stdio: ["ignore", "pipe", "pipe"],
+    },
+  );
   const chunks: string[] = [];
   for (const stream of [up.stdout, up.stderr]) {
     stream.setEncoding("utf8").on("data", (chunk: string) => chunks.push(chunk));

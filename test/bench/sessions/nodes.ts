@@ -37,7 +37,7 @@ export class Nodes {
 
   async prepare(): Promise<void> {
     const { fronts, reliefs } = this.#names;
-    const cluster = await createTestCluster();
+    const cluster = await createTestCluster("test", 24 * 3_600_000);
     const ports = Object.fromEntries(
       await Promise.all(reliefs.map(async (nodeId) => [nodeId, await freePort()] as const)),
     );

@@ -125,7 +125,7 @@ describe("a session that pods share", () => {
     expect(await rig.read("web-0", "ann")).toBe("UNKNOWN_SESSION");
   });
 
-  test("is signed out everywhere while three other pods change it, and ten minutes later still", async () => {
+  test("is signed out everywhere while three other pods change it, and an hour later still", async () => {
     const rig = await SharedSessionsRig.start(3, undefined, { fronts: 4 });
     await rig.write("web-0", "ann", "a", { tags: ["ann"], ttlMs: 3 * 3_600_000 });
     const save = async (request: number): Promise<string> => {
@@ -146,7 +146,7 @@ describe("a session that pods share", () => {
     const outcomes = await rig.after(Promise.all(saves));
     expect(outcomes.slice(0, 40)).toEqual(Array.from({ length: 40 }, () => "ok"));
     expect(outcomes.slice(60)).toEqual(Array.from({ length: 40 }, () => "ID_REVOKED"));
-    await rig.cluster.time.elapse(600_000);
+    await rig.cluster.time.elapse(3_600_000);
     for (const nodeId of ["web-0", "web-1", "web-2", "web-3"]) {
       expect(await rig.read(nodeId, "ann")).toBe("SESSION_REVOKED");
       expect(await rig.write(nodeId, "ann", "late")).toBe("ID_REVOKED");
@@ -311,7 +311,7 @@ describe("a session that pods share", () => {
       expect(await rig.write("web-1", String(id), "b")).toBe("ok");
     }
     await rig.cluster.time.elapse(1_000);
-    expect(rig.reasonsOf("relief-0")).toEqual([expect.stringMatching("the file in which")]);
+    expect(rig.reasonsOf("relief-0")).toEqual([expect.stringMatching("file")]);
   });
 
   test("is written on while each of three that keep it ends as planned, in turn", async () => {

@@ -1,0 +1,34 @@
+/** The package as a user has it: only the files that are packed, and the packages that it names. */
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { afterAll, beforeAll } from "vitest";
+import { top } from "../tidy/tree.ts";
+
+/**
+ * Unpacks it into `node_modules` of a folder. Other packages are links, so no registry is asked.
+ * @param others packages that the user installs beside it.
+ */
+export function installPacked(folder: string, others: readonly string[] = []): void {
+  const own = join(folder, "node_modules/spillway");
+  mkdirSync(own, { recursive: true });
+  const { version, dependencies } = JSON.parse(readFileSync(join(top, "package.json"), "utf8"));
+  // The tests have built it already.
+  const pack = ["pack", "--ignore-scripts", "--silent", "--pack-destination", own];
+  execFileSync("npm", pack, { cwd: top });
+  execFileSync("tar", ["-xf", `spillway-${version}.tgz`, "--strip-components=1"], { cwd: own });
+  for (const name of [...Object.keys(dependencies), ...others]) {
+    const link = join(folder, "node_modules", name);
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(join(top, "node_modules", name), link);
+  }
+}
+
+/** @returns such a folder for all tests of a file. */
+export function usersFolder(others: readonly string[] = []): string {
+  const folder = mkdtempSync(join(tmpdir(), "sw-user-"));
+  beforeAll(() => installPacked(folder, others));
+  afterAll(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
