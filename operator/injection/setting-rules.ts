@@ -59,9 +59,9 @@ const ownPorts: readonly SettingName[] = ["peerPort", "adminPort", "opsPort"];
 
 const portTaken: Rule = {
   name: "portTaken",
-  cel: `[${ownPorts.map(settingInCel).join(", ")}].filter(p, variables.annotations[?${literal(annotations.httpPort)}].orValue('') == p)`,
+  cel: `[${ownPorts.map(settingInCel).join(", ")}].filter(p, p != '' && variables.annotations[?${literal(annotations.httpPort)}].orValue('') == p)`,
   wrong: ({ pod, settings }) => {
-    const asked = textsAt(pod, ["metadata", "annotations"]).get(annotations.httpPort) ?? "";
+    const asked = textsAt(pod, ["metadata", "annotations"]).get(annotations.httpPort);
     return ownPorts.map((name) => settingOf(settings, name)).filter((port) => port === asked);
   },
   words: {

@@ -22,7 +22,7 @@ describe("a pod is refused, in the API server's words and with the name that was
   });
 
   test.each(badSettings)("$name", ({ data, says }) => {
-    expect(refusalsOf(plainPod(), data)).toContain(says);
+    expect(refusalsOf(plainPod(), data)).toEqual([says]);
   });
 });
 
