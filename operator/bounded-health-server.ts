@@ -10,6 +10,7 @@ export function boundedHealthServer(options: HealthServerOptions): HealthServer 
   const health = new HealthServer({ ...options, metrics: [new MetricsText(options.metrics)] });
   const connections = new OpenConnections(health.server, {
     max: maxConnections,
+    isPublic: true,
     maxUnanswered: 1,
   });
   health.server.on("request", ({ socket }) => {

@@ -8,6 +8,7 @@ import { Server as TlsServer } from "node:tls";
 import { ConnectionBook } from "./pure/connection-book.ts";
 import type { Timers } from "./clock.ts";
 import { HandshakeTurns } from "./handshake-turns.ts";
+import { ReadTurns } from "./read-turns.ts";
 
 /** Bounds of a listener. */
 export interface OpenConnectionsOptions {
@@ -25,6 +26,11 @@ export interface OpenConnectionsOptions {
     /** Who ends the wait. */
     readonly timers: Timers;
   };
+  /**
+   * Everybody may send, without a certificate: all that comes is read in turns. Not with
+   * `mayBegin`. @default only handshakes of TLS are
+   */
+  readonly isPublic?: boolean;
   /** With TLS: whose handshake is read at all. Others' connections end. @default everybody's */
   readonly mayBegin?: ((socket: Socket) => Promise<boolean>) | undefined;
   /** Called before one is ended: there were too many, or it waited too long. @default nothing */
@@ -48,6 +54,8 @@ export class OpenConnections {
   constructor(server: Server, options: OpenConnectionsOptions) {
     this.#options = options;
     this.#book = new ConnectionBook(options.max);
+    const { isPublic = false } = options;
+    if (isPublic) new ReadTurns(server);
     server.on("connection", (socket: Socket) => {
       const key = keyOf(socket);
       this.#sockets.set(key, socket);
@@ -57,11 +65,13 @@ export class OpenConnections {
       });
       this.#count(socket);
     });
-    if (server instanceof TlsServer) new HandshakeTurns(server, options.mayBegin);
+    if (server instanceof TlsServer && !isPublic) new HandshakeTurns(server, options.mayBegin);
     if (options.maxUnanswered === undefined) return;
-    endImpatient(server, options.maxUnanswered, (socket) => {
+    const end = (socket: Socket): void => {
       reset(this.#sockets.get(keyOf(socket)) ?? socket);
-    });
+    };
+    endImpatient(server, options.maxUnanswered, end);
+    stopParsers(server, options.maxUnanswered, end);
   }
 
   /** A whole request of somebody who may send it came: unused connections give way first. */
@@ -141,13 +151,43 @@ function endImpatient(server: Server, max: number, end: (socket: Socket) => void
   });
 }
 
+/** What tells Node's parser of HTTP to give up. */
+const parserFails = -1;
+
+/**
+ * Ends a connection with too many requests in one turn of the event loop, answered or not. Node
+ * answers some by itself, such as those without `Host`. And it parses all that it has read, also
+ * after the connection's end: that takes megabytes for each connection until the turn is over.
+ */
+function stopParsers(server: Server, max: number, end: (socket: Socket) => void): void {
+  const inTurn = new Map<Socket, number>();
+  server.on(server instanceof TlsServer ? "secureConnection" : "connection", (socket: Socket) => {
+    const parser: unknown = Reflect.get(socket, "parser");
+    if (typeof parser !== "object" || parser === null || !("onIncoming" in parser)) return;
+    const { onIncoming } = parser;
+    if (typeof onIncoming !== "function") return;
+    parser.onIncoming = (request: unknown, keepsAlive: unknown): number => {
+      if (inTurn.size === 0) setImmediate(() => inTurn.clear());
+      const count = (inTurn.get(socket) ?? 0) + 1;
+      inTurn.set(socket, count);
+      // One may have waited for this turn, and had its answer before the next one was sent.
+      if (count <= max + 1) return Number(onIncoming.call(parser, request, keepsAlive));
+      if (!socket.destroyed) end(socket);
+      return parserFails;
+    };
+  });
+}
+
 /**
  * Ends a connection and drops what it has not taken: after an ordinary end the kernel keeps that
  * for as long as the other side reads nothing, in this process's share of memory.
  */
 function reset(socket: Socket): void {
+  // In this moment a reset fails, and Node never closes the connection then.
+  const isShutting =
+    socket.writableEnded && socket.writableLength === 0 && !socket.writableFinished;
   // A unix socket can't be reset, and keeps nothing.
-  if (socket.remoteAddress !== undefined) socket.resetAndDestroy();
+  if (socket.remoteAddress !== undefined && !isShutting) socket.resetAndDestroy();
   // By itself a reset waits until everything is written, which may never be.
   socket.destroy();
 }

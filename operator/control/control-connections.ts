@@ -28,6 +28,7 @@ export class ControlConnections {
   ) {
     this.#open = new OpenConnections(server, {
       max: controlLimits.maxWithoutStream,
+      isPublic: true,
       wait: { maxMs: controlLimits.withoutStreamMs, timers },
       onEnding: (why, { remoteAddress: address }) => {
         log.debug(

@@ -32,7 +32,8 @@ export class AdminServer {
   constructor(components: AdminComponents) {
     this.#components = components;
     // Everybody reaches it: who sends without a pause would leave the kubelet no turn.
-    this.app = createServer(components, { max: apiLimits.opsConnections, maxUnanswered: 1 });
+    const bounds = { max: apiLimits.opsConnections, maxUnanswered: 1, isPublic: true };
+    this.app = createServer(components, bounds);
     this.app.addHook("onRequest", async (_request, reply) => {
       void reply.header("connection", "close");
     });

@@ -76,6 +76,7 @@ export class WebhookServer {
     );
     this.#connections = new OpenConnections(this.#server, {
       max: webhookLimits.maxConnections,
+      isPublic: true,
       // Go's client sends the next request after the answer.
       maxUnanswered: 1,
       onEnding: () => {

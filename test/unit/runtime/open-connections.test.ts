@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { createServer as createHttpServer, IncomingMessage } from "node:http";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -95,4 +96,33 @@ test("what the one that gives way has not taken is not kept for it", async () =>
   await dial();
   near.resume();
   expect(await failed).toMatchObject({ code: "ECONNRESET" });
+});
+
+test("one that is ended while it shuts down is closed all the same", async () => {
+  const { connections, dial } = await rig({ max: 1 });
+  const { far } = await dial();
+  const closed = once(far, "close");
+  far.end();
+  process.nextTick(() => connections.end(far));
+  await closed;
+});
+
+test.each([
+  ["that are answered at once", "host: a\r\n"],
+  ["without a host", ""],
+  ["that expect something unknown", "host: a\r\nexpect: a\r\n"],
+])("a thousand requests in one piece are not all parsed: those %s", async (_name, headers) => {
+  let parsed = 0;
+  class Counted extends IncomingMessage {
+    readonly number = ++parsed;
+  }
+  const server = createHttpServer({ IncomingMessage: Counted }, (_, response) => response.end());
+  new OpenConnections(server, { max: 10, maxUnanswered: 1 });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
+  socket.on("error", () => undefined).resume();
+  socket.end(`GET / HTTP/1.1\r\n${headers}\r\n`.repeat(1_000));
+  await eventually(() => socket.closed);
+  expect(parsed).toBeLessThanOrEqual(3);
 });

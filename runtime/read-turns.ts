@@ -1,0 +1,123 @@
+/**
+ * Connections take turns in being read. Node reads 2 MiB of each in one turn of the event loop, and
+ * who sends decides how long that takes: a fifth of a second in chunks of a byte, and seconds in
+ * changes of the key of TLS. With hundreds of connections nothing else would happen for minutes.
+ */
+import type { Server, Socket } from "node:net";
+import { Duplex } from "node:stream";
+import { Server as TlsServer } from "node:tls";
+import { networkOf } from "./pure/connection-book.ts";
+import { FairLines } from "./pure/fair-lines.ts";
+
+/** When reading has taken so long in one turn, the rest waits for the next one, ms. */
+const turnMs = 5;
+/** Given to TLS at once: it keeps buffers of this size for as long as the connection. */
+const tlsBytes = 4_096;
+
+/** See the head of the file. */
+export class ReadTurns {
+  /** At most one piece of 64 KiB for each connection. Networks take turns. */
+  readonly #waiting = new FairLines<() => void>();
+  #tookMs = 0;
+  #nextTurn: NodeJS.Immediate | undefined;
+
+  /** @param server not listening yet. With TLS, only Node listens for its connections so far. */
+  constructor(server: Server) {
+    if (server instanceof TlsServer) putStreamsBeneath(server);
+    server.on("connection", (socket: Socket) => {
+      const network = networkOf(socket.remoteAddress ?? "");
+      const push = socket.push.bind(socket);
+      socket.push = (piece: Buffer | null): boolean => {
+        if (piece === null) return push(piece);
+        // Where the piece has to wait, Node reads on when it was taken.
+        let wantsMore = false;
+        this.#waiting.add(network, () => {
+          wantsMore = !socket.destroyed && push(piece);
+        });
+        this.#read();
+        return wantsMore;
+      };
+      // Without a listener HTTP reads past the socket.
+      socket.on("data", () => undefined);
+    });
+  }
+
+  #read(): void {
+    while (!this.#waiting.isEmpty && this.#tookMs < turnMs) {
+      const beganMs = performance.now();
+      this.#waiting.next()?.();
+      this.#tookMs += performance.now() - beganMs;
+    }
+    if (this.#nextTurn !== undefined) return;
+    this.#nextTurn = setImmediate(() => {
+      this.#nextTurn = undefined;
+      this.#tookMs = 0;
+      if (!this.#waiting.isEmpty) this.#read();
+    });
+  }
+}
+
+/** TLS reads past a socket, but not past any other stream. */
+function putStreamsBeneath(server: TlsServer): void {
+  const handlers = server.listeners("connection");
+  server.removeAllListeners("connection");
+  server.on("connection", (socket: Socket) => {
+    const stream = new SocketStream(socket);
+    for (const handler of handlers) handler.call(server, stream);
+  });
+  server.prependListener("secureConnection", (secured) => {
+    const stream = ["_handle", "_parentWrap", "stream"].reduce(fieldOf, secured);
+    if (!(stream instanceof SocketStream)) return;
+    const { remoteAddress, remotePort } = stream.socket;
+    Object.defineProperties(secured, {
+      remoteAddress: { value: remoteAddress },
+      remotePort: { value: remotePort },
+    });
+  });
+}
+
+function fieldOf(holder: unknown, name: string): unknown {
+  return typeof holder === "object" && holder !== null ? Reflect.get(holder, name) : undefined;
+}
+
+/** A socket as a plain stream, which ends with it. */
+class SocketStream extends Duplex {
+  readonly socket: Socket;
+
+  constructor(socket: Socket) {
+    super({ readableHighWaterMark: 1 });
+    this.socket = socket.setNoDelay();
+    socket.on("data", (piece: Buffer) => {
+      for (let at = 0; at < piece.length; at += tlsBytes) {
+        if (!this.push(piece.subarray(at, at + tlsBytes))) socket.pause();
+      }
+      // TLS has copied it. Pieces that have waited are collected late, at some 60 MiB.
+      const { buffer } = piece;
+      const isDone = this.readableLength === 0 && buffer.byteLength === piece.length;
+      if (isDone && buffer instanceof ArrayBuffer) buffer.transfer(0);
+    });
+    socket.on("end", () => this.push(null));
+    socket.on("error", () => undefined).on("close", () => this.destroy());
+  }
+
+  override _read(): void {
+    this.socket.resume();
+  }
+
+  override _write(piece: Buffer, _encoding: string, done: () => void): void {
+    // One that fails closes the socket.
+    this.socket.write(piece, () => {
+      done();
+    });
+  }
+
+  override _final(done: () => void): void {
+    this.socket.end();
+    done();
+  }
+
+  override _destroy(_error: Error | null, done: () => void): void {
+    this.socket.destroy();
+    done();
+  }
+}

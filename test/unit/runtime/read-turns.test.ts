@@ -1,0 +1,50 @@
+import { once } from "node:events";
+import { createServer as createHttpServer } from "node:http";
+import { createServer as createHttpsServer } from "node:https";
+import { type AddressInfo, connect as connectTcp } from "node:net";
+import { setImmediate as turnOver } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import { OpenConnections } from "../../../runtime/open-connections.ts";
+import { selfSignedLeaf } from "../../support/certificates.ts";
+import { eventually } from "../../support/eventually.ts";
+
+const crowdSize = 20;
+const chunks = 30_000;
+
+test.each(["tcp", "tls"])("bodies in chunks of a byte leave turns to others: %s", async (kind) => {
+  const { privateKeyPem: key, certificatePem: cert } = await selfSignedLeaf("a");
+  const server = kind === "tls" ? createHttpsServer({ key, cert }) : createHttpServer();
+  const connections = new OpenConnections(server, { max: 100, isPublic: true });
+  const addresses: unknown[] = [];
+  let read = 0;
+  server.on("request", (request) => {
+    addresses.push(request.socket.remoteAddress);
+    request.on("data", () => (read += 1));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => {
+    connections.cut();
+    server.close();
+  });
+  const { port } = server.address() as AddressInfo;
+  const to = { host: "127.0.0.1", port, rejectUnauthorized: false };
+  const dial = () => (kind === "tls" ? connectTls(to) : connectTcp(to));
+  const crowd = Array.from({ length: crowdSize }, dial);
+  for (const socket of crowd) {
+    socket.on("error", () => undefined);
+    socket.write("POST / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n");
+  }
+  await eventually(() => addresses.length === crowdSize);
+  // Addresses have their shares, also within TLS.
+  expect(new Set(addresses)).toEqual(new Set(["127.0.0.1"]));
+
+  for (const socket of crowd) socket.write("1\r\nx\r\n".repeat(chunks));
+  let most = 0;
+  while (read < crowdSize * chunks) {
+    const before = read;
+    await turnOver();
+    most = Math.max(most, read - before);
+  }
+  expect(most).toBeLessThan(read / 4);
+});
