@@ -11,7 +11,7 @@ import {
   capsuleType,
   encodeCapsule,
 } from "../../../sidecar/peers/transport/webtransport/capsule.ts";
-import { maxOpening } from "../../../sidecar/peers/transport/webtransport/limits.ts";
+import { maxOfNode, maxOpening } from "../../../sidecar/peers/transport/webtransport/limits.ts";
 import { maxRequests } from "../../../runtime/request-bound.ts";
 import { answeredRequests } from "../../support/answered-requests.ts";
 import { createTestCluster } from "../../support/certificates.ts";
@@ -287,3 +287,19 @@ async function cutAfter(bytes: number, port: number): Promise<{ port: number; cl
     close: () => server.close(),
   };
 }
+
+describe("a peer with a valid certificate", () => {
+  it("keeps only its newest connections: each can take a second of every turn", async () => {
+    const { port, leaf } = await pair.rawOptions();
+    const shown = { key: leaf?.privateKeyPem, cert: leaf?.certificatePem, ALPNProtocols: ["h2"] };
+    const refused = (): number => pair.acceptor.refusals()["LIMIT_EXCEEDED"] ?? 0;
+    const before = refused();
+    const sockets = Array.from({ length: 20 }, () =>
+      connectTls({ port, host: "127.0.0.1", ...shown, rejectUnauthorized: false }),
+    );
+    for (const socket of sockets) socket.on("error", () => undefined).resume();
+    await eventually(() => sockets.filter(({ closed }) => !closed).length <= maxOfNode);
+    expect(refused() - before).toBeGreaterThanOrEqual(sockets.length - maxOfNode);
+    for (const socket of sockets) socket.destroy();
+  });
+});

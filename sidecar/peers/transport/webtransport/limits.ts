@@ -9,6 +9,12 @@ export const openTimeoutMs = 5_000;
 /** Connections that are being opened at a time, at most: one more ends another one. */
 export const maxOpening = 256;
 
+/**
+ * Accepted connections of one node, which needs one, and one that replaces it. Node reads 2 MiB of
+ * each in one turn of the event loop, and records of TLS can make that take a second.
+ */
+export const maxOfNode = 4;
+
 const mebibyte = 1024 * 1024;
 
 /** Receive window of a lane: powers of two, since the package halves and doubles. */

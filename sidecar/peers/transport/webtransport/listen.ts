@@ -13,6 +13,7 @@ import { TransportError } from "../transport-error.ts";
 import type { Credentials } from "./credentials.ts";
 import {
   http2WindowBytes,
+  maxOfNode,
   maxOpening,
   openTimeoutMs,
   packageOptions,
@@ -75,6 +76,8 @@ export class WebTransportListener implements CarrierListener {
   readonly #openings: OpenConnections;
   readonly #addresses = new WeakMap<Socket, string>();
   readonly #peers = new WeakMap<Http2Session, ProvenPeer>();
+  /** By node, the newest last. */
+  readonly #ofNodes = new Map<string, Set<TLSSocket>>();
   #credentials: Credentials;
   /** The peer whose `secureConnection` is being told; HTTP/2 makes its session meanwhile. */
   #arriving: ProvenPeer | undefined;
@@ -164,8 +167,23 @@ export class WebTransportListener implements CarrierListener {
     // After HTTP/2's own listener, which needs a living socket.
     inner.on("secureConnection", (socket: TLSSocket) => {
       if (this.#arriving === undefined) socket.destroy();
+      else this.#countOfNode(this.#arriving);
       this.#arriving = undefined;
     });
+  }
+
+  /** If the node has too many connections, its oldest ends. */
+  #countOfNode({ socket, identity: { nodeId }, address }: ProvenPeer): void {
+    const sockets = this.#ofNodes.get(nodeId) ?? new Set();
+    this.#ofNodes.set(nodeId, sockets.add(socket));
+    socket.once("close", () => {
+      if (sockets.delete(socket) && sockets.size === 0) this.#ofNodes.delete(nodeId);
+    });
+    const [oldest] = sockets;
+    if (sockets.size <= maxOfNode || oldest === undefined) return;
+    sockets.delete(oldest);
+    this.#refuse("LIMIT_EXCEEDED", `more than ${maxOfNode} connections of one node`, address);
+    oldest.destroy();
   }
 
   /** HTTP/2 and above. */
