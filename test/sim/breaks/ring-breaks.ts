@@ -314,7 +314,7 @@ export const copiesBreaks: readonly SourceBreak[] = [
     file: `${room}following.ts`,
     from: "return list?.isWhole === true ? list.heardMs : -Infinity;",
     to: "return list?.heardMs ?? -Infinity;",
-    firstSeed: 215,
+    firstSeed: 231,
   },
   {
     name: "owners-to-come-unheard",
@@ -322,7 +322,7 @@ export const copiesBreaks: readonly SourceBreak[] = [
     file: `${room}following.ts`,
     from: "owners.flatMap(({ now, next }) => [now, next])",
     to: "owners.map(({ now }) => now)",
-    firstSeed: 16,
+    firstSeed: 57,
   },
   {
     name: "ends-are-not-told",

@@ -29,6 +29,7 @@ import { World } from "../world.ts";
 import { Lines } from "./lines.ts";
 import { Pods, simulatedEpochMs } from "./pods.ts";
 import { Relay } from "./relay.ts";
+import { SessionEnds, toleratedMs } from "./session-ends.ts";
 
 const faultTimeMs = 30_000;
 /** Two starts and a change of members end in it, also where some messages are lost. */
@@ -46,14 +47,13 @@ const keyCount = 40;
 const tag = "the user";
 /** Longer than any call may take. */
 const longestCallMs = 2_000;
-/** Clocks are the same that differ by less, ms. */
-const toleratedMs = 1_000;
 
 /** Of most sessions, and of each eighth one. */
 const lives = {
   long: { ttlMs: 1_800_000, maxAgeMs: 86_400_000 },
   short: { ttlMs: 4_000, maxAgeMs: 7_000 },
 } as const;
+const lifeOf = (index: number) => (index % 8 === 0 ? lives.short : lives.long);
 /** Two relays are part of pods. What their machines' clocks are ahead. */
 const relays = [
   { name: "relief-0/relay", beside: "relief-0", aheadMs: 0 },
@@ -71,6 +71,7 @@ interface Answered extends Pick<SessionRecord, "began" | "stamp" | "endsAtMs"> {
 interface Key {
   readonly name: string;
   readonly life: (typeof lives)[keyof typeof lives];
+  readonly sessionEnds: SessionEnds;
   answered: Answered;
   /** What the newest use that was answered made of it. */
   lastUse: SessionRecord | undefined;
@@ -119,7 +120,8 @@ class Run {
     this.#seed = seed;
     this.#random = new SeededRandom(seed);
     this.#keys = Array.from({ length: keyCount }, (_, index) => ({
-      ...{ name: `session-${index}`, life: index % 8 === 0 ? lives.short : lives.long },
+      ...{ name: `session-${index}`, life: lifeOf(index) },
+      sessionEnds: new SessionEnds(lifeOf(index)),
       answered: { number: 0, began: noStamp, stamp: noStamp, endsAtMs: 0 },
       ...{ lastUse: undefined, isChanged: false, ends: 0, hasLoneEnd: false },
       ...{ isRevocable: index % 8 === 1, revokedUntilMs: 0 },
@@ -300,6 +302,7 @@ class Run {
     let base: SessionRecord | undefined;
     const decide = (found: SessionRecord | undefined, offered?: SessionRecord): SessionRecord => {
       base = found;
+      if (offered !== undefined && found?.value !== undefined) key.sessionEnds.keepAge(found);
       const context = { ...this.#contextOf(key, relay), found: afterOffer(found, offered) };
       const record = ends
         ? ended(key.isRevocable, context)
@@ -426,26 +429,19 @@ class Run {
     });
   }
 
-  /** A session is there until its time is over, by the right clock, and not after it. */
   #checkEnds(
     key: Key,
     relay: Relay,
     record: SessionRecord,
     lastUse: SessionRecord | undefined,
   ): void {
-    const { name, life } = key;
-    const nowMs = simulatedEpochMs(this.#world);
-    const isThere = isAlive(record, relay.nowEpochMs());
-    const hardEndMs = stampMs(record.began) + life.maxAgeMs;
     const isUsed = lastUse !== undefined && textOf(key, lastUse) === textOf(key, record);
-    const writtenMs = Math.min(stampMs(record.stamp) + life.ttlMs, hardEndMs);
-    const endMs = Math.max(writtenMs, isUsed ? lastUse.endsAtMs : 0);
-    if (isThere && nowMs > hardEndMs + toleratedMs) {
-      this.#fail("hard-end", `${name} is there ${nowMs - hardEndMs} ms after its end`);
-    }
-    if (!isThere && nowMs < endMs - toleratedMs) {
-      this.#fail("early-end", `${name} is over ${endMs - nowMs} ms before its end`);
-    }
+    const wrong = key.sessionEnds.violation(record, {
+      isThere: isAlive(record, relay.nowEpochMs()),
+      nowMs: simulatedEpochMs(this.#world),
+      usedUntilMs: isUsed ? lastUse.endsAtMs : 0,
+    });
+    if (wrong !== undefined) this.#fail(wrong[0], `${key.name} ${wrong[1]}`);
   }
 
   /** Whoever signs a user out everywhere has to find each session. */
