@@ -180,8 +180,8 @@ const relief = z
   .refine((it) => it.aging === undefined || it.valkey === undefined, refusedWith(oneKeeper))
   .meta({
     description:
-      "The pods share their sessions: further pods keep them, and every pod reads copies. Absent: " +
-      "each pod has its own. Whether it is there cannot be changed.",
+      "Makes the pods share their sessions. Extra pods keep them, and every pod reads copies. " +
+      "Without it, each pod has its own. You cannot add or remove `relief` later.",
     "x-kubernetes-validations": [
       isStaying("aging"),
       isStaying("valkey"),

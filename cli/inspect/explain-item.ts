@@ -78,7 +78,12 @@ async function askEach(places: readonly Place[], ticket: string): Promise<Asked>
     }
     if (answer.status === 200) return { place, answer };
     // Without a configuration a sidecar knows nothing, and one without the Demand no other queue.
-    if (refusal === undefined || problemOf(refusal.answer.body)?.code === "NOT_CONFIGURED") {
+    const isAway = problemOf(answer.body)?.code === "QUEUE_AWAY";
+    if (
+      refusal === undefined ||
+      isAway ||
+      problemOf(refusal.answer.body)?.code === "NOT_CONFIGURED"
+    ) {
       refusal = { place, answer };
     }
   }
@@ -108,7 +113,7 @@ function explainAnswer(
   const explained = explanation.safeParse(body);
   if (explained.success) {
     const { state, reasons } = explained.data;
-    const head = `${ticket} is ${state}, in the queue of ${place.name}`;
+    const head = `${ticket} is ${state}, says the sidecar of ${place.name}`;
     const lines = reasons.map(({ message }) => `  ${withNames(message, places)}`);
     return { body, text: `${[head, ...lines].join("\n")}\n`, good: true };
   }

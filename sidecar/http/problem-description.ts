@@ -138,7 +138,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   QUEUE_AWAY: {
     title: "Queue away",
-    meaning: "The item is in another pod, which does not answer now.",
+    meaning: "The pod with the item does not answer, or another pod is taking over its queue.",
     remedy: "Try again after `Retry-After`.",
   },
   DRAINING: {

@@ -82,11 +82,14 @@ export class Capabilities implements ProviderService {
     return this.#holderOf(lease)?.name;
   }
 
-  openPresence(capability: string): Result<{ readonly id: string; readonly close: () => void }> {
+  openPresence(
+    capability: string,
+    onEnd?: () => void,
+  ): Result<{ readonly id: string; readonly close: () => void }> {
     const host = this.#hosts.get(capability);
     return host === undefined
       ? this.#unknown(capability)
-      : { ok: true, value: host.openPresence() };
+      : { ok: true, value: host.openPresence(onEnd) };
   }
 
   tellObstacle(capability: string, obstacle: ApplicationObstacle | undefined): void {

@@ -59,6 +59,7 @@ export class CapabilityHost implements LinkOwner {
   readonly #components: HostComponents;
   readonly #events: CapabilityHostEvents;
   readonly #pool: CapabilityPool;
+  readonly #presences = new Map<string, (() => void) | undefined>();
   readonly #pump: TurnPump<CapabilityInput, CapabilityEffect>;
   readonly #room = new PayloadRoom();
   readonly #calls = new PendingCalls<CapabilityReply>();
@@ -135,15 +136,12 @@ export class CapabilityHost implements LinkOwner {
   }
 
   /** See ProviderService.openPresence. */
-  openPresence(): { readonly id: string; readonly close: () => void } {
+  openPresence(onEnd?: () => void): { readonly id: string; readonly close: () => void } {
     const id = randomUUID();
     this.#pump.handle({ type: "presenceOpened", presence: id });
-    let open = true;
+    this.#presences.set(id, onEnd);
     const close = (): void => {
-      if (open) {
-        open = false;
-        this.#pump.handle({ type: "presenceClosed", presence: id });
-      }
+      if (this.#presences.delete(id)) this.#pump.handle({ type: "presenceClosed", presence: id });
     };
     return { id, close };
   }
@@ -213,6 +211,7 @@ export class CapabilityHost implements LinkOwner {
     this.#pump.handle({ type: "close", reason });
     this.#pump.close();
     this.#calls.closeAll();
+    for (const onEnd of this.#presences.values()) onEnd?.();
     this.#drained.resolve();
   }
 

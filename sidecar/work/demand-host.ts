@@ -253,6 +253,11 @@ export class DemandHost implements LinkOwner {
     return this.#lasting.hasLostItems;
   }
 
+  /** See `LastingQueue.expectsItems`. */
+  get expectsItems(): boolean {
+    return this.#lasting.expectsItems(this.#components.clock.nowMs());
+  }
+
   /** Pods that cannot be reached, and of whose queues there are copies here. */
   lostPods(): readonly NodeId[] {
     return this.#lasting.lostPods();

@@ -349,8 +349,12 @@ export interface ProviderService {
   /**
    * Announces an application process: leases of pulls that name it are renewed by the sidecar until
    * `close`, which ends them as failed attempts (started) or releases them.
+   * @param onEnd called when the capability is removed. One that comes back needs a new presence.
    */
-  openPresence(capability: string): Result<{ readonly id: string; readonly close: () => void }>;
+  openPresence(
+    capability: string,
+    onEnd?: () => void,
+  ): Result<{ readonly id: string; readonly close: () => void }>;
   /**
    * Demands are told of it, to explain; undefined: nothing any more. An unknown capability is
    * ignored.
@@ -402,7 +406,7 @@ export function workServiceOf(
     pull: (...args) => capabilities.pull(...args),
     settle: (...args) => capabilities.settle(...args),
     capabilityOfLease: (lease) => capabilities.capabilityOfLease(lease),
-    openPresence: (capability) => capabilities.openPresence(capability),
+    openPresence: (...args) => capabilities.openPresence(...args),
     tellObstacle: (...args) => {
       capabilities.tellObstacle(...args);
     },

@@ -2,9 +2,9 @@
  * The main job under faults, on real processes. The same campaign at its real size: npm run
  * torture.
  */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import sharp from "sharp";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { eventually } from "../support/eventually.ts";
@@ -74,6 +74,18 @@ describe("thumbnails under faults", () => {
     expect(report.outcomes).toBe(30);
     expect(report.kills).toBeGreaterThanOrEqual(6);
     expect(report.slowestMs).toBeLessThan(40_000);
+  });
+
+  it("workers take work again when their Capability is back", async () => {
+    const { folder, port } = await copyExample("thumbnails");
+    const running = await start(folder, port);
+    expect(await uploadOne(port)).toBe(128);
+    const file = join(folder, "capability.yaml");
+    const manifest = readFileSync(file, "utf8");
+    writeFileSync(file, manifest.replace("thumbnails-worker", "nobody"));
+    await eventually(() => running.status().demands[0]?.providers.length === 0);
+    writeFileSync(file, manifest);
+    expect(await uploadOne(port)).toBe(128);
   });
 
   it("up killed by -9 takes all with it and starts again; Ctrl-C ends all within 10 s, leaving nothing", {

@@ -87,16 +87,20 @@ async function suffer(how: string) {
   const tickets = await adding;
   expect(tickets.length).toBeGreaterThan(itemsBefore / 2);
   const [other = ""] = others;
+  const seen = new Set<string>();
   await eventually(
     () => {
-      expect(producers.look(other, tickets)).toEqual({ done: tickets.length });
+      const found = producers.look(other, tickets);
+      for (const it of Object.keys(found)) seen.add(it);
+      expect(found).toEqual({ done: tickets.length });
       return true;
     },
-    { ...waiting, what: "an outcome of each accepted item" },
+    { ...waiting, intervalMs: 4_000, what: "an outcome of each accepted item" },
   ).catch((error: unknown) => {
     for (const pod of others) process.stdout.write(`${pod}\n${sidecarLog(pod)}\n`);
     throw error;
   });
+  expect(seen, "what was said meanwhile").not.toContain("410 QUEUE_LOST");
   const doneAfterMs = Math.round(performance.now() - lostAtMs);
   return { how, accepted: tickets.length, doneAfterMs, rescued: rescuedAt(others) - rescued };
 }

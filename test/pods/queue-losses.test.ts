@@ -68,16 +68,21 @@ type Filled = Awaited<ReturnType<typeof filled>>;
 
 /** Waits until the other pod of each Demand says this of all items. */
 async function expectStates(all: Filled, states: Readonly<Record<string, string>>): Promise<void> {
-  for (const { durability, producers, other, tickets } of all) {
-    await eventually(() => {
-      const expected = { [states[durability] ?? ""]: items };
-      expect(producers.look(other, tickets), durability).toEqual(expected);
-      return true;
-    }, waiting);
-  }
+  const seen = new Set<string>();
+  await eventually(() => {
+    const told = all.map(({ durability, producers, other, tickets }) => {
+      const found = producers.look(other, tickets);
+      if (states[durability] !== lost) for (const it of Object.keys(found)) seen.add(it);
+      return found;
+    });
+    expect(told).toEqual(all.map(({ durability }) => ({ [states[durability] ?? ""]: items })));
+    return true;
+  }, waiting);
+  expect(seen, "what was said meanwhile of items that are kept").not.toContain(lost);
 }
 
-const afterLoss = { Memory: "410 QUEUE_LOST", Copy: "ready", Disk: "ready" };
+const lost = "410 QUEUE_LOST";
+const afterLoss = { Memory: lost, Copy: "ready", Disk: "ready" };
 
 beforeAll(() => {
   installChart();

@@ -6,7 +6,7 @@ import { shellEnvironment } from "./pod-cluster.ts";
 import { runProgram } from "./run-program.ts";
 
 /** How it is named in README. */
-const head = "From here on it is any cluster with these three images:";
+const head = "The next steps work on any cluster that has these three images:";
 
 /** What the last command is: it goes on until it is ended. */
 export const forwardCommand = "kubectl port-forward -n thumbnails service/web 8080:80";

@@ -121,7 +121,7 @@ test.each([
   expect(await kept.statuses(absent, { ...one, verb: "write" })).toEqual({ 201: 1 });
   const recover = fail(absent);
   const steady = { perSecond: 34, forMs: 35_000 };
-  const reading = kept.load(absent, { ...one, verb: "read", steady });
+  const reading = kept.load(absent, { ...one, verb: "read", steady: { ...steady, perSecond: 10 } });
   const saving = Promise.all(savers.map((it) => kept.load(it, { ...one, verb: "write", steady })));
   const over = delay(30_000).then(recover);
   await delay(10_000);

@@ -201,7 +201,8 @@ export async function metricsPage(): Promise<string> {
 
 # Metrics
 
-Sidecars and the operator have metrics for Prometheus at \`/metrics\`, on port 17078. The chart sets up the scraping if your cluster has
+Sidecars and the operator have metrics for Prometheus at \`/metrics\`, on port 17078. To read those of one pod, run
+\`kubectl get --raw /api/v1/namespaces/NAMESPACE/pods/POD:17078/proxy/metrics\`. The chart sets up the scraping if your cluster has
 Prometheus Operator. Times are in seconds, sizes in bytes. The process metrics of \`prom-client\` are there too.
 
 The headings say which part of the program has the metrics. The operator has those under \`operator/\`, and the usual metrics of

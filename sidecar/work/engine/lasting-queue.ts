@@ -30,6 +30,8 @@ const keepersMs = 2_000;
 const silentMs = 6_000;
 /** Who has only outcomes does not wait for long until another pod takes them, ms. */
 const outcomesMs = 3_000;
+/** A pod whose disk stays is expected back for so long, ms. */
+const diskAwayMs = 600_000;
 
 /** See the head of the file. */
 export class LastingQueue {
@@ -39,6 +41,7 @@ export class LastingQueue {
   readonly #disk: DiskChanges;
   readonly #place: SecondPlace;
   readonly #others: OtherQueues;
+  #podLeftAtMs = -Infinity;
   #isStopping = false;
   /** Since when the program is over. */
   #overAtMs = Infinity;
@@ -104,6 +107,16 @@ export class LastingQueue {
     return this.#place.copy !== undefined && this.#others.lostPods().length === 0;
   }
 
+  /** Whether an item that no queue has now may still turn up. Nobody may call it lost then. */
+  expectsItems(nowMs: number): boolean {
+    const isDiskAway = this.#isKeptHere && nowMs < this.#podLeftAtMs + diskAwayMs;
+    return isDiskAway || this.isGiven || this.#others.hasOrphans;
+  }
+
+  get #isKeptHere(): boolean {
+    return this.#isStateKept && this.queue.isOnDisk;
+  }
+
   /** Where there is a copy, or will be one; undefined: nowhere. */
   get copy(): CopyState | undefined {
     return this.#place.state();
@@ -111,7 +124,7 @@ export class LastingQueue {
 
   /** Unfinished items that were neither given to another pod nor kept for the next start. */
   get unsavedItems(): number {
-    return this.isGiven || (this.#isStateKept && this.queue.isOnDisk) ? 0 : this.queue.openItems;
+    return this.isGiven || this.#isKeptHere ? 0 : this.queue.openItems;
   }
 
   /** Whether a pod that stays has a copy, or is getting one. */
@@ -154,7 +167,7 @@ export class LastingQueue {
         this.#disk.ended(input.write, input.isGood, nowMs);
         return;
       case "pods":
-        this.#place.usePods(input.pods);
+        if (this.#place.usePods(input.pods)) this.#podLeftAtMs = nowMs;
         this.#others.usePods(input.pods, nowMs);
         this.#taken?.claim.keepPods(input.pods.map(({ nodeId }) => nodeId));
         return;

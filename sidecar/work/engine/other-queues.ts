@@ -85,6 +85,11 @@ export class OtherQueues {
     return this.#kept.isNeeded || this.#arriving.length > 0;
   }
 
+  /** Whether items of a lost pod wait here in a copy, or are being taken in. */
+  get hasOrphans(): boolean {
+    return this.#arriving.length > 0 || this.#claims.size > 0 || this.lostPods().length > 0;
+  }
+
   get hasCopies(): boolean {
     return this.#kept.size > 0;
   }

@@ -312,7 +312,9 @@ function presenceRoute(
     },
     handler: async (request, reply) => {
       if (context.streams.full) return sendProblem(reply, tooManyStreams());
-      const opened = context.node.work.openPresence(request.params.capability);
+      const opened = context.node.work.openPresence(request.params.capability, () => {
+        stream.end();
+      });
       if (!opened.ok) return sendProblem(reply, opened.refusal);
       const { id, close } = opened.value;
       const stream = context.streams.open(reply, () => {

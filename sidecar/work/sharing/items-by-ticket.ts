@@ -11,7 +11,7 @@ import { nodeOfTicket } from "../engine/index.ts";
 import { itemViewOfMessage } from "../messages/item-messages.ts";
 import { explanationOf, refusalOf } from "../messages/queue-messages.ts";
 import type { ExplanationView, ItemView, ProducerService } from "../work-service.ts";
-import { longestWaitMs } from "./queue-answers.ts";
+import { away, longestWaitMs } from "./queue-answers.ts";
 import type { Answered, QueueCalls } from "./queue-calls.ts";
 
 /** A queue of another pod. */
@@ -55,12 +55,6 @@ const maxSearches = 1_000;
 
 /** Waits at other pods. Whoever waits beyond it looks now and again. */
 const maxWaits = 900;
-
-const away: Refusal = {
-  code: "QUEUE_AWAY",
-  detail: "The item is in another pod, which does not answer now. Try again.",
-  retryAfterMs: 1_000,
-};
 
 const tooMany: Refusal = {
   code: "TOO_MANY_WAITERS",
@@ -178,6 +172,9 @@ export class ItemsByTicket implements ByTicket {
       const found = isWait ? await search() : await this.#counted(name, search);
       if (found !== undefined) return found;
     }
+    // It may have come here meanwhile, or be about to.
+    isAway ||= this.#own.demandOf(ticket) !== undefined;
+    isAway ||= [...this.#own.hosts.values()].some(({ expectsItems }) => expectsItems);
     return isAway ? { ok: false, refusal: away } : undefined;
   }
 
@@ -209,6 +206,7 @@ export class ItemsByTicket implements ByTicket {
     const answer = await calls.ask({ case: "item", value }, waitMs);
     if (answer?.case === "refused") {
       const refusal = refusalOf(answer.value);
+      if (refusal?.code === away.code) return "away";
       return refusal && { ok: false, refusal };
     }
     const told = read(answer, queue);

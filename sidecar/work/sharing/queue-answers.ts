@@ -36,6 +36,13 @@ export interface QueueAnswersComponents {
   readonly turns: AnswerTurns;
 }
 
+/** For an item that nobody has found, and that is not known to be lost. */
+export const away = {
+  code: "QUEUE_AWAY",
+  detail: "The pod with this item does not answer, or another pod is taking over. Try again.",
+  retryAfterMs: 1_000,
+} as const;
+
 const notHere: QueueAnswer = { case: "refused", value: {} };
 
 /** One link of another pod. */
@@ -124,7 +131,9 @@ export class QueueAnswers implements LinkOwner {
     // A pod of one Demand has no business with the items of others.
     const of = this.#demands.demandOf(kind.value.ticket);
     if (of !== undefined && of !== this.#demand) return notHere;
-    return this.#carryOut(kind.value);
+    const answer = await this.#carryOut(kind.value);
+    const mayCome = answer === notHere && this.#demands.hosts.get(this.#demand)?.expectsItems;
+    return mayCome === true ? { case: "refused", value: away } : answer;
   }
 
   /** @returns calls of the pod that are under way then. */

@@ -36,8 +36,14 @@ describe("explain", () => {
     const answer = await explainItem(places({ a: explained, b: gone }), "t-1");
     expect(answer).toMatchObject({ good: true, body: { state: "ready", reasons } });
     expect(answer.text).toBe(
-      "t-1 is ready, in the queue of a\n  type mismatch with b: other\n  no provider is connected\n",
+      "t-1 is ready, says the sidecar of a\n  type mismatch with b: other\n  no provider is connected\n",
     );
+  });
+
+  test("does not call an item lost while one sidecar expects it", async () => {
+    const [lost, away] = [problem(410, "QUEUE_LOST"), problem(503, "QUEUE_AWAY")];
+    const { body } = await explainItem(places({ a: lost, b: away, c: lost }), "t-1");
+    expect(body).toMatchObject({ code: "QUEUE_AWAY" });
   });
 
   test("asks who gave the ticket first, then others", async () => {
@@ -45,7 +51,7 @@ describe("explain", () => {
     const lost = problem(410, "QUEUE_LOST");
     const ticket = Buffer.from("uid-b").toString("base64url");
     const of = places({ a: lost, b: lost, c: explained }, asked, ticket);
-    expect((await explainItem(of, ticket)).text).toContain("in the queue of c");
+    expect((await explainItem(of, ticket)).text).toContain("sidecar of c");
     expect(asked).toEqual(["b", "a", "c"]);
   });
 
