@@ -248,7 +248,10 @@ export class OwnerHost {
     this.#effects = effects;
     try {
       const takeAll = (): void => {
-        for (const request of requests) this.#pump.handle(request);
+        for (const asked of requests) {
+          if (asked.request.type === "write") this.#options.file.checkRoomFor(asked.request.entry);
+          this.#pump.handle(asked);
+        }
       };
       // A transaction takes longer than a read.
       if (requests.some(({ request }) => request.type === "write")) {

@@ -29,6 +29,11 @@ export const transactionSize = 32;
 /** What stays free for changes of what is there: this part of the room, and so many bytes. */
 const spare = { share: 0.05, bytes: 1_048_576, growthBytes: 4_096 } as const;
 
+/** Of what stays free, this part is given to no write: a deletion needs pages too. */
+const lastShare = 0.4;
+/** What a record takes beside its value, about, bytes. */
+const recordHeadBytes = 256;
+
 /** Of records that are looked at in one go: each may have a million bytes. */
 const lookedBytes = 16 * 1_048_576;
 
@@ -44,6 +49,8 @@ export class RecordFile implements RecordStore {
   readonly #tagged: Database<Buffer, Buffer>;
   #isWriting = false;
   #growthBytes = Infinity;
+  /** What may be written before the room is measured again. */
+  #unmeasuredBytes = 0;
   #forgottenBeforeMs = 0;
   /** Where `forgetEnded` goes on. */
   #next: Buffer = nothing;
@@ -91,6 +98,31 @@ export class RecordFile implements RecordStore {
     });
   }
 
+  /**
+   * Refuses a write that would take the last pages. Relays refuse earlier, but they hear of
+   * `growthBytes` a second late, and a burst fills megabytes in that time.
+   * @throws {Error} when it is new or larger than before, and there is no room.
+   */
+  checkRoomFor([key, { value }]: Entry): void {
+    if (value === undefined) return;
+    // Pages may be half empty.
+    this.#unmeasuredBytes -= 2 * (recordHeadBytes + value.length);
+    if (this.#unmeasuredBytes >= 0) return;
+    this.#measure();
+    this.#unmeasuredBytes -= value.length;
+    if (this.#unmeasuredBytes >= 0 || value.length <= (this.get(key)?.value?.length ?? -1)) return;
+    throw new Error("the volume for sessions is full");
+  }
+
+  #measure(): void {
+    const { bytes, freeBytes } = this.#room();
+    const spareBytes = Math.max(spare.share * bytes, spare.bytes);
+    // Half of it is for what takes no more room than before.
+    if (freeBytes >= spareBytes) this.#growthBytes = Infinity;
+    else this.#growthBytes = freeBytes < spareBytes / 2 ? 0 : spare.growthBytes;
+    this.#unmeasuredBytes = freeBytes - lastShare * spareBytes;
+  }
+
   *list({ partition, after }: Place): Iterable<Entry> {
     const start = after === undefined ? partitionBytes(partition) : justAfter(placeOf(after));
     for (const entry of this.#records.getRange({ start, end: partitionBytes(partition + 1) })) {
@@ -136,7 +168,7 @@ export class RecordFile implements RecordStore {
   }
 
   /**
-   * By how much a value may grow, as there was room when `forgetEnded` looked last. Infinity: there
+   * By how much a value may grow, as there was room when it was measured last. Infinity: there
    * is room for further records too.
    */
   get growthBytes(): number {
@@ -169,11 +201,7 @@ export class RecordFile implements RecordStore {
    */
   forgetEnded(count: number, nowEpochMs: number): number {
     this.#forgottenBeforeMs = nowEpochMs;
-    const { bytes, freeBytes } = this.#room();
-    const spareBytes = Math.max(spare.share * bytes, spare.bytes);
-    // Half of it is for what takes no more room than before.
-    if (freeBytes >= spareBytes) this.#growthBytes = Infinity;
-    else this.#growthBytes = freeBytes < spareBytes / 2 ? 0 : spare.growthBytes;
+    this.#measure();
     const ended: Forgotten[] = [];
     let next: Buffer = nothing;
     let restBytes = lookedBytes;

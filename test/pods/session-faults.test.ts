@@ -185,5 +185,5 @@ test("a user who comes to another pod each time stays signed in, with few touche
   const blurMs = 500;
   const movesMs = endsMs.map((it, at) => it - (endsMs[at - 1] ?? it)).filter((it) => it > blurMs);
   expect(sumUp(`used at ${fronts} pods, ${movesMs.length} touches`, uses)).toEqual({ 204: 30 });
-  expect(Math.min(...movesMs)).toBeGreaterThan(idleMs / 10 - blurMs);
+  expect(Math.min(...movesMs), movesMs.join(" ")).toBeGreaterThan(idleMs / 10 - blurMs);
 });

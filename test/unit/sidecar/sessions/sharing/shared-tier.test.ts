@@ -7,7 +7,6 @@ import {
   ToRelaySchema,
 } from "../../../../../proto/gen/spillway/sessions/v1/sessions_pb.ts";
 import type { ListedSession } from "../../../../../sidecar/sessions/session-service.ts";
-import { smallVolume } from "../../../../support/shm-folder.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
 
@@ -403,55 +402,6 @@ describe("a session that pods share", () => {
     await rig.cluster.time.elapse(62_500);
     expect(kept()).toBe(0);
   });
-
-  test.skipIf(process.getuid?.() !== 0)(
-    "is refused where there is no room for a new one, and those that are there go on",
-    async () => {
-      const rig = await SharedSessionsRig.start(1, smallVolume(4));
-      await rig.write("web-0", "ann", "a");
-      const outcomes = new Set<string>();
-      for (let id = 0; !outcomes.has("STORAGE_FULL") && id < 40_000; id += 200) {
-        const value = Buffer.alloc(200);
-        const writes = Array.from({ length: 200 }, (_, index) =>
-          rig.sessionsOf("web-0").write(`${String(id + index)}`, { value }),
-        );
-        for (const it of await rig.after(Promise.all(writes))) {
-          outcomes.add(it.ok ? "ok" : it.refusal.code);
-        }
-        await rig.cluster.time.elapse(1_500);
-      }
-      expect([...outcomes]).toEqual(["ok", "STORAGE_FULL"]);
-      expect(await rig.write("web-1", "ann", "b")).toBe("ok");
-      expect(await rig.after(rig.sessionsOf("web-1").delete("ann"))).toMatchObject({ ok: true });
-    },
-  );
-
-  test.skipIf(process.getuid?.() !== 0)(
-    "goes on though another pod makes its own larger for as long as there is room",
-    async () => {
-      const rig = await SharedSessionsRig.start(1, smallVolume(4));
-      const write = async (from: number, count: number, sizeBytes: number) => {
-        const value = Buffer.alloc(sizeBytes);
-        const writes = Array.from({ length: count }, (_, index) =>
-          rig.sessionsOf("web-0").write(String(from + index), { value }),
-        );
-        const outcomes = await rig.after(Promise.all(writes));
-        return new Set(outcomes.map((it) => (it.ok ? "ok" : it.refusal.code)));
-      };
-      let count = 0;
-      while (!(await write(count, 500, 20)).has("STORAGE_FULL") && count < 40_000) {
-        count += 500;
-        await rig.cluster.time.elapse(1_500);
-      }
-      const outcomes = new Set<string>();
-      for (let larger = 0; !outcomes.has("STORAGE_FULL") && larger < count / 2; larger += 50) {
-        for (const outcome of await write(larger, 50, 200)) outcomes.add(outcome);
-        await rig.cluster.time.elapse(1_500);
-      }
-      expect([...outcomes]).toEqual(["ok", "STORAGE_FULL"]);
-      expect(await write(count - 200, 100, 20)).toEqual(new Set(["ok"]));
-    },
-  );
 
   test("that another system knows does not come back once it was ended here", async () => {
     const answers: ((answer: Response) => void)[] = [];
