@@ -23,16 +23,21 @@ export class ReadTurns {
 
   /** @param server not listening yet. With TLS, only Node listens for its connections so far. */
   constructor(server: Server) {
-    if (server instanceof TlsServer) putStreamsBeneath(server);
+    const streams = server instanceof TlsServer ? putStreamsBeneath(server) : undefined;
     server.on("connection", (socket: Socket) => {
       const network = networkOf(socket.remoteAddress ?? "");
+      const stream = streams?.get(socket);
       const push = socket.push.bind(socket);
       socket.push = (piece: Buffer | null): boolean => {
         if (piece === null) return push(piece);
         // Where the piece has to wait, Node reads on when it was taken.
         let wantsMore = false;
         this.#waiting.add(network, () => {
-          wantsMore = !socket.destroyed && push(piece);
+          if (socket.destroyed) return;
+          const rest = stream?.passOn(piece) ?? piece;
+          if (stream === undefined || rest.length === 0) wantsMore = push(rest);
+          // HTTP/2 pauses for each answer, also to a ping. What follows needs a turn of its own.
+          else stream.once("resume", () => socket.push(rest));
         });
         this.#read();
         return wantsMore;
@@ -58,11 +63,13 @@ export class ReadTurns {
 }
 
 /** TLS reads past a socket, but not past any other stream. */
-function putStreamsBeneath(server: TlsServer): void {
+function putStreamsBeneath(server: TlsServer): WeakMap<Socket, SocketStream> {
+  const streams = new WeakMap<Socket, SocketStream>();
   const handlers = server.listeners("connection");
   server.removeAllListeners("connection");
   server.on("connection", (socket: Socket) => {
     const stream = new SocketStream(socket);
+    streams.set(socket, stream);
     for (const handler of handlers) handler.call(server, stream);
   });
   server.prependListener("secureConnection", (secured) => {
@@ -74,6 +81,7 @@ function putStreamsBeneath(server: TlsServer): void {
       remotePort: { value: remotePort },
     });
   });
+  return streams;
 }
 
 function fieldOf(holder: unknown, name: string): unknown {
@@ -87,21 +95,28 @@ class SocketStream extends Duplex {
   constructor(socket: Socket) {
     super({ readableHighWaterMark: 1 });
     this.socket = socket.setNoDelay();
-    socket.on("data", (piece: Buffer) => {
-      for (let at = 0; at < piece.length; at += tlsBytes) {
-        if (!this.push(piece.subarray(at, at + tlsBytes))) socket.pause();
-      }
-      // TLS has copied it. Pieces that have waited are collected late, at some 60 MiB.
-      const { buffer } = piece;
-      const isDone = this.readableLength === 0 && buffer.byteLength === piece.length;
-      if (isDone && buffer instanceof ArrayBuffer) buffer.transfer(0);
-    });
     socket.on("end", () => this.push(null));
     socket.on("error", () => undefined).on("close", () => this.destroy());
   }
 
+  /**
+   * @param piece all that Node has read at once, or the rest of it.
+   * @returns what is left of it because TLS has paused.
+   */
+  passOn(piece: Buffer): Buffer {
+    for (let at = 0; at < piece.length; at += tlsBytes) {
+      if (this.readableFlowing !== true) return piece.subarray(at);
+      this.push(piece.subarray(at, at + tlsBytes));
+    }
+    // TLS has copied it. Pieces that have waited are collected late, at some 60 MiB.
+    const { buffer, byteOffset, length } = piece;
+    const isDone = this.readableLength === 0 && buffer.byteLength === byteOffset + length;
+    if (isDone && buffer instanceof ArrayBuffer) buffer.transfer(0);
+    return Buffer.alloc(0);
+  }
+
   override _read(): void {
-    this.socket.resume();
+    // Pieces come when it is their turn.
   }
 
   override _write(piece: Buffer, _encoding: string, done: () => void): void {

@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
+import { createSecureServer } from "node:http2";
 import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, connect as connectTcp } from "node:net";
 import { setImmediate as turnOver } from "node:timers/promises";
@@ -47,4 +48,47 @@ test.each(["tcp", "tls"])("bodies in chunks of a byte leave turns to others: %s"
     most = Math.max(most, read - before);
   }
   expect(most).toBeLessThan(read / 4);
+});
+
+test("what follows a ping of HTTP/2 waits for its turn too", async () => {
+  const { privateKeyPem: key, certificatePem: cert } = await selfSignedLeaf("a");
+  const server = createSecureServer({ key, cert });
+  const connections = new OpenConnections(server, { max: 100, isPublic: true });
+  let [greeted, read] = [0, 0];
+  server.on("session", (session) => {
+    session.once("remoteSettings", () => (greeted += 1));
+    session.on("ping", (payload: Buffer) => {
+      if (payload[0] === 0) return;
+      read += 1;
+      // Stands for changes of the key: it takes longer than a turn.
+      const endMs = performance.now() + 6;
+      while (performance.now() < endMs);
+    });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => {
+    connections.cut();
+    server.close();
+  });
+  const { port } = server.address() as AddressInfo;
+  const to = { host: "127.0.0.1", port, rejectUnauthorized: false, ALPNProtocols: ["h2"] };
+  const crowd = Array.from({ length: crowdSize }, () => connectTls(to));
+  for (const socket of crowd) {
+    socket.on("error", () => undefined).setMaxSendFragment(1_024);
+    socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+    socket.write("000000040000000000", "hex");
+  }
+  await eventually(() => greeted === crowdSize);
+
+  const ping = (byte: string) => `000008060000000000${byte.repeat(8)}`;
+  const ignored = `003000ee0000000000${"00".repeat(0x3000)}`;
+  for (const socket of crowd) socket.write(ping("00") + ignored + ping("01"), "hex");
+  let most = 0;
+  while (read < crowdSize) {
+    const before = read;
+    await turnOver();
+    most = Math.max(most, read - before);
+  }
+  // The turns of this test and of the listener begin at different moments.
+  expect(most).toBeLessThanOrEqual(2);
 });
