@@ -7,6 +7,7 @@ import type { Server, Socket } from "node:net";
 import { Server as TlsServer } from "node:tls";
 import { ConnectionBook } from "./pure/connection-book.ts";
 import type { Timers } from "./clock.ts";
+import { endAtError } from "./end-at-error.ts";
 import { HandshakeTurns } from "./handshake-turns.ts";
 import { ReadTurns } from "./read-turns.ts";
 
@@ -65,6 +66,7 @@ export class OpenConnections {
       });
       this.#count(socket);
     });
+    if (server instanceof TlsServer) server.on("secureConnection", endAtError);
     if (server instanceof TlsServer && !isPublic) new HandshakeTurns(server, options.mayBegin);
     if (options.maxUnanswered === undefined) return;
     const end = (socket: Socket): void => {

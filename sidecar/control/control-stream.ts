@@ -14,6 +14,7 @@ import {
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { controlServerName, streamLimits } from "./limits.ts";
 import { Outbox } from "./outbox.ts";
+import { endAtError } from "../../runtime/end-at-error.ts";
 
 /** How a dead connection is noticed. */
 export interface StreamPings {
@@ -106,6 +107,7 @@ export class ControlStream {
       minVersion: "TLSv1.3",
       ALPNProtocols: ["h2"],
     });
+    endAtError(this.#socket);
     if (this.#closed) this.#socket.destroy();
     return this.#socket;
   }

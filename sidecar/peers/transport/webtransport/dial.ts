@@ -17,6 +17,7 @@ import { commonLifeMs, hasCertificate, identityOf, nameDifference } from "./peer
 import { withTlsConnect } from "./tls-connect.ts";
 import { WebTransportCarrier } from "./webtransport-carrier.ts";
 import { errorText } from "../../../../runtime/error-text.ts";
+import { endAtError } from "../../../../runtime/end-at-error.ts";
 
 /** What a dial needs. */
 export interface DialComponents {
@@ -114,6 +115,7 @@ class DialAttempt {
       rejectUnauthorized: !noCa,
       checkServerIdentity: (_host, certificate) => this.#checkPeer(certificate),
     });
+    endAtError(socket);
     socket.setNoDelay(true);
     socket.on("error", (cause: Error) => {
       this.#fail("DIAL_FAILED", `${this.#where()}: ${cause.message}`, cause);

@@ -1,0 +1,26 @@
+import { once } from "node:events";
+import { type AddressInfo, connect as connectTcp } from "node:net";
+import { setImmediate as turnOver } from "node:timers/promises";
+import { connect as connectTls, createServer, type TLSSocket } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import { OpenConnections } from "../../../runtime/open-connections.ts";
+import { selfSignedLeaf } from "../../support/certificates.ts";
+
+test.each([true, false])("a broken record ends its connection, public: %s", async (isPublic) => {
+  const { privateKeyPem: key, certificatePem: cert } = await selfSignedLeaf("a");
+  const server = createServer({ key, cert });
+  const connections = new OpenConnections(server, { max: 1, isPublic });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => {
+    connections.cut();
+    server.close();
+  });
+  const socket = connectTcp((server.address() as AddressInfo).port, "127.0.0.1");
+  connectTls({ socket, rejectUnauthorized: false }).on("error", () => undefined);
+  const [accepted] = (await once(server, "secureConnection")) as [TLSSocket];
+
+  socket.write("this is no record of TLS");
+  await once(accepted, "error");
+  await turnOver();
+  expect(accepted.destroyed).toBe(true);
+});
