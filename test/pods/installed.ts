@@ -9,15 +9,16 @@ export const exampleFolder = join(top, "examples/thumbnails/kubernetes");
 const release = "spillway";
 
 /** Installs the chart, or upgrades what is there, and waits until the operator is ready. */
-export function installChart(values: readonly string[] = []): void {
-  helm(chartArguments(values), { timeoutMs: 120_000 });
+export function installChart(values: readonly string[] = [], sources = top): void {
+  helm(chartArguments(values, sources), { timeoutMs: 120_000 });
 }
 
 /** Arguments of helm for that. What is not in `values` is as the chart has it. */
-export function chartArguments(values: readonly string[]): string[] {
+export function chartArguments(values: readonly string[], sources = top): string[] {
   const set = values.flatMap((it) => ["--set", it]);
   const where = ["-n", systemNamespace, "--create-namespace"];
-  const args = ["upgrade", "--install", release, join(top, "helm/spillway"), ...where, ...set];
+  const chart = join(sources, "helm/spillway");
+  const args = ["upgrade", "--install", release, chart, ...where, ...set];
   return [...args, "--reset-values", "--wait", "--timeout", "100s"];
 }
 

@@ -1,4 +1,4 @@
-/** A rollout from sidecars of the version before, and back. The operator is this version's. */
+/** An upgrade from the version before, and the way back: first the chart, then the pods. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -27,21 +27,21 @@ const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
 const producers = new Producers(namespace);
 const tier = new SharedTier(namespace, "sessions");
 
-function loadSidecarBefore(): void {
-  const context = mkdtempSync(join(tmpdir(), "spillway-before-"));
-  try {
-    const sources = join(context, "sources.tar");
-    runProgram("git", ["-C", top, "archive", "--output", sources, commitBefore]);
-    runProgram("tar", ["-xf", sources, "-C", context]);
-    withImage("sidecar", (archive) => openedRig().loadImage(archive), { tag: before, context });
-  } finally {
-    rmSync(context, { recursive: true });
+const context = mkdtempSync(join(tmpdir(), "spillway-before-"));
+
+function loadVersionBefore(): void {
+  const sources = join(context, "sources.tar");
+  runProgram("git", ["-C", top, "archive", "--output", sources, commitBefore]);
+  runProgram("tar", ["-xf", sources, "-C", context]);
+  for (const target of ["sidecar", "operator"] as const) {
+    withImage(target, (archive) => openedRig().loadImage(archive), { tag: before, context });
   }
 }
 
-/** New pods get this sidecar. Waits until the pods that keep sessions have it. */
-async function useSidecar(tag: string): Promise<void> {
-  installChart([`sidecar.image.tag=${tag}`]);
+/** Installs a version, and waits until the pods that keep sessions have it. */
+async function install(tag: string): Promise<void> {
+  const tags = [`sidecar.image.tag=${tag}`, `operator.image.tag=${tag}`];
+  installChart(tags, tag === before ? context : top);
   tier.apply({});
   const images = ["get", "pod", ...tier.reliefs, "-o", "jsonpath={..spec.containers[0].image}"];
   await eventually(() => {
@@ -89,9 +89,9 @@ async function expectSessions(): Promise<void> {
 }
 
 beforeAll(async () => {
-  loadSidecarBefore();
+  loadVersionBefore();
   optedInNamespace(namespace);
-  await useSidecar(before);
+  await install(before);
   applyPrograms(namespace);
   applyRoute(namespace);
   apply(namespace, [asksDeployment(1, 15)]);
@@ -102,11 +102,12 @@ beforeAll(async () => {
 
 afterAll(() => {
   kubectl(["delete", "namespace", namespace, "--wait=false"]);
+  rmSync(context, { recursive: true });
   installChart();
 });
 
 test("after an upgrade both versions work together, and an old pod's items are lost", async () => {
-  await useSidecar(version);
+  await install(version);
   await startWeb("web-new");
   await expectSessions();
   await expectWork();
@@ -114,7 +115,7 @@ test("after an upgrade both versions work together, and an old pod's items are l
 });
 
 test("on the way back they do too, and a sidecar says how many items it loses", async () => {
-  await useSidecar(before);
+  await install(before);
   await expectSessions();
   await expectWork();
   const lines = (await replaceProducer()).split("\n");
