@@ -147,7 +147,7 @@ test("Copy goes on while a node is lost, and the others when it is back", async 
 });
 
 test("after all these losses each item that was kept is done once", async () => {
-  for (const { namespace, producers, kept } of queues.filter((it) => it.kept.length > 0)) {
+  for (const { namespace, producers, kept } of queues.slice(1)) {
     apply(namespace, [worker("does", 1)]);
     await eventually(() => {
       expect(producers.look(producers.pod(), kept), namespace).toEqual({ done: kept.length });

@@ -78,7 +78,7 @@ test("every answered write is found, though one keeper after the other is lost",
   const writes = { areOver: false };
   const writing = forAll("write").finally(() => (writes.areOver = true));
   let lost = 0;
-  for (; !writes.areOver; lost += 1) {
+  for (; !writes.areOver || lost < kept.reliefs.length; lost += 1) {
     deleteByForce(named(kept.reliefs[lost % kept.reliefs.length] ?? ""));
     await kept.ready();
   }
@@ -120,6 +120,7 @@ test.each([
   await kept.ready();
   expect(await kept.statuses(absent, { ...one, verb: "write" })).toEqual({ 201: 1 });
   const recover = fail(absent);
+  const failedAtMs = Date.now();
   const steady = { perSecond: 34, forMs: 35_000 };
   const reading = kept.load(absent, { ...one, verb: "read", steady: { ...steady, perSecond: 10 } });
   const saving = Promise.all(savers.map((it) => kept.load(it, { ...one, verb: "write", steady })));
@@ -129,6 +130,8 @@ test.each([
   const revokedAtMs = Date.now();
   await over;
   const tallies = [await reading, ...(await saving)];
+  // It has heard nothing since then.
+  expect((await reading).lastGoodAtMs - failedAtMs).toBeLessThan(maxStalenessMs);
   const statuses = sumUp(`signed out, a pod ${how}`, tallies);
   expect(Object.keys(statuses)).toEqual(expect.arrayContaining(["204", "409"]));
   for (const it of tallies) expect(it.lastGoodAtMs - revokedAtMs).toBeLessThan(maxStalenessMs);
@@ -185,5 +188,6 @@ test("a user who comes to another pod each time stays signed in, with few touche
   const blurMs = 500;
   const movesMs = endsMs.map((it, at) => it - (endsMs[at - 1] ?? it)).filter((it) => it > blurMs);
   expect(sumUp(`used at ${fronts} pods, ${movesMs.length} touches`, uses)).toEqual({ 204: 30 });
+  expect(movesMs.length).toBeGreaterThan(5);
   expect(Math.min(...movesMs), movesMs.join(" ")).toBeGreaterThan(idleMs / 10 - blurMs);
 });

@@ -22,7 +22,7 @@ const commitBefore = "3b2f3747cc68d4f1c648781d8165848ba8f08f86";
 const before = "before";
 const namespace = "versions";
 const items = 100;
-const sessions = { to: 1_000 };
+const sessions = { to: 400, sizeBytes: 0 };
 const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
 const producers = new Producers(namespace);
 const tier = new SharedTier(namespace, "sessions");
@@ -57,7 +57,7 @@ async function startWeb(name: string): Promise<void> {
 }
 
 /** Replaces the producer while items wait. @returns the last words of its sidecar. */
-async function replaceProducer(): Promise<string> {
+async function replaceProducer(answer: string): Promise<string> {
   const old = producers.pod();
   const tickets = await producers.add(old, items);
   expect(tickets).toHaveLength(items);
@@ -66,8 +66,7 @@ async function replaceProducer(): Promise<string> {
   rolledOut(namespace, ["asks"]);
   const said = await log;
   await eventually(() => {
-    const [answer, ...others] = Object.keys(producers.look(producers.pod([old]), tickets));
-    expect([answer, others]).toEqual([expect.stringMatching(/QUEUE_LOST|TICKET_ELSEWHERE/), []]);
+    expect(producers.look(producers.pod([old]), tickets)).toEqual({ [answer]: items });
     return true;
   }, waiting);
   return said;
@@ -81,10 +80,19 @@ async function expectWork(): Promise<void> {
   kubectl(["-n", namespace, "delete", "pod", "does"]);
 }
 
+/** Each pod changes the sessions, and the other one gives up its copies. */
 async function expectSessions(): Promise<void> {
-  for (const web of ["web-old", "web-new"]) {
-    expect(await tier.statuses(web, { ...sessions, verb: "use" }), web).toEqual({ 204: 1_000 });
-    expect(await tier.statuses(web, { ...sessions, verb: "write" }), web).toEqual({ 204: 1_000 });
+  const webs = ["web-old", "web-new"];
+  const all = { 204: sessions.to };
+  for (const writer of webs) {
+    sessions.sizeBytes += 1;
+    expect(await tier.statuses(writer, { ...sessions, verb: "write" }), writer).toEqual(all);
+    for (const web of webs) {
+      await eventually(async () => {
+        expect(await tier.statuses(web, { ...sessions, verb: "use" }), web).toEqual(all);
+        return true;
+      });
+    }
   }
 }
 
@@ -111,13 +119,13 @@ test("after an upgrade both versions work together, and an old pod's items are l
   await startWeb("web-new");
   await expectSessions();
   await expectWork();
-  await replaceProducer();
+  await replaceProducer("410 QUEUE_LOST");
 });
 
 test("on the way back they do too, and a sidecar says how many items it loses", async () => {
   await install(before);
   await expectSessions();
   await expectWork();
-  const lines = (await replaceProducer()).split("\n");
-  expect(lines.find((it) => it.includes("items are lost"))).toContain(`"items":${items}`);
+  const lines = (await replaceProducer("421 TICKET_ELSEWHERE")).split("\n");
+  expect(lines.find((it) => it.includes("items are lost"))).toContain(`"items":${items},`);
 });

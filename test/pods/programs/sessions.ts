@@ -12,7 +12,7 @@ export interface Load {
   /** The first one that is left out. */
   readonly to: number;
   readonly tag?: string;
-  /** Of each value, about. @default 0 */
+  /** Of each value, about. Reads expect the same. @default 0 */
   readonly sizeBytes?: number;
   /**
    * Calls at a steady rate, round and round, and counts each answer. Absent: one call for each
@@ -25,6 +25,7 @@ export interface Load {
 export interface Tally {
   /** How often each status came; `wrong` is a value that nobody wrote. */
   statuses: Record<string, number>;
+  /** With all tries. */
   slowestMs: number;
   /** When the last call began that succeeded, ms since 1970; 0: none did. */
   lastGoodAtMs: number;
@@ -33,6 +34,10 @@ export interface Tally {
 const load = JSON.parse(process.argv[2] ?? "") as Load;
 const { tier, verb, from = 0, to, tag, sizeBytes = 0, steady } = load;
 const tally: Tally = { statuses: {}, slowestMs: 0, lastGoodAtMs: 0 };
+
+function isRight(value: { readonly index: number; readonly rest: string }, index: number): boolean {
+  return value.index === index && value.rest.length === sizeBytes;
+}
 
 async function ask(index: number): Promise<Answer> {
   const path = `/v1/tiers/${tier}/sessions/many-${String(index)}`;
@@ -43,17 +48,17 @@ async function ask(index: number): Promise<Answer> {
     return call({ method: "PUT", path, headers, body: { index, rest: "x".repeat(sizeBytes) } });
   }
   const found = await call({ path });
-  if (verb === "read" || found.status !== 200 || found.body.index !== index) return found;
+  if (verb === "read" || found.status !== 200 || !isRight(found.body, index)) return found;
   return call({ method: "POST", path: `${path}/touch` });
 }
 
-async function count(index: number, retries: number): Promise<void> {
-  const beganMs = Date.now();
+async function count(index: number, retries: number, beganMs = Date.now()): Promise<void> {
   const { status, body } = await ask(index);
   tally.slowestMs = Math.max(tally.slowestMs, Date.now() - beganMs);
-  if (status === 503 && retries > 0) return delay(500).then(() => count(index, retries - 1));
+  if (status === 503 && retries > 0)
+    return delay(500).then(() => count(index, retries - 1, beganMs));
   if (status < 300) tally.lastGoodAtMs = Math.max(tally.lastGoodAtMs, beganMs);
-  const name = status === 200 && body.index !== index ? "wrong" : String(status);
+  const name = status === 200 && !isRight(body, index) ? "wrong" : String(status);
   tally.statuses[name] = (tally.statuses[name] ?? 0) + 1;
 }
 
