@@ -72,7 +72,7 @@ export interface ReadFrame extends Frame {
   readonly end: number;
 }
 
-/** Groups up to the first one that is not whole. Values are views of `file`. */
+/** All groups that are whole, up to the first wrong length. Values are views of `file`. */
 export function* framesOf(file: Buffer): Iterable<ReadFrame> {
   let start = 0;
   while (start + headBytes <= file.length) {
@@ -80,8 +80,7 @@ export function* framesOf(file: Buffer): Iterable<ReadFrame> {
     const body = file.subarray(start + headBytes, end);
     // A stretch of zeros is no group, though its checksum is right.
     if (end > file.length || body.length === 0) return;
-    if (crc32(body) !== file.readUInt32LE(start + 4)) return;
-    yield { ...bodyOf(body), start, end };
+    if (crc32(body) === file.readUInt32LE(start + 4)) yield { ...bodyOf(body), start, end };
     start = end;
   }
 }

@@ -108,9 +108,8 @@ export class QueueLog {
     this.#longestFileBytes = Math.min(longestFileBytes, this.#roomBytes / 8);
     const names = readdirSync(folder).filter((name) => fileName.test(name));
     names.sort();
-    const newest = names.at(-1);
-    this.#lastNumber = Number(newest?.slice(-numberDigits) ?? 0);
-    for (const name of names) this.#read(join(folder, name), name === newest);
+    this.#lastNumber = Number(names.at(-1)?.slice(-numberDigits) ?? 0);
+    for (const name of names) this.#read(join(folder, name));
   }
 
   /** Whether an item of this size may be added. The room is kept until `release`. */
@@ -166,23 +165,22 @@ export class QueueLog {
     clearTimeout(this.#syncTimer);
   }
 
-  #read(path: string, isNewest: boolean): void {
+  #read(path: string): void {
     const bytes = readFileSync(path);
     const file = { path, bytes: 0 };
+    let lostBytes = bytes.length;
     for (const frame of framesOf(bytes)) {
+      lostBytes -= frame.end - frame.start;
       this.#placed(frame, { file, at: frame.start });
       file.bytes = frame.end;
     }
     this.#files.push(file);
     this.#fileBytes += file.bytes;
-    const lostBytes = bytes.length - file.bytes;
     if (lostBytes === 0) return;
-    // At the end of the log it is what was being written when the process or the machine ended.
-    if (!isNewest) {
-      const aside = `${path}.unreadable`;
-      copyFileSync(path, aside);
-      this.#logger.error({ aside, lostBytes }, "a part of a queue file cannot be read");
-    }
+    // Also at the end of the log: a wrong length looks like a write that a power cut ended.
+    const aside = `${path}.unreadable`;
+    copyFileSync(path, aside);
+    this.#logger.error({ aside, lostBytes }, "a part of a queue file cannot be read");
     truncateSync(path, file.bytes);
   }
 

@@ -41,7 +41,8 @@ export class LastingQueue {
   readonly #disk: DiskChanges;
   readonly #place: SecondPlace;
   readonly #others: OtherQueues;
-  #podLeftAtMs = -Infinity;
+  /** Until when each pod is expected back that has left, the latest last. */
+  #awayUntilMs: number[] = [];
   #isStopping = false;
   /** Since when the program is over. */
   #overAtMs = Infinity;
@@ -109,7 +110,7 @@ export class LastingQueue {
 
   /** Whether an item that no queue has now may still turn up. Nobody may call it lost then. */
   expectsItems(nowMs: number): boolean {
-    const isDiskAway = this.#isKeptHere && nowMs < this.#podLeftAtMs + diskAwayMs;
+    const isDiskAway = this.#isKeptHere && this.#awayUntilMs.some((it) => nowMs < it);
     return isDiskAway || this.isGiven || this.#others.hasOrphans;
   }
 
@@ -167,7 +168,7 @@ export class LastingQueue {
         this.#disk.ended(input.write, input.isGood, nowMs);
         return;
       case "pods":
-        if (this.#place.usePods(input.pods)) this.#podLeftAtMs = nowMs;
+        this.#countAway(this.#place.usePods(input.pods), nowMs);
         this.#others.usePods(input.pods, nowMs);
         this.#taken?.claim.keepPods(input.pods.map(({ nodeId }) => nodeId));
         return;
@@ -204,6 +205,13 @@ export class LastingQueue {
         if (this.#isStill) this.#refuse(input);
         else this.#takeOwn(input, nowMs);
     }
+  }
+
+  /** A pod that comes back with its disk may have another id, so they are only counted. */
+  #countAway(fewer: number, nowMs: number): void {
+    const away = this.#awayUntilMs.filter((it) => nowMs < it).slice(Math.max(0, -fewer));
+    const more = Array.from({ length: Math.max(0, fewer) }, () => nowMs + diskAwayMs);
+    this.#awayUntilMs = [...away, ...more];
   }
 
   #takeOwn(input: DemandInput, nowMs: number): void {

@@ -110,16 +110,16 @@ export class SecondPlace {
     return this.#copy?.keptTurn ?? Infinity;
   }
 
-  /** Other pods that have a queue of the Demand. @returns whether one has left. */
-  usePods(pods: readonly OtherPod[]): boolean {
+  /** Other pods that have a queue of the Demand. @returns how many fewer than before. */
+  usePods(pods: readonly OtherPod[]): number {
     const nodeIds = new Set(pods.map(({ nodeId }) => nodeId));
-    const hasLeft = this.#pods.some(({ nodeId }) => !nodeIds.has(nodeId));
-    if (pods.length > this.#pods.length) this.#offerAtMs = 0;
+    const fewer = this.#pods.length - pods.length;
+    if (fewer < 0) this.#offerAtMs = 0;
     this.#pods = pods;
     for (const nodeId of this.#endingPods)
       if (!nodeIds.has(nodeId)) this.#endingPods.delete(nodeId);
     this.#over = this.#over.filter(({ nodeId }) => nodeIds.has(nodeId));
-    return hasLeft;
+    return fewer;
   }
 
   /** Another pod is ending. */

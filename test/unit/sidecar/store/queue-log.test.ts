@@ -141,6 +141,20 @@ test("of a damaged file what is whole is used, and it is set aside", async () =>
   expect(readFileSync(`${older}.unreadable`)).toEqual(bytes);
 });
 
+test("a wrong bit in the newest file costs one write, not all after it", async () => {
+  const folder = temporaryFolder();
+  const log = opened(folder);
+  for (const key of ["first", "second", "third"]) {
+    await log.write("thumbs", { items: [item(key, "1")], isWhole: false }, 0);
+  }
+  const [newest = ""] = filesOf(folder);
+  const bytes = readFileSync(newest);
+  bytes.write("S", bytes.indexOf("second"));
+  writeFileSync(newest, bytes);
+  expect(textsOf(opened(folder), "thumbs")).toEqual({ first: "1", third: "1" });
+  expect(readFileSync(`${newest}.unreadable`)).toEqual(bytes);
+});
+
 describe("a volume of 96 MiB", () => {
   const volumeBytes = 96 * mebibyte;
 

@@ -24,10 +24,11 @@ import type { PartialDemandOptions } from "../../../../support/engine-options.ts
 function lasting(
   durability: "copy" | "disk" | "memory" = "disk",
   { queue: bounds, ...options }: PartialDemandOptions = {},
+  isStateKept = false,
 ) {
   const { queue } = new DemandRig({ ...options, queue: { ...bounds, durability } });
   const self = { nodeId: "web-0", incarnation: 7 };
-  const whole = new LastingQueue(queue, { self, random: { next: () => 0.5 } });
+  const whole = new LastingQueue(queue, { self, isStateKept, random: { next: () => 0.5 } });
   const turn = (nowMs: number, ...inputs: readonly LastingInput[]): readonly LastingEffect[] => {
     whole.begin(nowMs);
     for (const input of inputs) whole.take(input, nowMs);
@@ -64,6 +65,15 @@ describe("a queue on a disk", () => {
     const { turn } = lasting();
     expect(turn(0)).toMatchObject([{ type: "keep", records: [] }]);
     expect(turn(1, add(1))).toEqual([]);
+  });
+
+  test("expects the items of a pod that has left, until one comes back or 10 minutes are over", () => {
+    const { turn, whole } = lasting("disk", {}, true);
+    turn(0, { type: "pods", pods: [{ nodeId: "web-1" }] });
+    turn(1, { type: "pods", pods: [] });
+    expect([whole.expectsItems(2), whole.expectsItems(600_001)]).toEqual([true, false]);
+    turn(3, { type: "pods", pods: [{ nodeId: "new web-1" }] });
+    expect(whole.expectsItems(4)).toBe(false);
   });
 
   test("that fails holds up nobody", () => {
