@@ -27,7 +27,7 @@ export function deadProblems(
       `. spillway explain ${target} ${last.ticket} shows why. After you have corrected it, ` +
       `spillway redrive ${target} ${name} tries them again`;
     const areWords = [last.ticket, name].every((word) => plainWord.test(word));
-    const text = `${items} of the Demand ${name} ${areDead} with ${last.code}`;
+    const text = `${items} of the Demand ${name} ${areDead} with ${last.code || "no code"}`;
     problems.push(problem("ITEMS_DEAD", areWords ? `${text}${commands}` : text));
   }
   if (dropped !== undefined) {

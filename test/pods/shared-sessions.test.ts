@@ -5,9 +5,9 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { skipAfterFailure } from "../support/skip-after-failure.ts";
-import { runInside } from "./inside-pod.ts";
+import { runInside, sidecarMetrics } from "./inside-pod.ts";
 import { installChart, optedInNamespace } from "./installed.ts";
-import { kubectl, openedRig } from "./pod-cluster.ts";
+import { kubectl, openedRig, systemNamespace } from "./pod-cluster.ts";
 import { cutOff } from "./pod-faults.ts";
 import { apply, applyPrograms, programImage } from "./program-pods.ts";
 import { frontLabels, SharedTier } from "./shared-tier.ts";
@@ -182,6 +182,19 @@ test("a sign-out everywhere counts at every pod", async () => {
     expect(await users()).toEqual(webs.map(() => null));
     return true;
   });
+});
+
+test("no log, metric, event or status of all this tells a session's id or tag", () => {
+  const logs = ["logs", "--all-containers", "--tail=-1", "-l"];
+  const said = [
+    kubectl(["-n", namespace, ...logs, "spillway.dev/injected"]),
+    kubectl(["-n", systemNamespace, ...logs, "app.kubernetes.io/component=operator"]),
+    kubectl(["-n", namespace, "get", "events,tier", "-o", "yaml"]),
+    ...[...webs, ...reliefs].map((name) => sidecarMetrics({ namespace, name })),
+  ];
+  expect(said).not.toContain("");
+  const secrets = [headers.cookie.split("=")[1] ?? "", "many-1", "user Ann"];
+  expect(secrets.filter((it) => said.join().includes(it))).toEqual([]);
 });
 
 test("sessions on disks are there again when all that keep them were deleted at once", async () => {
