@@ -19,12 +19,15 @@ export class ReadTurns {
   /** At most one piece of 64 KiB for each connection. Networks take turns. */
   readonly #waiting = new FairLines<() => void>();
   #tookMs = 0;
+  #readUntilMs = 0;
+  #hasAccepted = false;
   #nextTurn: NodeJS.Immediate | undefined;
 
   /** @param server not listening yet. With TLS, only Node listens for its connections so far. */
   constructor(server: Server) {
     const streams = server instanceof TlsServer ? putStreamsBeneath(server) : undefined;
     server.on("connection", (socket: Socket) => {
+      this.#hasAccepted = true;
       const network = networkOf(socket.remoteAddress ?? "");
       const stream = streams?.get(socket);
       const push = socket.push.bind(socket);
@@ -51,12 +54,16 @@ export class ReadTurns {
     while (!this.#waiting.isEmpty && this.#tookMs < turnMs) {
       const beganMs = performance.now();
       this.#waiting.next()?.();
-      this.#tookMs += performance.now() - beganMs;
+      this.#readUntilMs = performance.now();
+      this.#tookMs += this.#readUntilMs - beganMs;
     }
     if (this.#nextTurn !== undefined) return;
     this.#nextTurn = setImmediate(() => {
       this.#nextTurn = undefined;
-      this.#tookMs = 0;
+      // Node accepts one connection in a turn. While some wait, that has as long as reading had.
+      const isAccepting = this.#hasAccepted && performance.now() < this.#readUntilMs + this.#tookMs;
+      this.#hasAccepted = false;
+      if (!isAccepting) this.#tookMs = 0;
       if (!this.#waiting.isEmpty) this.#read();
     });
   }

@@ -115,10 +115,16 @@ export function expressionOf(expression: Expression, context: Context): string |
     }
     case "first-container": {
       const name = at(context.pod, ["spec", "containers", 0, "name"]);
-      return typeof name === "string" ? name : "";
+      return typeof name === "string" ? name.slice(0, maxNameLength) : "";
     }
   }
 }
+
+/**
+ * Of a container. The API server refuses longer ones. Anybody can send one to the webhook, and an
+ * answer that is not read stays in memory.
+ */
+const maxNameLength = 63;
 
 const mebibyte = 2 ** 20;
 

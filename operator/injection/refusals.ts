@@ -69,7 +69,8 @@ function around({ problem, bound, remedy }: Rule["words"]): readonly [string, st
 }
 
 function told(text: string): string {
-  const line = text.replaceAll("\n", " ");
+  // Cut first: a list of millions of characters takes 100 MB. A character has at most two units.
+  const line = text.slice(0, 2 * maxTold + 1).replaceAll("\n", " ");
   const characters = [...line];
   return characters.length <= maxTold ? line : `${characters.slice(0, maxTold).join("")}…`;
 }

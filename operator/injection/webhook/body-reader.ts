@@ -1,14 +1,17 @@
 /**
  * Bodies of requests, within bounds: of one, of all at once, and of the time that one takes. A body
  * that has come whole takes nobody's place; one that is still on its way gives it up, the oldest
- * first, so that who sends slowly keeps nobody out.
+ * of the network with most bytes first, so that who sends slowly or much keeps nobody out.
  */
 import type { IncomingMessage } from "node:http";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as rest } from "node:timers/promises";
 import type { Timers } from "../../../runtime/index.ts";
 import { networkOf } from "../../../runtime/pure/connection-book.ts";
 import { JoinedBytes } from "../../../runtime/pure/joined-bytes.ts";
 import { FairLines } from "../../../runtime/pure/fair-lines.ts";
+
+/** An ordinary pod is judged in less, ms. */
+const longMs = 2;
 
 /** Bounds of a reader. How many bodies there are is bounded by the listener's connections. */
 export interface BodyBounds {
@@ -30,6 +33,7 @@ export type ReadBody =
 /** A body on its way. */
 interface Arriving {
   readonly bytes: JoinedBytes;
+  readonly network: string;
   /** Only the first call counts. */
   readonly end: (read: ReadBody) => void;
 }
@@ -58,11 +62,14 @@ export class BodyReader {
    */
   async read(request: IncomingMessage, address = ""): Promise<ReadBody> {
     return await new Promise((resolve) => {
+      // It holds the promise, and so the body. Node keeps the last request of an idle connection.
+      let settle: typeof resolve | undefined = resolve;
       const take = (chunk: Uint8Array): void => {
         this.#take(body, chunk);
       };
       const body: Arriving = {
         bytes: new JoinedBytes(),
+        network: networkOf(address),
         end: (read) => {
           if (!this.#arriving.delete(body)) return;
           this.#heldBytes -= body.bytes.length;
@@ -71,7 +78,8 @@ export class BodyReader {
           cancel();
           // What still comes is dropped: kept unread, it would take a hundred times its size.
           request.off("data", take).resume();
-          resolve(read);
+          settle?.(read);
+          settle = undefined;
         },
       };
       this.#arriving.add(body);
@@ -87,7 +95,7 @@ export class BodyReader {
         this.#arriving.add(body);
         cancel();
         request.off("close", broken);
-        this.#whole.add(networkOf(address), () => {
+        this.#whole.add(body.network, () => {
           body.end({ type: "whole", bytes: body.bytes.all });
         });
         if (!this.#isHandingOut) void this.#handOut();
@@ -101,7 +109,12 @@ export class BodyReader {
     this.#isHandingOut = true;
     while (!this.#whole.isEmpty) {
       await nextTurn();
+      const beganMs = performance.now();
       this.#whole.next()?.();
+      // By then it is judged. Node accepts one connection in a turn, so there must be short turns.
+      await new Promise((resolve) => process.nextTick(resolve));
+      const tookMs = performance.now() - beganMs;
+      if (tookMs > longMs) await rest(tookMs);
     }
     this.#isHandingOut = false;
   }
@@ -113,11 +126,20 @@ export class BodyReader {
     if (body.bytes.length > maxBodyBytes) {
       body.end({ type: "tooLong", sentence: `the review is over ${maxBodyBytes} bytes` });
     }
-    for (const oldest of this.#arriving) {
-      if (this.#heldBytes <= maxBytesAtOnce) return;
+    while (this.#heldBytes > maxBytesAtOnce) {
+      const oldest = this.#firstToGo() ?? body;
       const what = `${maxBytesAtOnce} bytes of reviews are on their way, this one for the longest time`;
       oldest.end({ type: "busy", sentence: `${what}; ask again in a second` });
     }
+  }
+
+  #firstToGo(): Arriving | undefined {
+    const held = new Map<string, number>();
+    for (const { network, bytes } of this.#arriving) {
+      held.set(network, (held.get(network) ?? 0) + bytes.length);
+    }
+    const most = Math.max(...held.values());
+    return [...this.#arriving].find(({ network }) => held.get(network) === most);
   }
 
   /**

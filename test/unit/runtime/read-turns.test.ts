@@ -2,11 +2,12 @@ import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { createSecureServer } from "node:http2";
 import { createServer as createHttpsServer } from "node:https";
-import { type AddressInfo, connect as connectTcp } from "node:net";
+import { type AddressInfo, connect as connectTcp, Server, Socket } from "node:net";
 import { setImmediate as turnOver } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { OpenConnections } from "../../../runtime/open-connections.ts";
+import { ReadTurns } from "../../../runtime/read-turns.ts";
 import { selfSignedLeaf } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
 
@@ -91,4 +92,27 @@ test("what follows a ping of HTTP/2 waits for its turn too", async () => {
   }
   // The turns of this test and of the listener begin at different moments.
   expect(most).toBeLessThanOrEqual(2);
+});
+
+test("connections that wait to be accepted have as much time as reading, and no more", async () => {
+  let [nowMs, read] = [0, 0];
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const server = new Server();
+  new ReadTurns(server);
+  const costly = new Socket();
+  costly.push = () => {
+    nowMs += 20;
+    read += 1;
+    return true;
+  };
+  server.emit("connection", costly);
+  for (let piece = 0; piece < 50; piece += 1) costly.push(Buffer.alloc(1));
+  // Node accepts one in a turn.
+  for (let turn = 0; turn < 50; turn += 1) {
+    nowMs += 1;
+    server.emit("connection", new Socket());
+    await turnOver();
+  }
+  expect(read).toBe(3);
 });

@@ -127,3 +127,39 @@ test("what was refused takes no memory, though its connection has not ended", as
   expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(40 * mebibyte);
   expect(streams.every(({ destroyed }) => !destroyed)).toBe(true);
 });
+
+test("a body that was handed out takes no memory, though its request is kept", async () => {
+  const reader = new BodyReader(bounds, new FakeTime(0));
+  const stream = new PassThrough().end("0123");
+  const body = await reader
+    .read(stream as unknown as IncomingMessage)
+    .then((it) => new WeakRef(it));
+  await setImmediate();
+  collectGarbage();
+  expect(body.deref()).toBeUndefined();
+  expect(stream.listenerCount("error")).toBe(1);
+});
+
+test("who sends most gives up a place, though the body of another address is older", async () => {
+  const { begin } = rig();
+  const honest = begin("0", "10.0.0.2");
+  const first = begin("01234567", "10.0.0.1");
+  begin("01234567", "10.0.0.1");
+  expect(await first.body).toMatchObject({ type: "busy" });
+  honest.stream.end();
+  expect(await honest.body).toMatchObject({ type: "whole" });
+});
+
+test("after a body that took long to judge, there is as long to accept connections", async () => {
+  const { whole } = rig();
+  const longMs = 100;
+  const [endedMs, nextMs] = await Promise.all([
+    whole("0").then(() => {
+      const beganMs = performance.now();
+      while (performance.now() < beganMs + longMs);
+      return performance.now();
+    }),
+    whole("1").then(() => performance.now()),
+  ]);
+  expect(nextMs - endedMs).toBeGreaterThan(longMs / 2);
+});

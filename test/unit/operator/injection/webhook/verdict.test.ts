@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { injectionPatch, type JsonObject } from "../../../../../operator/injection/index.ts";
+import { podAnnotations } from "../../../../../operator/injection/marks.ts";
 import { verdictOn } from "../../../../../operator/injection/webhook/index.ts";
 import { injectionSettings, plainPod } from "../../../../support/injection-settings.ts";
 
@@ -31,4 +32,16 @@ test("until there is a trust bundle, or any settings, a pod is refused with that
     type: "refused",
     sentence: expect.stringContaining("ConfigMap spillway-injection"),
   });
+});
+
+test("no text of a pod makes an answer large: one that is not read stays in memory", () => {
+  const long = "1".repeat(1_000_000);
+  const pods = [
+    plainPod({ containers: [{ name: long }] }),
+    ...Object.keys(podAnnotations).map((name) => plainPod({}, { annotations: { [name]: long } })),
+  ];
+  for (const each of pods) {
+    const verdict = verdictOn({ namespace: "shop", pod: each as JsonObject }, settings);
+    expect(JSON.stringify(verdict).length).toBeLessThan(10_000);
+  }
 });
