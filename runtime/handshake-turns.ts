@@ -28,7 +28,7 @@ const maxCostly = 1_000;
 const costlyPause = 9;
 
 /** What Node has beneath a socket. TLS reads from it, and asks nobody. */
-interface Reader {
+export interface Reader {
   readStart(): unknown;
   readStop(): unknown;
 }
@@ -164,6 +164,7 @@ function endOf({ remoteAddress = "", remotePort = 0 }: Socket): string {
   return `${remoteAddress} ${remotePort.toString()}`;
 }
 
-function isReader(reader: unknown): reader is Reader {
+/** Whether Node has one where it is expected. */
+export function isReader(reader: unknown): reader is Reader {
   return typeof reader === "object" && reader !== null && "readStart" in reader;
 }
