@@ -82,15 +82,16 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
     }
     scheduleFaults({ world, random: random.fork(), cluster, places, faultsUntilMs, facts: faults });
     world.run(faultsUntilMs, () => false);
-    let open = Infinity;
+    let open: readonly string[] = [];
     let progressUntilMs = faultsUntilMs + progressTimeMs;
     while (world.nowMs < progressUntilMs) {
       world.run(world.nowMs + 1_000, () => false);
-      const still = outcomes.openItems().length;
-      if (still < open) progressUntilMs = world.nowMs + progressTimeMs;
+      const still = outcomes.openItems().map(({ demand, sequence }) => `${demand.id} ${sequence}`);
+      // Their number says nothing: an add that waited takes the place of an item that ends.
+      if (open.some((it) => !still.includes(it))) progressUntilMs = world.nowMs + progressTimeMs;
       open = still;
       const unanswered = cluster.openCalls(world.nowMs - longestCallMs);
-      if (open === 0 && unanswered === 0 && world.nowMs > faultsUntilMs + 5_000) break;
+      if (open.length === 0 && unanswered === 0 && world.nowMs > faultsUntilMs + 5_000) break;
     }
     checkLiveness(outcomes, cluster, world.nowMs);
   } catch (error) {
