@@ -83,10 +83,10 @@ describe("a payload that fits the wire and not the memory is refused undecoded",
       Buffer.concat([Buffer.from([0x4a, 1]), filled(0x0a, 0)]),
     ],
   ])("%s", (_what, payload) => {
-    const startedMs = performance.now();
+    const before = process.cpuUsage();
     expect(rows.check(payload)?.rule).toBe(tooLarge);
     expect(rows.decodeToJson(payload)).toMatchObject({ failure: { rule: tooLarge } });
-    expect(performance.now() - startedMs).toBeLessThan(5_000);
+    expect(process.cpuUsage(before).user / 1_000).toBeLessThan(5_000);
   });
 
   test("a million of the smallest messages, which would take a second", () => {
