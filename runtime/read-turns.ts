@@ -39,7 +39,7 @@ export class ReadTurns {
           if (socket.destroyed) return;
           const rest = stream?.passOn(piece) ?? piece;
           if (stream === undefined || rest.length === 0) wantsMore = push(rest);
-          // HTTP/2 pauses for each answer, also to a ping. What follows needs a turn of its own.
+          // HTTP/2 pauses for each answer, also to a ping. What follows needs its own turn.
           else stream.once("resume", () => socket.push(rest));
         });
         this.#read();

@@ -19,7 +19,7 @@ test.each([true, false])("a broken record ends its connection, public: %s", asyn
   connectTls({ socket, rejectUnauthorized: false }).on("error", () => undefined);
   const [accepted] = (await once(server, "secureConnection")) as [TLSSocket];
 
-  socket.write("this is no record of TLS");
+  socket.write("this is not a TLS record");
   await once(accepted, "error");
   await turnOver();
   expect(accepted.destroyed).toBe(true);

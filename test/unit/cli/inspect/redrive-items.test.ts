@@ -83,7 +83,7 @@ describe("redrive", () => {
     await expect(redriveItems(of, request)).rejects.toMatchObject({ code });
   });
 
-  test("is refused for a ticket in the place of the Demand", async () => {
+  test("is refused for a ticket instead of a Demand", async () => {
     const asked = redriveItems([place("a", silent)], { ...request, demand: "ChNwcm9k" });
     await expect(asked).rejects.toMatchObject({ code: "UNKNOWN_DEMAND" });
   });

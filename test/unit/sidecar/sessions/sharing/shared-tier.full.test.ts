@@ -4,7 +4,7 @@ import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
 import { smallVolume } from "../../../../support/shm-folder.ts";
 
 describe.skipIf(process.getuid?.() !== 0)("a shared session on a small volume", () => {
-  test("is refused where there is no room for a new one, and those that are there go on", async () => {
+  test("is refused when the volume is full, while existing sessions still work", async () => {
     const rig = await SharedSessionsRig.start(1, smallVolume(4));
     await rig.write("web-0", "ann", "a");
     const outcomes = new Set<string>();
