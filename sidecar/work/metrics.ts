@@ -112,7 +112,7 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   rescued: {
     kind: "counter",
     name: "spillway_demand_items_rescued_total",
-    help: "Items of lost pods that this pod continued from a copy. Work that had begun was done again.",
+    help: "Unfinished items of lost pods that this pod continued. Only these can have run twice.",
     labels: demand,
   },
   copied: {

@@ -1,7 +1,7 @@
 /**
  * Queues with durability Copy, while pods are lost without a goodbye: a pod deleted by force, a
- * sidecar killed as for lack of memory. No item that was accepted is lost, and what ran twice is
- * counted. `CAMPAIGN=real` has 50 losses.
+ * sidecar killed as for lack of memory. No item that was accepted is lost, and none that was
+ * finished runs again. `CAMPAIGN=real` has 50 losses.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { sidecarName } from "../../operator/injection/index.ts";
@@ -52,7 +52,7 @@ async function redundant(): Promise<void> {
   );
 }
 
-/** Items of lost pods that went on at these. */
+/** Unfinished items of lost pods that went on at these. */
 function rescuedAt(pods: readonly string[]): number {
   const metrics = pods.map((name) => sidecarMetrics({ namespace, name }));
   return metrics.reduce((sum, it) => sum + metricSum(it, "spillway_demand_items_rescued_total"), 0);
@@ -105,7 +105,7 @@ async function suffer(how: string) {
   return { how, accepted: tickets.length, doneAfterMs, rescued: rescuedAt(others) - rescued };
 }
 
-test("no accepted item is lost with a pod, and what ran twice is counted", {
+test("no accepted item is lost with a pod, and only work in hand runs twice", {
   timeout: campaign.losses * 240_000,
 }, async () => {
   let rescued = 0;
@@ -119,7 +119,8 @@ test("no accepted item is lost with a pod, and what ran twice is counted", {
   const taken = lines.filter(({ what }) => what === "taken").map(({ ticket }) => ticket);
   const repeated = taken.length - new Set(taken).size;
   process.stdout.write(`ran twice: ${String(repeated)} of ${String(taken.length)}\n`);
-  expect(repeated).toBeLessThanOrEqual(rescued);
-  const events = kubectl(["-n", namespace, "get", "events", "-o", "jsonpath={.items[*].reason}"]);
-  expect(events).toContain("PodLost");
+  expect(repeated).toBeLessThanOrEqual(Math.min(rescued, workers.length * campaign.losses));
+  // Each other run was told that its result does not count.
+  const done = lines.filter(({ status }) => status === 200).map(({ ticket }) => ticket);
+  expect(new Set(done).size).toBe(done.length);
 });

@@ -114,6 +114,8 @@ describe("Copy and Disk keep their items, and Memory says that they are lost", (
       deleteByForce(victim);
     }
     await expectStates(all, afterLoss);
+    const reasons = ["-n", "losses-copy", "get", "events", "-o", "jsonpath={.items[*].reason}"];
+    expect(kubectl(reasons)).toContain("PodLost");
   });
 
   test("when a node is rebooted", async () => {

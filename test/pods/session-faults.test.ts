@@ -174,6 +174,12 @@ test("a user who comes to another pod each time stays signed in, with few touche
   const tier = await ownTier("idle", { ttl: { idle: `${idleMs}ms` } }, all);
   const one = { to: 1, tag: "ann" };
   expect(await tier.statuses("web-0", { ...one, verb: "write" })).toEqual({ 201: 1 });
+  // A pod that has not caught up with its relay keeps no copy, and sends each use on.
+  for (const pod of all) {
+    await eventually(async () => (await tier.load(pod, { ...one, verb: "use" })).ownReads > 0, {
+      ...{ timeoutMs: 60_000, what: `a copy at ${pod}` },
+    });
+  }
   const uses: Tally[] = [];
   const endsMs: number[] = [];
   for (let turn = 0; turn < 30; turn += 1) {

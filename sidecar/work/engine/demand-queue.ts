@@ -240,6 +240,12 @@ export class DemandQueue {
     return runningLeases(this.#state, nowMs);
   }
 
+  /** Whether a provider holds items and has no link. */
+  get hasAbsentProvider(): boolean {
+    const providers = [...this.#state.links.providers()];
+    return providers.some(({ link, leased }) => link === undefined && leased.size > 0);
+  }
+
   /** Takes in items of another pod's queue. @returns what their deliveries are called. */
   adopt(items: readonly GivenItem[], nowMs: number): MovedLease[] {
     return items.flatMap((given) => {

@@ -26,6 +26,8 @@ interface HeldTurn {
 const giveAgainMs = 500;
 /** How long copies of others may keep the pod from giving its own queue on, ms. */
 const keepersMs = 2_000;
+/** How long providers may take to connect, so that they hear where their work goes on, ms. */
+const providersMs = 1_000;
 /** A pod that was to go on, and says nothing for so long, is left out, ms. */
 const silentMs = 6_000;
 /** Who has only outcomes does not wait for long until another pod takes them, ms. */
@@ -61,6 +63,8 @@ export class LastingQueue {
   #hasLostItems = false;
   /** It stands still, so that the copy can come even with it. */
   #isStill = false;
+  /** Until when the hand-over waits for providers; undefined: it has not begun to. */
+  #providersUntilMs: number | undefined;
   #isDrained = false;
   #held: HeldTurn[] = [];
   /** Of the last turn. */
@@ -148,7 +152,7 @@ export class LastingQueue {
     return this.#place.pods;
   }
 
-  /** Pods that cannot be reached, and of whose queues there are copies here. */
+  /** Pods that are gone or cannot be reached, and of whose queues there are copies here. */
   lostPods(): readonly NodeId[] {
     return this.#others.lostPods();
   }
@@ -258,10 +262,11 @@ export class LastingQueue {
     if (this.#isHandedOver) return own;
     const again = this.#given?.call === undefined ? this.#given?.askAtMs : undefined;
     const placeMs = this.isGiven ? Infinity : this.#place.nextDeadlineMs(this.#wantsCopy);
-    const over = [outcomesMs, keepersMs]
+    const waits = [outcomesMs, keepersMs]
       .map((waitsMs) => this.#overAtMs + waitsMs)
-      .find((atMs) => atMs > this.#finishedMs && !this.#isDrained && !this.isGiven);
-    return Math.min(own, again ?? Infinity, placeMs, over ?? Infinity);
+      .concat(this.#providersUntilMs ?? Infinity)
+      .filter((atMs) => atMs > this.#finishedMs && !this.#isDrained && !this.isGiven);
+    return Math.min(own, again ?? Infinity, placeMs, ...waits);
   }
 
   get #wantsCopy(): boolean {
@@ -320,6 +325,7 @@ export class LastingQueue {
   #goOn(nowMs: number): void {
     if (!this.#isStill) return;
     this.#isStill = false;
+    this.#providersUntilMs = undefined;
     // What providers said meanwhile was not heard: they say it again over new links.
     this.queue.closeLinks(nowMs);
   }
@@ -355,6 +361,8 @@ export class LastingQueue {
     // One that is ending too gives it on in turn, as long as it can.
     const isReady = copy !== undefined && !isBeginning && (hasGoodCopy || isLate) && !isBusy;
     if (isReady && this.queue.size > 0) {
+      this.#providersUntilMs ??= nowMs + providersMs;
+      if (this.queue.hasAbsentProvider && nowMs < this.#providersUntilMs) return;
       this.#isStill = true;
       if (!copy.isEven || this.#held.length > 0) return;
       this.#given = { to: copy, sinceMs: nowMs, call: undefined, askAtMs: nowMs };
@@ -412,7 +420,8 @@ export class LastingQueue {
   }
 
   #podAsked(asked: Extract<LastingInput, { readonly type: "podAsked" }>, nowMs: number): void {
-    const state = { isEnding: this.#isStopping, canTake: !this.#isStill };
+    const isDropping = this.#taken !== undefined;
+    const state = { isEnding: this.#isStopping, canTake: !this.#isStill, isDropping };
     const answer = this.#others.answer(asked, state, nowMs);
     if (answer !== undefined) this.#out.push({ type: "answerPod", call: asked.call, answer });
   }

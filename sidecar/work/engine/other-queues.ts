@@ -46,6 +46,15 @@ export interface PodAsked {
   readonly usedShare: number;
 }
 
+/** How the own queue stands. */
+interface OwnState {
+  readonly isEnding: boolean;
+  /** Whether it can take in another one. */
+  readonly canTake: boolean;
+  /** It is about to drop the items that another pod has. */
+  readonly isDropping: boolean;
+}
+
 /** A queue that goes on here. */
 interface TakenQueue {
   readonly owner: WorkPeer;
@@ -94,9 +103,11 @@ export class OtherQueues {
     return this.#kept.size > 0;
   }
 
-  /** Pods that cannot be reached, and of whose queues there are copies. */
+  /** Pods that cannot be reached or are no longer named, and of whose queues there are copies. */
   lostPods(): readonly NodeId[] {
-    const lost = this.#kept.whole().filter(({ lostAtMs }) => lostAtMs < Infinity);
+    const isLost = ({ owner, lostAtMs }: KeptQueue): boolean =>
+      lostAtMs < Infinity || this.#pods.every(({ nodeId }) => nodeId !== owner.nodeId);
+    const lost = this.#kept.whole().filter(isLost);
     return lost.map(({ owner }) => owner.nodeId);
   }
 
@@ -167,7 +178,7 @@ export class OtherQueues {
     this.#arriving.shift();
     Object.assign(taken, { calls: [], items: [], here: 0 });
     if (calls.length === 0) {
-      this.#queue.countRescued(items.length);
+      this.#queue.countRescued(items.filter(({ record }) => record.outcome === undefined).length);
       return [{ type: "tookOver", from: owner.nodeId, items: items.length }];
     }
     return calls.map((call) => ({ type: "answerPod", call, answer: this.#answerOf(taken) }));
@@ -180,13 +191,11 @@ export class OtherQueues {
 
   /**
    * Answers another pod.
-   * @param isEnding of this pod.
-   * @param canTake whether this queue can take in another one.
    * @returns undefined: later, by `goOn`.
    */
   answer(
     { peer, call, request, usedShare }: PodAsked,
-    { isEnding, canTake }: { readonly isEnding: boolean; readonly canTake: boolean },
+    { isEnding, canTake, isDropping }: OwnState,
     nowMs: number,
   ): CopyAnswer | undefined {
     const needsRoom = request.case === "records" || request.case === "give";
@@ -210,6 +219,8 @@ export class OtherQueues {
       case "give":
         return canTake ? this.#give(peer, call, request.value) : refused;
       case "claim":
+        // It asks again. An answer now could leave an item with both pods, or with neither.
+        if (this.#arriving.length > 0 || isDropping) return refused;
         return { case: "claimed", value: this.#claimed(request.value) };
     }
   }

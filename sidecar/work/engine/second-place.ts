@@ -12,7 +12,7 @@ const askAgainMs = { ending: 500, before: 5_000 };
 const forgetAgainMs = 1_000;
 /**
  * Who holds up the queue gets no copy for so long, ms: by slow answers, or by saying that it took
- * this pod for ended. That is not heard again meanwhile.
+ * this pod for ended.
  */
 const restMs = 60_000;
 
@@ -58,7 +58,7 @@ export class SecondPlace {
   #copies = 0;
   #turn = 0;
   /** Pods that get no copy, and until when. */
-  readonly #resting = new Map<NodeId, { readonly untilMs: number; readonly hasTaken: boolean }>();
+  readonly #resting = new Map<NodeId, number>();
 
   constructor(queue: DemandQueue, random: Random, ask: AskPod) {
     this.#queue = queue;
@@ -153,7 +153,7 @@ export class SecondPlace {
   find(nowMs: number, isEnding: boolean): void {
     const isChoosing = this.#offers !== undefined || this.#next !== undefined;
     if (isChoosing || this.hasGoodCopy || nowMs < this.#offerAtMs) return;
-    for (const [nodeId, { untilMs }] of this.#resting)
+    for (const [nodeId, untilMs] of this.#resting)
       if (nowMs >= untilMs) this.#resting.delete(nodeId);
     const pods = this.#pods.filter(
       ({ nodeId }) => !this.#endingPods.has(nodeId) && !this.#resting.has(nodeId),
@@ -193,21 +193,18 @@ export class SecondPlace {
     if (over !== undefined) {
       over.call = undefined;
       this.#forgetAtMs = nowMs + forgetAgainMs;
-      if (answer?.case === "kept" || isTaken) this.#over = this.#over.filter((it) => it !== over);
-      return isTaken ? { isLost: false, ...this.#takenBy(over.nodeId, nowMs) } : noNews;
+      if (answer?.case === "kept") this.#over = this.#over.filter((it) => it !== over);
+      return isTaken ? this.#taken(over, nowMs) : noNews;
     }
     const copy = [this.#copy, this.#next].find((it) => it?.isAsked(call));
     if (copy === undefined) return noNews;
     if (answer?.case !== "kept") {
       this.lose(copy, nowMs);
-      if (!isTaken) return { isLost: true };
-      this.#over = this.#over.filter(({ number }) => number !== copy.number);
-      return { isLost: true, ...this.#takenBy(copy.nodeId, nowMs) };
+      return { ...(isTaken && this.#taken(copy, nowMs)), isLost: true };
     }
     copy.kept(call, nowMs);
     if (copy.isSlow) {
-      const { hasTaken = false } = this.#resting.get(copy.nodeId) ?? {};
-      this.#resting.set(copy.nodeId, { untilMs: nowMs + restMs, hasTaken });
+      this.#resting.set(copy.nodeId, nowMs + restMs);
       this.lose(copy, nowMs);
       return { isLost: true };
     }
@@ -215,11 +212,15 @@ export class SecondPlace {
     return noNews;
   }
 
-  #takenBy(nodeId: NodeId, nowMs: number): Pick<CopyNews, "takenBy"> {
-    const { untilMs = nowMs, hasTaken = false } = this.#resting.get(nodeId) ?? {};
-    if (hasTaken && nowMs < untilMs) return {};
-    this.#resting.set(nodeId, { untilMs: nowMs + restMs, hasTaken: true });
-    return { takenBy: nodeId };
+  /**
+   * A pod goes on from this copy. It is asked for all items, so of its other copies only the last
+   * one still matters. Else it could hold up the queue once for each of them.
+   */
+  #taken({ nodeId, number }: Omit<OverCopy, "call">, nowMs: number): CopyNews {
+    this.#resting.set(nodeId, nowMs + restMs);
+    const last = this.#over.findLast((it) => it.nodeId === nodeId && it.number > number);
+    this.#over = this.#over.filter((it) => it.nodeId !== nodeId || it === last);
+    return { isLost: false, takenBy: nodeId };
   }
 
   /** Another pod cannot be reached. @returns whether a copy is lost with it. */

@@ -48,7 +48,7 @@ export interface DemandTotals {
   readonly staleVerbs: number;
   /** Results of lapsed leases that were still accepted. */
   readonly lateCompletes: number;
-  /** Items of lost pods that went on here. */
+  /** Unfinished items of lost pods that went on here. */
   readonly rescued: number;
   readonly deadLettersDropped: number;
   readonly outcomesDropped: number;

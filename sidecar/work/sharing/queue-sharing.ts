@@ -30,6 +30,12 @@ const idleMs = 30_000;
  */
 const copies = { mostUsed: 0.85, lookMs: 1_000 } as const;
 
+/**
+ * A pod that is no longer named is still heard for so long, ms. One that was deleted by force works
+ * on for a while: its copy has to know what it accepts and finishes.
+ */
+const leavingMs = 30_000;
+
 const ending: QueueAnswer = { case: "ending", value: {} };
 
 /** See the head of the file. */
@@ -43,7 +49,9 @@ export class QueueSharing {
   readonly #underWay = new Map<NodeId, number>();
   readonly #turns: AnswerTurns;
   /** Links of other pods, by the Demand that they are for. */
-  readonly #links = new Map<string, Set<LinkId>>();
+  readonly #links = new Map<string, Map<LinkId, NodeId>>();
+  /** Pods that had a link when they were last named, and how to stop waiting for their end. */
+  readonly #leaving = new Map<OtherQueue, () => void>();
   /** Other pods, by Demand, as they were told last. */
   readonly #pods = new Map<string, readonly OtherPod[]>();
   readonly #memory: UsedMemory;
@@ -73,8 +81,9 @@ export class QueueSharing {
     }
     for (const [name, pods] of queues) {
       if (isSame(this.#pods.get(name), pods)) continue;
+      this.#noteLeaving(name, pods);
       this.#pods.set(name, pods);
-      this.#serve(name, pods);
+      this.#serve(name);
       this.#demands.hosts.get(name)?.podsChanged(pods);
     }
   }
@@ -107,14 +116,31 @@ export class QueueSharing {
 
   /** See `DemandHostEvents`. */
   tellEnding(demand: string): void {
-    for (const link of this.#links.get(demand) ?? []) {
+    for (const link of this.#links.get(demand)?.keys() ?? []) {
       this.#components.neighbourhood.links.send(link, bytesOfAnswer(0n, ending));
     }
   }
 
-  #serve(name: string, pods: readonly OtherPod[]): void {
+  #noteLeaving(demand: string, staying: readonly OtherPod[]): void {
+    const linked = new Set(this.#links.get(demand)?.values());
+    for (const { nodeId } of staying) linked.delete(nodeId);
+    for (const { nodeId } of this.#pods.get(demand) ?? []) {
+      if (!linked.has(nodeId)) continue;
+      const queue = { demand, nodeId };
+      const cancel = this.#components.timers.after(leavingMs, () => {
+        this.#leaving.delete(queue);
+        this.#serve(demand);
+      });
+      this.#leaving.set(queue, cancel);
+    }
+  }
+
+  #serve(name: string): void {
+    const pods = this.#pods.get(name);
+    if (pods === undefined) return;
+    const leaving = [...this.#leaving.keys()].filter(({ demand }) => demand === name);
     this.#served.serve(name, {
-      from: new Set(pods.map(({ nodeId }) => nodeId)),
+      from: new Set([...pods, ...leaving].map(({ nodeId }) => nodeId)),
       accept: (link, peer) => this.#accept(name, link, peer),
     });
   }
@@ -128,11 +154,11 @@ export class QueueSharing {
   }
 
   #dropCopies(): void {
-    for (const [name, pods] of this.#pods) {
+    for (const name of this.#pods.keys()) {
       if (this.#demands.hosts.get(name)?.dropCopies() !== true) continue;
       // Whoever loses the link knows that its copy is lost, and has another one made.
       this.#served.serve(name, undefined);
-      this.#serve(name, pods);
+      this.#serve(name);
     }
   }
 
@@ -144,8 +170,8 @@ export class QueueSharing {
       ...{ underWay: this.#underWay, turns: this.#turns },
     };
     const answers = new QueueAnswers({ demand, pod }, this.#demands, components);
-    const links = this.#links.get(demand) ?? new Set();
-    this.#links.set(demand, links.add(link));
+    const links = this.#links.get(demand) ?? new Map<LinkId, NodeId>();
+    this.#links.set(demand, links.set(link, pod.nodeId));
     return {
       onMessage: (from, message) => {
         answers.onMessage(from, message);
@@ -161,6 +187,7 @@ export class QueueSharing {
   close(): void {
     this.#cancelLook?.();
     this.#cancelMemoryLook?.();
+    for (const cancel of this.#leaving.values()) cancel();
     for (const { calls } of this.#calls.values()) calls.close();
     this.#calls.clear();
   }

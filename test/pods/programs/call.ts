@@ -1,5 +1,5 @@
 /** Calls of an application to its sidecar, in a pod: nothing but Node is there. */
-import { Agent, type RequestOptions, request } from "node:http";
+import { Agent, type IncomingHttpHeaders, type RequestOptions, request } from "node:http";
 
 /** What a call is; the path is absolute. */
 export interface Call {
@@ -16,6 +16,7 @@ export interface Call {
 /** What came back. */
 export interface Answer {
   readonly status: number;
+  readonly headers: IncomingHttpHeaders;
   /** JSON of the body. */
   // oxlint-disable-next-line typescript/no-explicit-any -- each program knows its answers
   readonly body: any;
@@ -44,7 +45,11 @@ export function call({ method = "GET", path, body, headers = {}, port }: Call) {
     answer.on("data", (chunk: string) => (text += chunk));
     answer.once("error", reject);
     answer.once("end", () =>
-      resolve({ status: answer.statusCode ?? 0, body: text === "" ? {} : JSON.parse(text) }),
+      resolve({
+        status: answer.statusCode ?? 0,
+        headers: answer.headers,
+        body: text === "" ? {} : JSON.parse(text),
+      }),
     );
   });
   sent.once("error", reject);

@@ -25,6 +25,8 @@ export interface Load {
 export interface Tally {
   /** How often each status came; `wrong` is a value that nobody wrote. */
   statuses: Record<string, number>;
+  /** Reads that the pod's own table answered. */
+  ownReads: number;
   /** With all tries. */
   slowestMs: number;
   /** When the last call began that succeeded, ms since 1970; 0: none did. */
@@ -33,7 +35,7 @@ export interface Tally {
 
 const load = JSON.parse(process.argv[2] ?? "") as Load;
 const { tier, verb, from = 0, to, tag, sizeBytes = 0, steady } = load;
-const tally: Tally = { statuses: {}, slowestMs: 0, lastGoodAtMs: 0 };
+const tally: Tally = { statuses: {}, ownReads: 0, slowestMs: 0, lastGoodAtMs: 0 };
 
 function isRight(value: { readonly index: number; readonly rest: string }, index: number): boolean {
   return value.index === index && value.rest.length === sizeBytes;
@@ -48,6 +50,7 @@ async function ask(index: number): Promise<Answer> {
     return call({ method: "PUT", path, headers, body: { index, rest: "x".repeat(sizeBytes) } });
   }
   const found = await call({ path });
+  if (found.headers["spillway-source"] === "front") tally.ownReads += 1;
   if (verb === "read" || found.status !== 200 || !isRight(found.body, index)) return found;
   return call({ method: "POST", path: `${path}/touch` });
 }

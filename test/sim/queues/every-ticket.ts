@@ -34,6 +34,8 @@ export class EveryTicket implements Watcher, WorkLog {
   readonly #tickets = new Map<string, KnownTicket>();
   /** Starts of queues that have said something. */
   readonly #starts = new Set<string>();
+  /** Queues that waited for the items of a lost pod after their last turn. */
+  readonly #expecting = new Set<string>();
 
   constructor(promise: Promised) {
     this.#promise = promise;
@@ -51,6 +53,12 @@ export class EveryTicket implements Watcher, WorkLog {
     return [...this.#tickets].flatMap(([ticket, known]) =>
       known.told < runsOf(known) ? ticket : [],
     );
+  }
+
+  /** Items can be discarded before the queue says that it took them over. */
+  afterDemand(demand: ObservedDemand, _turn: unknown, nowMs: number): void {
+    if (demand.lasting.expectsItems(nowMs)) this.#expecting.add(demand.id);
+    else if (this.#expecting.delete(demand.id)) this.#learnUnsaid(demand);
   }
 
   said(demand: ObservedDemand, effect: LastingEffect): void {

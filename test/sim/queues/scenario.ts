@@ -146,7 +146,7 @@ class Rollout {
         const aloneMs = random.integer(1_000, 8_000);
         this.#cluster.isolate(random.pick(this.#staying), aloneMs);
         settledMs += aloneMs;
-      } else if (random.chance(0.3)) this.#loseEnding();
+      } else if (random.chance(0.3)) settledMs += this.#loseEnding();
       else this.#loseOne(random.pick(this.#staying));
     }
     this.#world.after(settledMs + random.integer(500, 3_000), () => {
@@ -169,16 +169,18 @@ class Rollout {
     });
   }
 
-  /** In the middle of a planned stop, or just after it. */
-  #loseEnding(): void {
+  /** In the middle of a planned stop, or just after it. @returns after how long, ms. */
+  #loseEnding(): number {
     const random = this.#random;
     this.#startPod();
     const nodeId = this.#staying.shift() ?? "";
     this.stops += 1;
     this.#cluster.stop(nodeId, { programMs: random.integer(0, 2_000), graceMs });
-    this.#world.after(random.integer(0, 2_500), () => {
+    const afterMs = random.integer(0, 2_500);
+    this.#world.after(afterMs, () => {
       if (this.#cluster.isRedundant()) this.#cluster.kill(nodeId);
     });
+    return afterMs;
   }
 
   /** One sidecar at a time, which comes back with what is on its disk. */

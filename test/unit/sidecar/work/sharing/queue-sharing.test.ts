@@ -108,3 +108,36 @@ test("a copy of a queue is at another pod, though the operator names this one to
   await cluster.time.elapse(20_000);
   expect(only.node.demands.hosts.get("echo")?.copy).toMatchObject({ nodeId: "web-1" });
 });
+
+describe("a pod that was deleted by force, and still runs", () => {
+  async function deletedPod() {
+    const cluster = new NodeCluster();
+    const copied = { demands: [{ name: "echo", durability: "copy" as const }] };
+    const deleted = await cluster.start("web-0", copied);
+    const other = await cluster.start("web-1", copied);
+    await cluster.time.elapse(1_000);
+    knowEachOther(deleted, other);
+    await cluster.time.elapse(10_000);
+    knowEachOther(other);
+    await cluster.time.elapse(2_000);
+    return { cluster, deleted, other };
+  }
+
+  test("loses no item that it accepts in its last seconds", async () => {
+    const { cluster, deleted, other } = await deletedPod();
+    const ticket = await cluster.after(cluster.add(deleted, "echo"), 5_000);
+    const look = () => cluster.after(other.node.sharing.items.item(ticket), 20_000);
+    expect(await look()).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+    await deleted.kill();
+    await cluster.time.elapse(30_000);
+    other.node.demands.hosts.get("echo")?.podsEnded([deleted.nodeId]);
+    await cluster.time.elapse(1_000);
+    expect(await look()).toMatchObject({ value: { state: "ready" } });
+  });
+
+  test("is not heard for ever", async () => {
+    const { cluster, deleted } = await deletedPod();
+    await cluster.time.elapse(30_000);
+    expect(deleted.node.demands.hosts.get("echo")?.copy).toBeUndefined();
+  });
+});
