@@ -16,6 +16,9 @@ export const sessionTierStatus = z
     fronts: countField(
       "Selected pods whose sidecar uses this generation of the spec. Each has a table.",
     ),
+    reliefPodsInSync: countField(
+      "Relief pods that have all their sessions, or that reach the Valkey. Absent without spec.relief.",
+    ),
     entries: sumField("Number of sessions. A session that several pods share counts once."),
     capacity: sumField("Number of sessions for which there is room."),
     hits: sumField("Reads that found a session, since the tables were created."),

@@ -56,7 +56,11 @@ function countsOf(
   { observed: { keepers, isElsewhere = false } }: { readonly observed: ObservedTier },
 ): Counts {
   const tables = fresh.flatMap(({ report }) => report?.part ?? []);
-  const pods = { selectedPods: living.length, fronts: applied.length };
+  const pods = {
+    selectedPods: living.length,
+    fronts: applied.length,
+    ...(keepers && { reliefPodsInSync: keepers.filter(({ isReady }) => isReady).length }),
+  };
   if (tables.length === 0 && living.length > 0) return pods;
   const sum = (of: keyof FrontReport): number =>
     Math.min(

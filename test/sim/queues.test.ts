@@ -1,6 +1,6 @@
 /**
  * The small size of the simulation of queues that outlive their pods. The real size:
- * `npm run sim -- queues --seeds 2000`.
+ * `npm run sim -- queues --seeds 10000`.
  */
 import { expect, test } from "vitest";
 import { runQueuesSimulation } from "./queues/scenario.ts";
@@ -19,4 +19,11 @@ test("rollouts and crashes of producers from 20 seeds lose no item and interrupt
   expect(facts.cuts).toBeGreaterThan(3);
   expect(facts.crashes).toBeGreaterThan(10);
   expect(facts.items).toBeGreaterThan(5_000);
+});
+
+test.each([
+  [82, "a pod is taken for lost twice in a minute"],
+  [1_657, "the pod that was to go on ends first"],
+])("seed %i, in which %s, has no violation", (seed) => {
+  expect(runQueuesSimulation(seed).violation).toBeUndefined();
 });

@@ -38,6 +38,9 @@ import type { CapabilityComponents } from "./ports.ts";
 import type { CapabilitySnapshot } from "./snapshot.ts";
 import { countTry } from "./target.ts";
 
+/** A lost link over which leases are held is opened again after this, ms. */
+const heldRetryMs = 200;
+
 /**
  * A pool. Feed it inputs in the order of time; carry out the effects in the order given.
  * Cost of an input: O(links + log leases), beside what it hands on.
@@ -298,6 +301,10 @@ export class CapabilityPool {
     link.target.reason = "the link was lost";
     countTry(this.#state, link.target, true, nowMs);
     dropLink(this.#state, link);
+    // A queue that is about to go to another pod waits only briefly to say where its leases are.
+    if (link.phase !== "asking" && link.target.leases.size > 0) {
+      link.target.retryAtMs = nowMs + heldRetryMs;
+    }
   }
 
   #dialFailed(nodeId: NodeId, nowMs: number): void {

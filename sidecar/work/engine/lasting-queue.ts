@@ -127,9 +127,9 @@ export class LastingQueue {
     return this.#place.state();
   }
 
-  /** Unfinished items that were neither given to another pod nor kept for the next start. */
+  /** Unfinished items that no other pod has confirmed, and that the next start will not find. */
   get unsavedItems(): number {
-    return this.isGiven || this.#isKeptHere ? 0 : this.queue.openItems;
+    return this.#isHandedOver || this.#isKeptHere ? 0 : this.queue.openItems;
   }
 
   /** Whether a pod that stays has a copy, or is getting one. */
@@ -261,7 +261,9 @@ export class LastingQueue {
     );
     if (this.#isHandedOver) return own;
     const again = this.#given?.call === undefined ? this.#given?.askAtMs : undefined;
-    const placeMs = this.isGiven ? Infinity : this.#place.nextDeadlineMs(this.#wantsCopy);
+    const placeMs = this.isGiven
+      ? Infinity
+      : this.#place.nextDeadlineMs(this.#wantsCopy, this.#isStopping);
     const waits = [outcomesMs, keepersMs]
       .map((waitsMs) => this.#overAtMs + waitsMs)
       .concat(this.#providersUntilMs ?? Infinity)

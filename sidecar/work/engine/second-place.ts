@@ -53,7 +53,10 @@ export class SecondPlace {
   #next: QueueCopy | undefined;
   #over: OverCopy[] = [];
   #forgetAtMs = 0;
-  #offers: { readonly open: Map<number, NodeId>; readonly willing: [number, NodeId][] } | undefined;
+  /** Pods that were asked and have not answered, by call. */
+  readonly #offers = new Map<number, NodeId>();
+  /** Those that would keep a copy, and for how long they have run. */
+  #willing: [number, NodeId][] = [];
   #offerAtMs = 0;
   #copies = 0;
   #turn = 0;
@@ -135,15 +138,17 @@ export class SecondPlace {
   }
 
   /** @returns when `find` has something to do; Infinity: when something else happens. */
-  nextDeadlineMs(isWanted: boolean): number {
-    const isChoosing = this.#offers !== undefined || this.#next !== undefined;
+  nextDeadlineMs(isWanted: boolean, isEnding: boolean): number {
     const isUntold = this.#over.some(({ call }) => call === undefined);
     return Math.min(
-      isWanted && !isChoosing && !this.hasGoodCopy && this.#pods.length > 0
-        ? this.#offerAtMs
-        : Infinity,
+      isWanted && this.#mayAsk(isEnding) && this.#pods.length > 0 ? this.#offerAtMs : Infinity,
       isUntold ? this.#forgetAtMs : Infinity,
     );
+  }
+
+  /** A pod that is ending has no time to wait for one that is silent. */
+  #mayAsk(isEnding: boolean): boolean {
+    return !this.hasGoodCopy && !this.isBeginning && (isEnding || this.#offers.size === 0);
   }
 
   /**
@@ -151,15 +156,17 @@ export class SecondPlace {
    * will not end soon.
    */
   find(nowMs: number, isEnding: boolean): void {
-    const isChoosing = this.#offers !== undefined || this.#next !== undefined;
-    if (isChoosing || this.hasGoodCopy || nowMs < this.#offerAtMs) return;
+    if (!this.#mayAsk(isEnding) || nowMs < this.#offerAtMs) return;
+    if (this.#willing.length > 0) {
+      this.#begin();
+      return;
+    }
     for (const [nodeId, untilMs] of this.#resting)
       if (nowMs >= untilMs) this.#resting.delete(nodeId);
-    const pods = this.#pods.filter(
-      ({ nodeId }) => !this.#endingPods.has(nodeId) && !this.#resting.has(nodeId),
-    );
-    const open = new Map<number, NodeId>();
-    while (open.size < asked && pods.length > 0) {
+    const open = this.#offers;
+    const leftOut = new Set([...this.#endingPods, ...this.#resting.keys(), ...open.values()]);
+    const pods = this.#pods.filter(({ nodeId }) => !leftOut.has(nodeId));
+    for (let count = 0; count < asked && pods.length > 0; count++) {
       const far = pods.filter(({ isNear }) => isNear !== true);
       const from = far.length > 0 ? far : pods;
       const pod = from[Math.floor(this.#random.next() * from.length)];
@@ -171,7 +178,6 @@ export class SecondPlace {
       if (pod !== undefined) open.set(this.#ask(pod.nodeId, { case: "offer", value }), pod.nodeId);
     }
     this.#offerAtMs = nowMs + (isEnding ? askAgainMs.ending : askAgainMs.before);
-    if (open.size > 0) this.#offers = { open, willing: [] };
   }
 
   /** Tells the copies what changed, and who has one that is over. */
@@ -259,21 +265,22 @@ export class SecondPlace {
   }
 
   #offerAnswered(call: number, answer: CopyAnswer | undefined): boolean {
-    const offers = this.#offers;
-    const nodeId = offers?.open.get(call);
-    if (offers === undefined || nodeId === undefined) return false;
-    offers.open.delete(call);
+    const nodeId = this.#offers.get(call);
+    if (nodeId === undefined) return false;
+    this.#offers.delete(call);
     if (answer?.case === "offered") {
       const { isWilling, isEnding, runningMs } = answer.value;
-      if (isWilling) offers.willing.push([runningMs, nodeId]);
+      if (isWilling) this.#willing.push([runningMs, nodeId]);
       if (isEnding) this.#endingPods.add(nodeId);
     }
-    if (offers.open.size === 0) this.#begin(offers.willing);
+    if (this.#offers.size === 0) this.#begin();
     return true;
   }
 
-  #begin(willing: readonly [number, NodeId][]): void {
-    this.#offers = undefined;
+  #begin(): void {
+    const willing = this.#willing;
+    this.#willing = [];
+    this.#offers.clear();
     const near = new Set(this.#pods.flatMap((it) => (it.isNear === true ? it.nodeId : [])));
     const far = willing.filter(([, nodeId]) => !near.has(nodeId));
     const [best] = (far.length > 0 ? far : willing).toSorted(([one], [other]) => one - other);

@@ -40,6 +40,8 @@ const quietMs = 20_000;
 const maxNoticeMs = 3_000;
 /** Of every pod, ms. */
 const graceMs = 12_000;
+/** What a sidecar has after it, ms: docs/queues.md asks for 5 s, and for 15 s on a bad network. */
+const sidecarMs = { usually: 4_000, cutOff: 15_000 };
 
 /** Runs one seed. */
 export function runQueuesSimulation(seed: number): SimResult<QueuesFacts> {
@@ -57,7 +59,7 @@ export function runQueuesSimulation(seed: number): SimResult<QueuesFacts> {
   try {
     cluster.produce(world.nowMs + rolloutMs, random.pick([50, 100, 300]));
     rollout.begin();
-    world.run(world.nowMs + rolloutMs + graceMs, () => false);
+    world.run(world.nowMs + rolloutMs + graceMs + sidecarMs.usually, () => false);
     let open = tickets.open();
     for (let before = Infinity; open.length > 0; before = open.length, open = tickets.open()) {
       if (open.length >= before) {
@@ -213,7 +215,8 @@ class Rollout {
       const nodeId = this.#staying.shift() ?? "";
       this.stops += 1;
       const programMs = random.chance(0.5) ? random.integer(0, 4_000) : graceMs;
-      this.#cluster.stop(nodeId, { programMs, graceMs: graceMs + 4_000 });
+      const moreMs = this.#fate === "cut off" ? sidecarMs.cutOff : sidecarMs.usually;
+      this.#cluster.stop(nodeId, { programMs, graceMs: graceMs + moreMs });
     }
     this.#world.after(random.integer(500, 6_000), () => {
       this.#replace();

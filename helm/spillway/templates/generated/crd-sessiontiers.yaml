@@ -317,6 +317,12 @@ spec:
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
+                reliefPodsInSync:
+                  description: Relief pods that have all their sessions, or that reach the Valkey. Absent without spec.relief.
+                  type: integer
+                  minimum: 0
+                  maximum: 1000000000000
+                  format: int64
                 entries:
                   description: Number of sessions. A session that several pods share counts once.
                   type: integer
@@ -431,6 +437,11 @@ spec:
           type: integer
           jsonPath: .status.evictions
           description: Sessions that were removed early because a table was full.
+        - name: Synced
+          type: integer
+          jsonPath: .status.reliefPodsInSync
+          description: Relief pods that have all their sessions.
+          priority: 1
         - name: Misses
           type: integer
           jsonPath: .status.misses

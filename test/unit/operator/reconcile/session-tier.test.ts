@@ -91,6 +91,10 @@ describe("a tier whose pods share their sessions", () => {
     expect(by()).toMatchObject({ entries: 7, capacity: 10, hits: 10 });
   });
 
+  test("counts the pods that have all their sessions", () => {
+    expect([by(), by("r-1")]).toMatchObject([{ reliefPodsInSync: 3 }, { reliefPodsInSync: 2 }]);
+  });
+
   test("has an unknown number of them while nobody who keeps them tells it", () => {
     const status = by("r-0", "r-1", "r-2");
     expect(status).toMatchObject({ hits: 10 });

@@ -2,13 +2,17 @@ import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import {
   ClaimedSchema,
+  ClaimSchema,
   ItemSchema,
+  OfferedSchema,
   RecordSchema,
   RecordsSchema,
   type Record as QueueRecord,
+  RefusedSchema,
   RunningLeaseSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import {
+  type CopyAnswer,
   type LastingEffect,
   type LastingInput,
   LastingQueue,
@@ -187,7 +191,7 @@ describe("the copy of a queue whose pod has ended", () => {
       const said = { case: "claimed", value: create(ClaimedSchema, claimed) } as const;
       return here.turn(4, { type: "podAnswered", call, answer: said });
     };
-    return { ...here, asked, answer, tickets };
+    return { ...here, asked, answer, tickets, records };
   }
 
   test("goes on, but for what other pods have", () => {
@@ -197,6 +201,14 @@ describe("the copy of a queue whose pod has ended", () => {
       ...{ type: "tookOver", from: "web-1", items: 1 },
     });
     expect(queue.tickets()).toEqual(tickets.slice(1));
+  });
+
+  test("is counted, but for items that had ended", () => {
+    const { queue, answer, records } = heir({ isWhole: true });
+    const outcome = { run: 1, kind: { case: "result", value: new Uint8Array() } };
+    Object.assign(records[0]?.item ?? {}, { state: "done", outcome });
+    answer({});
+    expect([queue.size, queue.snapshot(5).totals.rescued]).toEqual([2, 1]);
   });
 
   test("goes nowhere when another pod has a later one", () => {
@@ -245,6 +257,35 @@ test("with durability Copy nothing is said before another pod has it", () => {
   const call = added[0]?.type === "askPod" ? added[0].call : 0;
   const kept = { case: "kept", value: { $typeName: "spillway.queues.v1.Kept" } } as const;
   expect(turn(3, { type: "podAnswered", call, answer: kept })).toMatchObject([{ type: "reply" }]);
+});
+
+/** The answer to the first thing that a turn asked. */
+function answerTo(effects: readonly LastingEffect[], answer: CopyAnswer): LastingInput {
+  const asked = effects.find((it) => it.type === "askPod") ?? expect.fail("nobody was asked");
+  return { type: "podAnswered", call: asked.call, answer };
+}
+
+const willing = { case: "offered", value: create(OfferedSchema, { isWilling: true }) } as const;
+
+test("a pod that is ending does not wait for a silent pod when another one is willing", () => {
+  const { whole, turn } = lasting("memory");
+  const pods = [{ nodeId: "web-1" }, { nodeId: "web-2" }];
+  turn(1, answerTo(turn(0, add(1), { type: "pods", pods }, { type: "stopping" }), willing));
+  expect(whole.nextDeadlineMs()).toBeLessThan(1_000);
+  turn(whole.nextDeadlineMs());
+  expect(whole.hasSuccessor).toBe(true);
+});
+
+test("a pod that is about to drop items tells nobody that it has them", () => {
+  const { turn } = lasting("copy");
+  const peer = { nodeId: "web-1", incarnation: 3 };
+  turn(1, answerTo(turn(0, { type: "pods", pods: [peer] }), willing));
+  const value = create(RefusedSchema, { code: "TAKEN_OVER" });
+  turn(3, answerTo(turn(2, add(1)), { case: "refused", value }));
+  const request = { case: "claim", value: create(ClaimSchema) } as const;
+  expect(turn(4, { type: "podAsked", peer, call: 1, request, usedShare: 0 })).toMatchObject([
+    { type: "answerPod", answer: { case: "refused" } },
+  ]);
 });
 
 test("a copy goes to another machine where there is one", () => {
