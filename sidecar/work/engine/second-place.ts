@@ -231,6 +231,7 @@ export class SecondPlace {
 
   /** Another pod cannot be reached. @returns whether a copy is lost with it. */
   podLost(nodeId: NodeId, nowMs: number): boolean {
+    this.#willing = this.#willing.filter(([, it]) => it !== nodeId);
     const lost = [this.#copy, this.#next].filter((copy) => copy?.nodeId === nodeId);
     for (const copy of lost) if (copy !== undefined) this.lose(copy, nowMs);
     return lost.length > 0;

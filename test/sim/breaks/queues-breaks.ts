@@ -24,8 +24,7 @@ export const queuesBreaks: readonly SourceBreak[] = [
   },
   {
     name: "heir-that-is-ending",
-    checker: "every-ticket",
-    firstSeed: 140,
+    checker: "good-copy",
     file: `${room}other-queues.ts`,
     from: "const isWilling = !isEnding && usedShare",
     to: "const isWilling = usedShare",
@@ -39,7 +38,7 @@ export const queuesBreaks: readonly SourceBreak[] = [
   },
   {
     name: "copy-lost-unseen",
-    checker: "liveness",
+    checker: "good-copy",
     file: `${room}lasting-queue.ts`,
     from: "if (!this.isGiven && this.#place.podLost(",
     to: "if (this.isGiven && this.#place.podLost(",

@@ -7,6 +7,7 @@ import { Cluster, type Place } from "../work/cluster.ts";
 import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
 import { EveryTicket, type Promised } from "./every-ticket.ts";
+import { GoodCopy } from "./good-copy.ts";
 
 /**
  * What happens to pods: they are replaced, and cut off from each other too; their sidecars crash,
@@ -50,7 +51,8 @@ export function runQueuesSimulation(seed: number): SimResult<QueuesFacts> {
   const fate = random.pick<Fate>(fates);
   const tickets = new EveryTicket(promised[fate]);
   const cluster = new Cluster({
-    ...{ world, random: random.fork(), watchers: [tickets], log: tickets },
+    ...{ world, random: random.fork(), log: tickets },
+    watchers: [tickets, new GoodCopy(world, maxNoticeMs)],
     turns: { gatherMs: random.pick([0, 3, 20]), asDriven: random.chance(0.5) },
     weather: { minDelayMs: 0.2, maxDelayMs: random.pick([2, 10, 60]), maxNoticeMs },
   });
