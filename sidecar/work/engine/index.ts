@@ -72,4 +72,11 @@ export type {
   OutcomeEntry,
   ProviderSnapshot,
 } from "./snapshot.ts";
-export { droppedOutcome, leaseRefusal, lostItem, nodeOfTicket, Tickets } from "./ticket.ts";
+export {
+  droppedOutcome,
+  leaseRefusal,
+  lostItem,
+  isTicket,
+  nodeOfTicket,
+  Tickets,
+} from "./ticket.ts";

@@ -7,7 +7,14 @@ import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import { readMessage } from "../../../runtime/pure/read-message.ts";
 import { refused, type WorkRefusal, type WorkResult } from "./refusal.ts";
 import { SipHash } from "./sip-hash.ts";
-import { base64Url, fromBase64Url, isBase64Url, pushVarint, pushWord } from "./token-bytes.ts";
+import {
+  base64Url,
+  endOfNumber,
+  fromBase64Url,
+  isBase64Url,
+  pushVarint,
+  pushWord,
+} from "./token-bytes.ts";
 
 /** Longest text that is looked at: a node id has at most 63 bytes. */
 const maxTextLength = 256;
@@ -158,6 +165,20 @@ export function parseTicket(text: string): TicketParts | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Whether `parseTicket` can read it. Quick for what `Tickets` writes: a copy checks each one. */
+export function isTicket(text: string): boolean {
+  const bytes = tokenBytes(text);
+  return bytes !== undefined && (isAsWritten(bytes) || parseTicket(text) !== undefined);
+}
+
+function isAsWritten(bytes: Uint8Array): boolean {
+  if (endOfNumber(bytes, 0, 0x0a) !== 2) return false;
+  const idEnd = 2 + (bytes[1] ?? 0);
+  for (let at = 2; at < idEnd; at++) if ((bytes[at] ?? 0) >= 0x80) return false;
+  const markAt = endOfNumber(bytes, endOfNumber(bytes, idEnd, 0x10), 0x18);
+  return bytes[markAt] === 0x21 && bytes.length === markAt + 9;
 }
 
 /** The node that gave a ticket; undefined when the text is none. */

@@ -22,6 +22,17 @@ export function pushVarint(bytes: number[], value: number): void {
   bytes.push(rest);
 }
 
+/**
+ * Where a field ends that has this tag and a number from 1 to 2^49 − 1.
+ * @returns NaN when no such field begins at `from`.
+ */
+export function endOfNumber(bytes: Uint8Array, from: number, tag: number): number {
+  if (bytes[from] !== tag) return NaN;
+  let last = from + 1;
+  while (at(bytes, last) >= 0x80) last += 1;
+  return last - from <= 7 && at(bytes, last) > 0 ? last + 1 : NaN;
+}
+
 /** Appends a word of 32 bits, its lowest byte first. */
 export function pushWord(bytes: number[], word: number): void {
   bytes.push(word & 0xff, (word >>> 8) & 0xff, (word >>> 16) & 0xff, word >>> 24);

@@ -12,13 +12,7 @@ import {
   ToQueueSchema,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { problemStatus, type ProblemCode, type Refusal } from "../../http/refusal.ts";
-import {
-  itemStates,
-  largestPayloadBytes,
-  mostWords,
-  nodeOfTicket,
-  wordsOf,
-} from "../engine/index.ts";
+import { itemStates, largestPayloadBytes, mostWords, isTicket, wordsOf } from "../engine/index.ts";
 import { reasonCodes } from "../http/reason-code.ts";
 import type { ExplanationView } from "../work-service.ts";
 import { messageOfBytes } from "./message-of-bytes.ts";
@@ -85,7 +79,7 @@ function canBeTold(item: Item): boolean {
   const { kind } = item.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
-    nodeOfTicket(ticket) !== undefined &&
+    isTicket(ticket) &&
     texts.every((text = "") => text.length <= maxTextLength) &&
     wordsOf(item) <= mostWords &&
     Math.max(item.request.length, resultBytes) <= largestPayloadBytes

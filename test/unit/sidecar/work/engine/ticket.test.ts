@@ -10,6 +10,7 @@ import { leaseRefusal, Tickets } from "../../../../../sidecar/work/engine/index.
 import {
   LeaseTokenWriter,
   parseLeaseToken,
+  isTicket,
   parseTicket,
 } from "../../../../../sidecar/work/engine/ticket.ts";
 import { rigTickets } from "../../../../support/demand-rig.ts";
@@ -121,4 +122,15 @@ test("a lease of an earlier start is stale, any other text is no lease", () => {
   expect(leaseRefusal(ticket).code).toBe("UNKNOWN_LEASE");
   expect(leaseRefusal(`${ticket}.`).code).toBe("UNKNOWN_LEASE");
   expect(leaseRefusal(`${ticket}.AAAA`).code).toBe("UNKNOWN_LEASE");
+});
+
+test("the quick check agrees with the parser, whichever byte of a ticket is changed", () => {
+  const self = { nodeId: "web-0", incarnation: 1_700_000_000_000 };
+  const bytes = Buffer.from(new Tickets(self, new Uint8Array(16)).write(300), "base64url");
+  const changed = [...bytes.keys()].flatMap((at) => [
+    bytes.subarray(0, at),
+    ...Array.from({ length: 256 }, (_, byte) => Buffer.from(bytes.with(at, byte))),
+  ]);
+  const texts = changed.map((it) => it.toString("base64url"));
+  expect(texts.filter(isTicket)).toEqual(texts.filter((it) => parseTicket(it) !== undefined));
 });
