@@ -236,7 +236,7 @@ function capabilityProblems(one: ObservedSidecar): Problem[] {
         : [problem("NOT_DELIVERING", `${at} gets no work: ${notDelivering}`)]),
       ...(lostLeases === undefined
         ? []
-        : [problem("LEASES_LOST", `${at} takes longer than its leases: ${lostLeases}`)]),
+        : [problem("LEASES_LOST", `${at} is too slow for its leases. ${lostLeases}`)]),
       ...(refusedResults === undefined
         ? []
         : [problem("RESULTS_REFUSED", `${at} sends invalid results: ${refusedResults}`)]),

@@ -39,7 +39,7 @@ for to, name in NEW_USERS.items():
     tickets[to] = item["ticket"]
 
 for to, ticket in tickets.items():
-    item = call("GET", f"/v1/items/{ticket}?wait=60")
+    item = call("GET", f"/v1/items/{ticket}?wait=60s")
     if item["state"] == "done":
         print(f"{to}: sent by {item['outcome']['result']['sentBy']}")
     else:

@@ -182,7 +182,7 @@ function leasedReasons(item: Item, nowMs: number): Reason[] {
   return [{ code: "PROVIDER_LOST", provider, remainingMs }];
 }
 
-function endedReason({ state, failed, outcome }: KnownItem): Reason {
+function endedReason({ state, failed, acquired, outcome }: KnownItem): Reason {
   switch (outcome?.kind) {
     case "error": {
       const { code: word, message: detail } = outcome.error;
@@ -192,7 +192,10 @@ function endedReason({ state, failed, outcome }: KnownItem): Reason {
       const { code: word, message: detail } = outcome.system;
       return { code: "ENDED", state, word, attempts: failed, detail };
     }
-    default:
-      return { code: "ENDED", state, word: "result", attempts: failed + 1, detail: "" };
+    default: {
+      // A late result comes from an attempt that was counted as failed.
+      const attempts = Math.min(failed + 1, acquired);
+      return { code: "ENDED", state, word: "result", attempts, detail: "" };
+    }
   }
 }

@@ -25,8 +25,8 @@ export function lapsesText(lapses: Lapses | undefined, nowMs: number): string | 
   const { count, lastMs, leaseDurationMs } = lapses;
   const noun = count === 1 ? "lease" : "leases";
   return (
-    `${String(count)} ${noun} of ${durationText(leaseDurationMs)} ended before a result came, ` +
-    `the last ${inSeconds(nowMs - lastMs)} ago. ` +
+    `${String(count)} ${noun} of ${durationText(leaseDurationMs)} ended without a result. ` +
+    `This last happened ${inSeconds(nowMs - lastMs)} ago. ` +
     "Send heartbeats, or raise lease.duration of the Demand"
   );
 }

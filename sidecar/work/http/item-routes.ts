@@ -29,7 +29,7 @@ const tag = { tags: ["Work, producer side"] } as const;
 
 const itemAnswer = {
   description:
-    "The item. With `Accept: application/x-protobuf` the result itself, and the headers `Spillway-Ticket` and `Spillway-State`.",
+    "The item. It has an `outcome` once it has ended. With `Accept: application/x-protobuf` the result itself, and the headers `Spillway-Ticket` and `Spillway-State`.",
   content: {
     "application/json": { schema: itemSchema },
     "application/x-protobuf": { schema: { description: "The result, if there is one." } },
@@ -70,8 +70,8 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       summary: "Adds an item. With `Prefer: wait` it also waits for the outcome.",
       description:
         "If the item with this idempotency key has already ended, nothing is added. The answer " +
-        "is then 200, with that item and its outcome. If it is dead, `redrive` has the path that " +
-        "tries it again.",
+        "is then 200, with that item and its outcome. For a dead item it has the field " +
+        "`redrive`. POST to that path to run the item again.",
       params: closedObject({ demand: nameSchema }, ["demand"]),
       headers: addHeadersSchema,
       body: { content: payloadContent },

@@ -93,7 +93,7 @@ const attempts: readonly Situation[] = [
     name: "too-slow",
     what: "Items take longer than their lease, so they are done again and again.",
     says: {
-      status: ["LEASES_LOST", "takes longer than its leases"],
+      status: ["LEASES_LOST", "is too slow for its leases"],
       alert: "SpillwayAttemptsFailing",
     },
     next: "Send heartbeats, or raise `lease.duration` of the Demand.",
