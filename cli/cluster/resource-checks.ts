@@ -32,7 +32,13 @@ export function checkResources(found: readonly FoundResource[]): CheckLine[] {
     .sort((left, right) => (left.namespace < right.namespace ? -1 : 1));
   if (wrong.length === 0) {
     const items = "to see their items: spillway status -n NAMESPACE";
-    return [good("resources", `${found.length} found, none has a bad condition; ${items}`)];
+    const isCrowded = found.some(({ object }) =>
+      object.status?.conditions?.some(({ reason }) => reason === "TooFewMachines"),
+    );
+    const state = isCrowded
+      ? "all work, but shared sessions are on fewer than three nodes (TooFewMachines)"
+      : "none has a bad condition";
+    return [good("resources", `${found.length} found, ${state}; ${items}`)];
   }
   const rest = wrong.slice(maxNamespaces).map(({ namespace }) => namespace);
   return [

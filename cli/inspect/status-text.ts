@@ -77,7 +77,7 @@ function joinedText({
   readonly connections?: number;
 }): string {
   if (demands.length > 0) return `works for ${demands.join(", ")}`;
-  return connections === 0 ? "no demand" : `connected to ${connections} queues`;
+  return connections === 0 ? "not connected" : `connected to ${connections} queues`;
 }
 
 function section(title: string, rows: readonly (readonly string[])[]): string[] {

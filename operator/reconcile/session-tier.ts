@@ -87,7 +87,9 @@ function keptBy(keepers: readonly Keeper[]): Pick<Counts, "entries" | "capacity"
     const mean = known.reduce((sum, kept) => sum + kept[of], 0) / known.length;
     return Math.min(maxSum, Math.round((mean * keepers.length) / copies));
   };
-  return { entries: shareOf("entries"), capacity: shareOf("capacity") };
+  // Room is estimated from the size of the sessions that are there.
+  const capacity = shareOf("capacity");
+  return { entries: shareOf("entries"), ...(capacity > 0 && { capacity }) };
 }
 
 /** Whether other pods are to keep the sessions. */

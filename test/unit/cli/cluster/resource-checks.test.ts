@@ -31,6 +31,12 @@ test("resources that nobody has to do anything about are well", () => {
   expect(checkResources(well)).toMatchObject([{ verdict: "ok" }]);
 });
 
+test("too few nodes are told, and fail no check", () => {
+  expect(checkResources([demand("small", "Redundant=False TooFewMachines")])).toMatchObject([
+    { verdict: "ok", text: withFacts("TooFewMachines") },
+  ]);
+});
+
 test("what the operator says of the others is repeated, a line for each namespace", () => {
   const other = { metadata: { name: "far", namespace: "bar" } };
   const { kind, object } = demand("far", "Ready=False NoPods");

@@ -336,7 +336,7 @@ test("what a person reads", () => {
     demands
       thumbs  0 ready  0 leased  0 delayed  0 done  0 dead  0 of 1 providers
     capabilities
-      thumber  0 of 1 slots in use  no demand
+      thumber  0 of 1 slots in use  not connected
     tiers
       carts  3 of 10 sessions  5 hit  1 missed  2 evicted
     problems

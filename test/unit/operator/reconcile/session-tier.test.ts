@@ -95,6 +95,10 @@ describe("a tier whose pods share their sessions", () => {
     expect([by(), by("r-1")]).toMatchObject([{ reliefPodsInSync: 3 }, { reliefPodsInSync: 2 }]);
   });
 
+  test("does not look full while it is empty", () => {
+    expect(keeping({ entries: 0, capacity: 0 })).not.toHaveProperty("capacity");
+  });
+
   test("has an unknown number of them while nobody who keeps them tells it", () => {
     const status = by("r-0", "r-1", "r-2");
     expect(status).toMatchObject({ hits: 10 });
