@@ -230,7 +230,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
   [
     "a worker that is slower than its leases",
     [observed("a", { capabilities: [{ ...capability, lostLeases: "2 leases of 2 s ran out" }] })],
-    [withFacts("Capability thumber", "a-0", "longer", "2 leases of 2 s ran out")],
+    [withFacts("Capability thumber", "a-0", "2 leases of 2 s ran out")],
   ],
   [
     "results that are refused",
