@@ -83,13 +83,28 @@ function answerRefusals(app: FastifyInstance, { logger }: ServerComponents): voi
 
 /** An answer must be taken within its time; event streams have their own rule. */
 function cutSlowReaders(app: FastifyInstance, { metrics, timers }: ServerComponents): void {
-  app.addHook("onSend", async (_request, reply, payload) => {
+  // A timer keeps its request in memory. An answer does not hear of the end of its connection if
+  // that came first, or if it waits behind another answer.
+  const timersOf = new WeakMap<Socket, Set<() => void>>();
+  app.server.on("connection", (socket: Socket) => {
+    timersOf.set(socket, new Set());
+    socket.once("close", () => {
+      for (const cancel of timersOf.get(socket) ?? []) cancel();
+      timersOf.delete(socket);
+    });
+  });
+  app.addHook("onSend", async (request, reply, payload) => {
+    const running = timersOf.get(request.socket);
+    if (running === undefined) return payload;
     const cancel = timers.after(apiLimits.answerTimeoutMs, () => {
       metrics.cutOff.inc({ kind: "answer" });
       reply.raw.destroy();
     });
-    reply.raw.once("finish", cancel);
-    reply.raw.once("close", cancel);
+    running.add(cancel);
+    reply.raw.once("finish", () => {
+      running.delete(cancel);
+      cancel();
+    });
     return payload;
   });
 }

@@ -7,19 +7,22 @@ import { closeServer, createServer, listenOn } from "../../../../sidecar/http/ht
 import { apiLimits } from "../../../../sidecar/http/limits.ts";
 import { createMetrics, realTimers, silentLogger } from "../../../../runtime/index.ts";
 import { eventually } from "../../../support/eventually.ts";
+import { FakeTime } from "../../../support/fake-time.ts";
 import { SilentCrowd } from "../../../support/silent-crowd.ts";
 
-async function listening() {
+async function listening(timers = realTimers) {
   const metrics = createMetrics().register(apiMetrics);
-  const components = { metrics, logger: silentLogger, timers: realTimers };
+  const components = { metrics, logger: silentLogger, timers };
   const app = createServer(components, { max: apiLimits.opsConnections });
-  let asked = 0;
+  let [asked, answers] = [0, 0];
+  app.addHook("onSend", async () => void (answers += 1));
   app.get("/", async () => {
     asked += 1;
     return await Promise.resolve({});
   });
   onTestFinished(() => closeServer(app, realTimers, 0));
-  return { ...(await listenOn(app, { host: "127.0.0.1", port: 0 })), askedCount: () => asked };
+  const address = await listenOn(app, { host: "127.0.0.1", port: 0 });
+  return { ...address, askedCount: () => asked, answerCount: () => answers };
 }
 
 test("connections that say nothing keep no probe out, and cost no connection in use", async () => {
@@ -49,4 +52,14 @@ test("who sends thousands of requests without reading an answer is cut off after
   socket.write("GET / HTTP/1.1\r\nhost: 127.0.0.1\r\n\r\n".repeat(5_000));
   await eventually(() => socket.closed);
   expect(askedCount()).toBeLessThanOrEqual(16);
+});
+
+test("no timer keeps the request of a connection that ends in the middle of a body", async () => {
+  const time = new FakeTime();
+  const { host, port, answerCount } = await listening(time);
+  const socket = connect(port, host).on("error", () => undefined);
+  const headers = "host: a\r\ncontent-type: text/plain\r\ncontent-length: 9";
+  socket.resume().end(`POST / HTTP/1.1\r\n${headers}\r\n\r\nx`);
+  await eventually(() => socket.closed && answerCount() === 1);
+  await expect.poll(() => time.timerCount).toBe(0);
 });
