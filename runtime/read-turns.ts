@@ -14,10 +14,15 @@ const turnMs = 5;
 /** Given to TLS at once: it keeps buffers of this size for as long as the connection. */
 const tlsBytes = 4_096;
 
+/** A place in the line. It is empty once its piece was read, or its connection has ended. */
+interface Place {
+  read?: () => void;
+}
+
 /** See the head of the file. */
 export class ReadTurns {
   /** At most one piece of 64 KiB for each connection. Networks take turns. */
-  readonly #waiting = new FairLines<() => void>();
+  readonly #waiting = new FairLines<Place>();
   #tookMs = 0;
   #readUntilMs = 0;
   #hasAccepted = false;
@@ -31,17 +36,30 @@ export class ReadTurns {
       const network = networkOf(socket.remoteAddress ?? "");
       const stream = streams?.get(socket);
       const push = socket.push.bind(socket);
+      const places = new Map<Place, Buffer>();
+      // Thousands of connections can come and go while the line moves once.
+      socket.once("close", () => {
+        for (const [place, piece] of places) {
+          place.read = undefined;
+          if (piece.length === piece.buffer.byteLength) free(piece);
+        }
+      });
       socket.push = (piece: Buffer | null): boolean => {
         if (piece === null) return push(piece);
         // Where the piece has to wait, Node reads on when it was taken.
         let wantsMore = false;
-        this.#waiting.add(network, () => {
+        const place: Place = {};
+        place.read = () => {
+          place.read = undefined;
+          places.delete(place);
           if (socket.destroyed) return;
           const rest = stream?.passOn(piece) ?? piece;
           if (stream === undefined || rest.length === 0) wantsMore = push(rest);
           // HTTP/2 pauses for each answer, also to a ping. What follows needs its own turn.
           else stream.once("resume", () => socket.push(rest));
-        });
+        };
+        places.set(place, piece);
+        this.#waiting.add(network, place);
         this.#read();
         return wantsMore;
       };
@@ -53,7 +71,7 @@ export class ReadTurns {
   #read(): void {
     while (!this.#waiting.isEmpty && this.#tookMs < turnMs) {
       const beganMs = performance.now();
-      this.#waiting.next()?.();
+      this.#waiting.next()?.read?.();
       this.#readUntilMs = performance.now();
       this.#tookMs += this.#readUntilMs - beganMs;
     }
@@ -91,6 +109,11 @@ function putStreamsBeneath(server: TlsServer): WeakMap<Socket, SocketStream> {
   return streams;
 }
 
+/** Without this, pieces that have waited are collected late, at some 60 MiB. */
+function free({ buffer }: Buffer): void {
+  if (buffer instanceof ArrayBuffer) buffer.transfer(0);
+}
+
 function fieldOf(holder: unknown, name: string): unknown {
   return typeof holder === "object" && holder !== null ? Reflect.get(holder, name) : undefined;
 }
@@ -115,10 +138,10 @@ class SocketStream extends Duplex {
       if (this.readableFlowing !== true) return piece.subarray(at);
       this.push(piece.subarray(at, at + tlsBytes));
     }
-    // TLS has copied it. Pieces that have waited are collected late, at some 60 MiB.
+    // TLS has copied it.
     const { buffer, byteOffset, length } = piece;
     const isDone = this.readableLength === 0 && buffer.byteLength === byteOffset + length;
-    if (isDone && buffer instanceof ArrayBuffer) buffer.transfer(0);
+    if (isDone) free(piece);
     return Buffer.alloc(0);
   }
 

@@ -9,6 +9,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { OpenConnections } from "../../../runtime/open-connections.ts";
 import { ReadTurns } from "../../../runtime/read-turns.ts";
 import { selfSignedLeaf } from "../../support/certificates.ts";
+import { collectGarbage } from "../../support/collect-garbage.ts";
 import { eventually } from "../../support/eventually.ts";
 
 const crowdSize = 20;
@@ -115,4 +116,26 @@ test("connections that wait to be accepted have as much time as reading, and no 
     await turnOver();
   }
   expect(read).toBe(3);
+});
+
+test("what waits behind costly connections is freed when its own connection ends", async () => {
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const server = new Server();
+  new ReadTurns(server);
+  const costly = new Socket();
+  costly.push = () => (nowMs += 20) > 0;
+  server.emit("connection", costly);
+  for (let piece = 0; piece < 50; piece += 1) costly.push(Buffer.alloc(1));
+  const ended = Array.from({ length: crowdSize }, () => {
+    const [socket, piece] = [new Socket(), Buffer.alloc(65_536)];
+    server.emit("connection", socket);
+    socket.push(piece);
+    socket.destroy();
+    return [new WeakRef(socket), new WeakRef(piece)];
+  });
+  await turnOver();
+  collectGarbage();
+  expect(ended.flat().filter((it) => it.deref() !== undefined).length).toBe(0);
 });
