@@ -181,6 +181,7 @@ export class LastingQueue {
         return;
       case "stopping":
         if (!this.#isStopping) this.#out.push({ type: "tellEnding" });
+        this.#place.hurry();
         this.#isStopping = true;
         return;
       case "handOver":

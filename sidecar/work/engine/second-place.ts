@@ -11,10 +11,13 @@ const askAgainMs = { ending: 500, before: 5_000 };
 /** Who has a copy that is over is told so again after this, ms. */
 const forgetAgainMs = 1_000;
 /**
- * Who holds up the queue gets no copy for so long, ms: by slow answers, or by saying that it took
- * this pod for ended.
+ * Who holds up the queue gets no copy for so long, ms: by slow answers, by saying that it took this
+ * pod for ended, or by losing `mostLosses` copies in this time.
  */
 const restMs = 60_000;
+const mostLosses = 3;
+/** Copies that are over, and whose pods are still told so. */
+const mostOver = 100;
 
 /** What an answer says about copies. */
 export interface CopyNews {
@@ -62,6 +65,8 @@ export class SecondPlace {
   #turn = 0;
   /** Pods that get no copy, and until when. */
   readonly #resting = new Map<NodeId, number>();
+  /** Copies that were lost lately. */
+  #losses: { readonly nodeId: NodeId; readonly atMs: number }[] = [];
 
   constructor(queue: DemandQueue, random: Random, ask: AskPod) {
     this.#queue = queue;
@@ -125,6 +130,11 @@ export class SecondPlace {
     return fewer;
   }
 
+  /** This pod is ending: it cannot wait for its next turn to ask. */
+  hurry(): void {
+    this.#offerAtMs = 0;
+  }
+
   /** Another pod is ending. */
   podEnding(nodeId: NodeId): void {
     this.#endingPods.add(nodeId);
@@ -161,11 +171,8 @@ export class SecondPlace {
       this.#begin();
       return;
     }
-    for (const [nodeId, untilMs] of this.#resting)
-      if (nowMs >= untilMs) this.#resting.delete(nodeId);
     const open = this.#offers;
-    const leftOut = new Set([...this.#endingPods, ...this.#resting.keys(), ...open.values()]);
-    const pods = this.#pods.filter(({ nodeId }) => !leftOut.has(nodeId));
+    const pods = this.#candidates(nowMs, isEnding);
     for (let count = 0; count < asked && pods.length > 0; count++) {
       const far = pods.filter(({ isNear }) => isNear !== true);
       const from = far.length > 0 ? far : pods;
@@ -178,6 +185,16 @@ export class SecondPlace {
       if (pod !== undefined) open.set(this.#ask(pod.nodeId, { case: "offer", value }), pod.nodeId);
     }
     this.#offerAtMs = nowMs + (isEnding ? askAgainMs.ending : askAgainMs.before);
+  }
+
+  #candidates(nowMs: number, isEnding: boolean): OtherPod[] {
+    for (const [nodeId, untilMs] of this.#resting)
+      if (nowMs >= untilMs) this.#resting.delete(nodeId);
+    const leftOut = new Set([...this.#endingPods, ...this.#offers.values()]);
+    const pods = this.#pods.filter(({ nodeId }) => !leftOut.has(nodeId));
+    const rested = pods.filter(({ nodeId }) => !this.#resting.has(nodeId));
+    // For a pod that is ending, any other one is better than none.
+    return isEnding && rested.length === 0 ? pods : rested;
   }
 
   /** Tells the copies what changed, and who has one that is over. */
@@ -242,7 +259,12 @@ export class SecondPlace {
     if (this.#copy === copy) this.#copy = undefined;
     if (this.#next === copy) this.#next = undefined;
     this.#leave(copy);
-    this.#offerAtMs = nowMs;
+    const { nodeId } = copy;
+    this.#losses = this.#losses.filter(({ atMs }) => nowMs < atMs + restMs);
+    this.#losses.push({ nodeId, atMs: nowMs });
+    const isOften = this.#losses.filter((it) => it.nodeId === nodeId).length >= mostLosses;
+    if (isOften) this.#resting.set(nodeId, nowMs + restMs);
+    this.#offerAtMs = isOften ? nowMs + askAgainMs.ending : nowMs;
   }
 
   /** What changes from now on is told to nobody: the process is ending. */
@@ -262,7 +284,7 @@ export class SecondPlace {
   /** Its pod has to know: else it would go on with it when this one has ended. */
   #leave({ nodeId, number }: QueueCopy): void {
     if (!this.#pods.some((pod) => pod.nodeId === nodeId)) return;
-    this.#over.push({ nodeId, number, call: undefined });
+    this.#over = [...this.#over, { nodeId, number, call: undefined }].slice(-mostOver);
   }
 
   #offerAnswered(call: number, answer: CopyAnswer | undefined): boolean {

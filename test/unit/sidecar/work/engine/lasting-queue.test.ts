@@ -276,6 +276,20 @@ test("a pod that is ending does not wait for a silent pod when another one is wi
   expect(whole.hasSuccessor).toBe(true);
 });
 
+test("a pod that loses each copy gets none for a while, unless this one is ending", () => {
+  const { turn } = lasting("copy");
+  const asked = (effects: readonly LastingEffect[], what: string) =>
+    effects.filter((it) => it.type === "askPod" && it.request.case === what);
+  const refused = { case: "refused", value: create(RefusedSchema) } as const;
+  let said = turn(0, add(1), { type: "pods", pods: [{ nodeId: "web-1" }] });
+  for (const nowMs of [1, 2, 3]) {
+    said = turn(nowMs, answerTo(asked(said, "offer"), willing));
+    said = turn(nowMs, answerTo(asked(said, "records"), refused));
+  }
+  expect(asked([...said, ...turn(30_000)], "offer")).toEqual([]);
+  expect(asked(turn(30_001, { type: "stopping" }), "offer")).toHaveLength(1);
+});
+
 test("a pod that is about to drop items tells nobody that it has them", () => {
   const { turn } = lasting("copy");
   const peer = { nodeId: "web-1", incarnation: 3 };
