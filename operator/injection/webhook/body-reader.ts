@@ -38,6 +38,11 @@ interface Arriving {
   readonly end: (read: ReadBody) => void;
 }
 
+/** A place in the line. It is empty once its body has ended, and so keeps no request. */
+interface Place {
+  body?: Arriving;
+}
+
 /** Reads bodies. */
 export class BodyReader {
   readonly #bounds: BodyBounds;
@@ -46,7 +51,7 @@ export class BodyReader {
   readonly #arriving = new Set<Arriving>();
   #heldBytes = 0;
   /** Whole bodies that have not been handed out. */
-  readonly #whole = new FairLines<() => void>();
+  readonly #whole = new FairLines<Place>();
   #isHandingOut = false;
 
   constructor(bounds: BodyBounds, timers: Timers) {
@@ -64,6 +69,8 @@ export class BodyReader {
     return await new Promise((resolve) => {
       // It holds the promise, and so the body. Node keeps the last request of an idle connection.
       let settle: typeof resolve | undefined = resolve;
+      const place: Place = {};
+      const { socket } = request;
       const take = (chunk: Uint8Array): void => {
         this.#take(body, chunk);
       };
@@ -72,6 +79,8 @@ export class BodyReader {
         network: networkOf(address),
         end: (read) => {
           if (!this.#arriving.delete(body)) return;
+          place.body = undefined;
+          socket.off("close", broken);
           this.#heldBytes -= body.bytes.length;
           // Whoever listens for the connection's end keeps the body until then.
           body.bytes.clear();
@@ -95,13 +104,14 @@ export class BodyReader {
         this.#arriving.add(body);
         cancel();
         request.off("close", broken);
-        this.#whole.add(body.network, () => {
-          body.end({ type: "whole", bytes: body.bytes.all });
-        });
+        place.body = body;
+        this.#whole.add(body.network, place);
         if (!this.#isHandingOut) void this.#handOut();
       });
       // Without a listener the error of a connection that breaks later would end the process.
       request.on("error", broken).on("close", broken);
+      // A whole request does not hear of the end of its connection.
+      socket.on("close", broken);
     });
   }
 
@@ -110,13 +120,19 @@ export class BodyReader {
     while (!this.#whole.isEmpty) {
       await nextTurn();
       const beganMs = performance.now();
-      this.#whole.next()?.();
+      this.#handOutNext();
       // By then it is judged. Node accepts one connection in a turn, so there must be short turns.
       await new Promise((resolve) => process.nextTick(resolve));
       const tookMs = performance.now() - beganMs;
       if (tookMs > longMs) await rest(tookMs);
     }
     this.#isHandingOut = false;
+  }
+
+  #handOutNext(): void {
+    let body: Arriving | undefined;
+    while (body === undefined && !this.#whole.isEmpty) body = this.#whole.next()?.body;
+    body?.end({ type: "whole", bytes: body.bytes.all });
   }
 
   #take(body: Arriving, chunk: Uint8Array): void {

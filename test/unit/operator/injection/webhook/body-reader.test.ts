@@ -1,3 +1,4 @@
+import { EventEmitter } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { PassThrough } from "node:stream";
 import { setImmediate } from "node:timers/promises";
@@ -8,12 +9,14 @@ import { FakeTime } from "../../../../support/fake-time.ts";
 
 const bounds = { maxBodyBytes: 10, maxBytesAtOnce: 15, bodyTimeoutMs: 1_000 };
 
+const newRequest = () => Object.assign(new PassThrough(), { socket: new EventEmitter() });
+
 function rig() {
   const time = new FakeTime(0);
   const reader = new BodyReader(bounds, time);
   const begin = (first = "", address = "") => {
-    const stream = new PassThrough();
-    // A request is a readable stream of bytes; nothing else of it is used.
+    const stream = newRequest();
+    // A request is a readable stream of bytes with a socket; nothing else of it is used.
     const body = reader.read(stream as unknown as IncomingMessage, address);
     if (first !== "") stream.write(first);
     return { stream, body };
@@ -115,7 +118,7 @@ test("what was refused takes no memory, though its connection has not ended", as
   const reader = new BodyReader(large, new FakeTime(0));
   const piece = Buffer.alloc(mebibyte);
   const before = process.memoryUsage().arrayBuffers;
-  const streams = Array.from({ length: 40 }, () => new PassThrough());
+  const streams = Array.from({ length: 40 }, () => newRequest());
   for (const stream of streams) {
     void reader.read(stream as unknown as IncomingMessage);
     for (let part = 0; part < 3; part += 1) {
@@ -130,7 +133,7 @@ test("what was refused takes no memory, though its connection has not ended", as
 
 test("a body that was handed out takes no memory, though its request is kept", async () => {
   const reader = new BodyReader(bounds, new FakeTime(0));
-  const stream = new PassThrough().end("0123");
+  const stream = newRequest().end("0123");
   const body = await reader
     .read(stream as unknown as IncomingMessage)
     .then((it) => new WeakRef(it));
@@ -162,4 +165,17 @@ test("after a body that took long to judge, there is as long to accept connectio
     whole("1").then(() => performance.now()),
   ]);
   expect(nextMs - endedMs).toBeGreaterThan(longMs / 2);
+});
+
+test("a whole request that waits behind others is freed when its connection ends", async () => {
+  const { begin } = rig();
+  for (let other = 0; other < 50; other += 1) begin().stream.end();
+  const ended = Array.from({ length: 20 }, () => {
+    const { stream } = begin();
+    stream.end().once("close", () => stream.socket.emit("close"));
+    return new WeakRef(stream);
+  });
+  await setImmediate();
+  collectGarbage();
+  expect(ended.filter((it) => it.deref() !== undefined).length).toBe(0);
 });
