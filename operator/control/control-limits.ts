@@ -67,6 +67,8 @@ export const controlLimits = {
   promptHandOvers: 100,
   /** A review waits this long for its turn, then it is refused. */
   maxReviewWaitMs: 5_000,
+  /** Requests that wait for one review. Each stays in memory, also after its connection. */
+  maxWaitingForReview: 4,
   /** Tokens whose review is remembered. */
   maxKnownTokens: 32_768,
   /** Refused tokens that are remembered, and for how long. */

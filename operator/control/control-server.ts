@@ -38,7 +38,7 @@ import { StreamLine } from "./stream-line.ts";
 import type { TokenReviewer } from "./token-reviewer.ts";
 import { errorText } from "../../runtime/error-text.ts";
 import { RequestBound } from "../../runtime/request-bound.ts";
-import { joinEnvelopes } from "./whole-envelopes.ts";
+import { joinEnvelopes, joinUnread } from "./whole-envelopes.ts";
 
 /** What a server works with. */
 export interface ControlServerComponents {
@@ -107,11 +107,12 @@ export class ControlServer implements CertifiedListener {
       {
         allowHTTP1: false,
         minVersion: "TLSv1.3",
-        // Node keeps each piece that comes before somebody reads: of one byte, it takes a hundred.
+        // Node keeps each piece that comes while nobody reads: of one byte, it takes a hundred.
         settings: { maxConcurrentStreams: 2, initialWindowSize: 8_192 },
       },
       (request, response) => {
         if (!this.#requests.mayAsk(request.stream.session)) return;
+        joinUnread(request.stream);
         joinEnvelopes(request, controlLimits.maxMessageBytes);
         handler(request, response);
       },

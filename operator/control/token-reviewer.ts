@@ -63,7 +63,7 @@ export class TokenReviewer {
   readonly #refused = new RecentMap<string, Remembered & { ok: false }>(
     controlLimits.maxRefusedTokens,
   );
-  readonly #asking = new Map<string, Promise<Reviewed>>();
+  readonly #asking = new Map<string, { readonly asked: Promise<Reviewed>; waiting: number }>();
 
   constructor(components: TokenReviewerComponents) {
     this.#components = components;
@@ -80,13 +80,19 @@ export class TokenReviewer {
       return tokenRefused(`it has ${length.toString()} characters, allowed are 16384`);
     }
     const hash = createHash("sha256").update(token).digest("hex");
-    const known = this.#remembered(hash) ?? this.#asking.get(hash);
+    const asking = this.#asking.get(hash);
+    if (asking !== undefined) asking.waiting += 1;
+    if (asking !== undefined && asking.waiting > controlLimits.maxWaitingForReview) {
+      onReviewed("limited");
+      return reviewLimit(controlLimits.maxReviewWaitMs);
+    }
+    const known = this.#remembered(hash) ?? asking?.asked;
     if (known !== undefined) {
       onReviewed("remembered");
       return known;
     }
     const asked = this.#ask(shown, hash).finally(() => this.#asking.delete(hash));
-    this.#asking.set(hash, asked);
+    this.#asking.set(hash, { asked, waiting: 1 });
     const reviewed = await asked;
     onReviewed(resultOf(reviewed));
     return reviewed;

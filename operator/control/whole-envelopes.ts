@@ -3,6 +3,7 @@
  * message for each new one: who sends a message byte by byte would take seconds of the process.
  * Source: Connect protocol, "Streaming RPCs": a byte of flags, four of length, and the message.
  */
+import type { Readable } from "node:stream";
 import { JoinedBytes } from "../../runtime/pure/joined-bytes.ts";
 
 const headBytes = 5;
@@ -36,4 +37,29 @@ export function joinEnvelopes(request: AsyncIterable<Uint8Array>, maxBytes: numb
   const pieces = request[Symbol.asyncIterator].bind(request);
   const value = () => wholeEnvelopes({ [Symbol.asyncIterator]: pieces }, maxBytes);
   Object.defineProperty(request, Symbol.asyncIterator, { value });
+}
+
+/**
+ * Joins what comes before somebody reads, as while a token waits for its review. Node would keep
+ * each piece: one of a byte takes a hundred, and keeps all that was read together with it.
+ * @param stream of HTTP/2, not read yet. Its window bounds the bytes.
+ */
+export function joinUnread(stream: Readable): void {
+  const push = stream.push.bind(stream);
+  const joined = new JoinedBytes();
+  const handOn = (): void => {
+    stream.push = push;
+    const { all } = joined;
+    joined.clear();
+    if (all.length > 0) push(all);
+  };
+  stream.once("resume", handOn);
+  stream.push = (piece: Buffer | null): boolean => {
+    if (piece === null) {
+      handOn();
+      return push(piece);
+    }
+    joined.add(piece);
+    return false;
+  };
 }

@@ -66,6 +66,13 @@ test("several who ask at once share one question", async () => {
   expect(asked).toHaveLength(1);
 });
 
+test("of a thousand requests with one forged token, four wait for its review", async () => {
+  const { results, review } = reviewerOf(() => refused);
+  const token = forged(0);
+  await Promise.all(Array.from({ length: 1_000 }, () => review(token)));
+  expect(results.filter((it) => it !== "limited")).toHaveLength(4);
+});
+
 test("each token that is judged counts once, by how", async () => {
   let isUp = false;
   const { time, results, review } = reviewerOf((token) => {

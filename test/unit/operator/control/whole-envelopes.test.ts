@@ -1,6 +1,8 @@
+import { once } from "node:events";
+import { Readable } from "node:stream";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { wholeEnvelopes } from "../../../../operator/control/whole-envelopes.ts";
+import { joinUnread, wholeEnvelopes } from "../../../../operator/control/whole-envelopes.ts";
 
 const maxBytes = 50;
 
@@ -45,4 +47,16 @@ test("a message that is too large is handed on at its head, to be refused", asyn
   const bytes = envelope(new Uint8Array(maxBytes + 1));
   const [first] = await joined(bytes, [5]);
   expect(first).toHaveLength(5);
+});
+
+test.each(["before", "after"])("unread bytes are one piece: the end comes %s", async (when) => {
+  const stream = new Readable({ read: () => undefined });
+  joinUnread(stream);
+  for (let sent = 0; sent < 8_000; sent += 1) stream.push(Buffer.from("x"));
+  if (when === "before") stream.push(null);
+  else stream.once("data", () => stream.push(null));
+  const pieces: string[] = [];
+  stream.on("data", (piece) => pieces.push(String(piece)));
+  await once(stream, "end");
+  expect(pieces).toEqual(["x".repeat(8_000)]);
 });
