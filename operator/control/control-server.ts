@@ -38,7 +38,7 @@ import { StreamLine } from "./stream-line.ts";
 import type { TokenReviewer } from "./token-reviewer.ts";
 import { errorText } from "../../runtime/error-text.ts";
 import { RequestBound } from "../../runtime/request-bound.ts";
-import { joinEnvelopes, joinUnread } from "./whole-envelopes.ts";
+import { joinEnvelopes, joinUnread, UnbufferedRequest } from "./whole-envelopes.ts";
 
 /** What a server works with. */
 export interface ControlServerComponents {
@@ -106,6 +106,7 @@ export class ControlServer implements CertifiedListener {
     this.#server = createSecureServer(
       {
         allowHTTP1: false,
+        Http2ServerRequest: UnbufferedRequest,
         minVersion: "TLSv1.3",
         // Node keeps each piece that comes while nobody reads: of one byte, it takes a hundred.
         settings: { maxConcurrentStreams: 2, initialWindowSize: 8_192 },

@@ -3,6 +3,7 @@
  * message for each new one: who sends a message byte by byte would take seconds of the process.
  * Source: Connect protocol, "Streaming RPCs": a byte of flags, four of length, and the message.
  */
+import { Http2ServerRequest } from "node:http2";
 import type { Readable } from "node:stream";
 import { JoinedBytes } from "../../runtime/pure/joined-bytes.ts";
 
@@ -39,26 +40,33 @@ export function joinEnvelopes(request: AsyncIterable<Uint8Array>, maxBytes: numb
   Object.defineProperty(request, Symbol.asyncIterator, { value });
 }
 
+/** A request that pauses its stream at the first unread piece: `joinUnread` gets the rest. */
+export class UnbufferedRequest extends Http2ServerRequest {
+  constructor(...[stream, headers, , raw]: ConstructorParameters<typeof Http2ServerRequest>) {
+    super(stream, headers, { highWaterMark: 1 }, raw);
+  }
+}
+
 /**
- * Joins what comes before somebody reads, as while a token waits for its review. Node would keep
- * each piece: one of a byte takes a hundred, and keeps all that was read together with it.
+ * Joins what comes while nobody reads, as while a token or a message waits. Node would keep each
+ * piece: one of a byte takes a hundred, and keeps all that was read together with it.
  * @param stream of HTTP/2, not read yet. Its window bounds the bytes.
  */
 export function joinUnread(stream: Readable): void {
   const push = stream.push.bind(stream);
   const joined = new JoinedBytes();
   const handOn = (): void => {
-    stream.push = push;
     const { all } = joined;
     joined.clear();
     if (all.length > 0) push(all);
   };
-  stream.once("resume", handOn);
+  stream.on("resume", handOn);
   stream.push = (piece: Buffer | null): boolean => {
     if (piece === null) {
       handOn();
       return push(piece);
     }
+    if (stream.readableFlowing === true && joined.length === 0) return push(piece);
     joined.add(piece);
     return false;
   };

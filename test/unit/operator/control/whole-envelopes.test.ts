@@ -1,8 +1,14 @@
 import { once } from "node:events";
+import { connect, createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
 import fc from "fast-check";
-import { expect, test } from "vitest";
-import { joinUnread, wholeEnvelopes } from "../../../../operator/control/whole-envelopes.ts";
+import { expect, onTestFinished, test } from "vitest";
+import {
+  joinUnread,
+  UnbufferedRequest,
+  wholeEnvelopes,
+} from "../../../../operator/control/whole-envelopes.ts";
 
 const maxBytes = 50;
 
@@ -59,4 +65,28 @@ test.each(["before", "after"])("unread bytes are one piece: the end comes %s", a
   stream.on("data", (piece) => pieces.push(String(piece)));
   await once(stream, "end");
   expect(pieces).toEqual(["x".repeat(8_000)]);
+});
+
+test("frames of one byte do not pile up while the reader of a request pauses", async () => {
+  const server = createServer({ Http2ServerRequest: UnbufferedRequest }, ({ stream }) => {
+    joinUnread(stream);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  onTestFinished(() => {
+    client.destroy();
+    server.close();
+  });
+  const sent = client.request({ ":method": "POST" });
+  sent.write("x");
+  const [request] = (await once(server, "request")) as [UnbufferedRequest];
+  const pieces = request[Symbol.asyncIterator]();
+  await pieces.next();
+  for (let count = 0; count < 500; count += 1) await new Promise((done) => sent.write("x", done));
+  await new Promise((done) => client.ping(done));
+  expect(request.readableLength + request.stream.readableLength).toBeLessThan(10);
+  sent.end();
+  let rest = "";
+  for await (const piece of pieces) rest += String(piece);
+  expect(rest).toBe("x".repeat(500));
 });
