@@ -336,6 +336,7 @@ export class CarrierSession implements PeerSession {
       byteLane,
       dialled: this.dialled,
       owner: {
+        queuedBytes: () => this.#lanes.reduce((sum, each) => sum + each.queuedBytes, 0),
         onHeard: () => {
           this.#onHeard();
         },

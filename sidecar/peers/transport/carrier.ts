@@ -16,7 +16,7 @@ export interface ByteLane {
    * Sends bytes in order. Never blocks and never throws: what is written after the end is dropped.
    * @param bytes a view with `headerRoomBytes` free bytes before it; view and room are owned by the
    *   lane until `written` is called: the caller neither reads nor changes them.
-   * @param written called once, in the order of the writes, when the lane reads the bytes no more;
+   * @param written called once, perhaps during this call, when the lane reads the bytes no more;
    *   with an error, or never, when the lane ended before: they are the lane's for ever then, as
    *   they are when it is left out.
    */

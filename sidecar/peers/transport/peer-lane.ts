@@ -14,6 +14,8 @@ import type { Turns } from "./turns.ts";
 
 /** The session that a lane belongs to. */
 export interface LaneOwner {
+  /** Bytes that wait to be sent, on all its lanes. */
+  queuedBytes(): number;
   /** Bytes came: the peer lives. */
   onHeard(): void;
   /** The session is to be ended. */
@@ -42,7 +44,6 @@ export class PeerLane implements Lane {
   readonly #byteLane: ByteLane;
   readonly #owner: LaneOwner;
   readonly #limits: WireLimits;
-  readonly #queue: SendQueue;
   readonly #turns: Turns;
   readonly #writer: FrameWriter;
   readonly #decoder: FrameDecoder;
@@ -59,7 +60,6 @@ export class PeerLane implements Lane {
     this.#byteLane = byteLane;
     this.#owner = components.owner;
     this.#limits = limits;
-    this.#queue = queue;
     this.#turns = components.turns;
     this.#writer = new FrameWriter({
       slabs: components.slabs,
@@ -176,7 +176,7 @@ export class PeerLane implements Lane {
     this.#mux.pump();
     this.#writer.flush();
     if (this.waitingBytes < waitedBytes) this.#writtenListener?.();
-    const waitingBytes = this.#byteLane.bufferedBytes + this.#queue.bytes;
+    const waitingBytes = this.#owner.queuedBytes();
     if (waitingBytes > this.#limits.sessionQueueBytes) {
       const reason = `${waitingBytes} bytes wait for the network`;
       this.#owner.onBreach(limitExceeded(`${reason}; allowed: ${this.#limits.sessionQueueBytes}`));

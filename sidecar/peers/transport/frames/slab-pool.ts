@@ -35,7 +35,7 @@ export class Slab {
   }
 
   /**
-   * The carrier reads the oldest batch no more. After an error nobody knows what it still reads:
+   * The carrier reads one batch no more. After an error nobody knows what it still reads:
    * the slab is left to the garbage collector.
    */
   readonly written = (error?: Error | null): void => {

@@ -2,6 +2,9 @@ import type { ByteLane } from "../carrier.ts";
 import { maxDataHeaderBytes } from "./capsule.ts";
 import type { FlowWindow } from "./flow-window.ts";
 
+/** What has to wait is copied into blocks of this size. */
+const blockBytes = 64 * 1024;
+
 /** What was written and not sent yet. */
 export interface Waiting {
   bytes: Uint8Array;
@@ -40,6 +43,8 @@ export class DirectLane implements ByteLane {
   /** What the window or the stream did not take; the credit above bounds it. */
   #queue: Waiting[] = [];
   #queuedBytes = 0;
+  /** Free bytes behind the last of the queue, in its block. */
+  #freeBytes = 0;
   #ended = false;
 
   constructor(id: number, window: FlowWindow, session: LaneSession) {
@@ -61,7 +66,14 @@ export class DirectLane implements ByteLane {
     if (this.#ended || bytes.length === 0) return;
     this.#queuedBytes += bytes.length;
     const waiting = { bytes, hasRoom: true, written };
-    if (this.#queue.length > 0 || !this.#send(waiting)) this.#queue.push(waiting);
+    if (this.#queue.length === 0 && this.#send(waiting)) return;
+    // A view that was sent in part is still being read. Only the first of the queue can be one.
+    if (waiting.hasRoom) {
+      this.#queueCopy(bytes);
+      written?.();
+    } else {
+      this.#queue.push(waiting);
+    }
   }
 
   onBytes(sink: (chunk: Uint8Array) => void): void {
@@ -89,6 +101,7 @@ export class DirectLane implements ByteLane {
       if (!this.#send(first)) return;
       this.#queue.shift();
     }
+    this.#freeBytes = 0;
   }
 
   /** Ends the lane: what waits is dropped, what came stays readable until a sink takes it. */
@@ -98,6 +111,25 @@ export class DirectLane implements ByteLane {
     this.#queue = [];
     this.#queuedBytes = 0;
     this.#endListener?.();
+  }
+
+  /** A view of ten bytes would keep its whole slab for as long as the peer likes. */
+  #queueCopy(bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.length; ) {
+      let last = this.#queue.at(-1);
+      if (last === undefined || this.#freeBytes === 0) {
+        const empty = new Uint8Array(blockBytes).subarray(0, 0);
+        last = { bytes: empty, hasRoom: false, written: undefined };
+        this.#queue.push(last);
+        this.#freeBytes = blockBytes;
+      }
+      const part = bytes.subarray(at, at + this.#freeBytes);
+      const { buffer, byteOffset, length } = last.bytes;
+      last.bytes = new Uint8Array(buffer, byteOffset, length + part.length);
+      last.bytes.set(part, length);
+      this.#freeBytes -= part.length;
+      at += part.length;
+    }
   }
 
   /** @returns true when all of it is sent; else the rest is left in it. */

@@ -35,6 +35,9 @@ export const maxLanes = 64;
 /** Bytes that may wait in the HTTP/2 stream before lanes queue instead: one fair turn for each. */
 const maxStreamBufferedBytes = 1024 * 1024;
 
+/** … and writes: each keeps a slab of 64 KiB, however short it is. */
+export const maxStreamWrites = 256;
+
 /** What the carrier hears of its session. */
 export interface DirectSessionEvents {
   /** The peer opened a lane. */
@@ -61,6 +64,8 @@ export class DirectSession implements LaneSession {
   #madeId: number | undefined;
   /** Id of the next lane, whoever of the two opens it. */
   #nextId = 1;
+  /** Of lanes, which the HTTP/2 stream has not finished. */
+  #writeCount = 0;
   #ended = false;
 
   /**
@@ -130,14 +135,20 @@ export class DirectSession implements LaneSession {
 
   sendNow(lane: DirectLane, { bytes, hasRoom, written }: Waiting): number {
     if (this.#ended || this.#stream.writableLength > maxStreamBufferedBytes) return 0;
+    if (this.#writeCount >= maxStreamWrites) return 0;
     const taken = Math.min(bytes.length, lane.window.sendableBytes, this.#window.sendableBytes);
     if (taken <= 0) return 0;
     lane.window.addSent(taken);
     this.#window.addSent(taken);
     const all = taken === bytes.length;
     const sent = all ? bytes : bytes.subarray(0, taken);
-    // Writes end in their order, so the last part of a view stands for all of it.
-    const onWritten = all ? written : undefined;
+    this.#writeCount += 1;
+    const onWritten = (error?: Error | null): void => {
+      // Writes end in their order, so the last part of a view stands for all of it.
+      if (all) written?.(error);
+      this.#writeCount -= 1;
+      if (this.#writeCount === maxStreamWrites - 1) this.#flush();
+    };
     if (hasRoom) this.#writeInRoom(lane.id, sent, onWritten);
     else this.#writeBeside(lane.id, sent, onWritten);
     return taken;

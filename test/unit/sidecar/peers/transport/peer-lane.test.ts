@@ -6,7 +6,7 @@ import type { WireBreach } from "../../../../../sidecar/peers/transport/frames/w
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 
 /** A lane whose carrier only writes down, and whose turns end when the test says so. */
-function lane(change: Partial<typeof wireLimits> = {}) {
+function lane(change: Partial<typeof wireLimits> = {}, otherLanesBytes = 0) {
   const written: Uint8Array[] = [];
   const turns: (() => void)[] = [];
   const breaches: WireBreach[] = [];
@@ -23,6 +23,7 @@ function lane(change: Partial<typeof wireLimits> = {}) {
     byteLane,
     dialled: true,
     owner: {
+      queuedBytes: (): number => subject.queuedBytes + otherLanesBytes,
       onHeard: () => {},
       onBreach: (breach) => breaches.push(breach),
       onFailure: () => {},
@@ -61,6 +62,13 @@ describe("PeerLane", () => {
     byteLane.bufferedBytes = 100_001;
     subject.send(0, new Uint8Array(1));
     turns[1]?.();
+    expect(breaches).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
+  });
+
+  test("a peer does not get that bound again with each lane that it opens", () => {
+    const { subject, breaches, byteLane } = lane({ sessionQueueBytes: 100_000 }, 60_000);
+    byteLane.bufferedBytes = 60_000;
+    subject.flush();
     expect(breaches).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
   });
 

@@ -11,6 +11,7 @@ import type { DirectLane } from "../../../../../../sidecar/peers/transport/webtr
 import {
   DirectSession,
   maxLanes,
+  maxStreamWrites,
 } from "../../../../../../sidecar/peers/transport/webtransport/direct-session.ts";
 
 type Maker = new (options: object) => object;
@@ -40,6 +41,7 @@ interface Native {
 
 class Rig {
   readonly written: Buffer[] = [];
+  readonly unfinished: (() => void)[] = [];
   readonly faults: string[] = [];
   readonly lanes: DirectLane[] = [];
   readonly stream = new PassThrough();
@@ -49,7 +51,8 @@ class Rig {
 
   constructor(isclient: boolean, windowBytes = 64) {
     const { stream } = this;
-    stream.write = ((chunk: Uint8Array) => {
+    stream.write = ((chunk: Uint8Array, done?: () => void) => {
+      if (done !== undefined) this.unfinished.push(done);
       this.written.push(Buffer.from(chunk));
       return true;
     }) as typeof stream.write;
@@ -175,6 +178,31 @@ describe("sending", () => {
     rig.pendingBytes = 0;
     rig.stream.emit("drain");
     expect(rig.sent()).toEqual(data(1, Buffer.from("later")));
+  });
+
+  it.each([
+    ["the lane", 64],
+    ["HTTP/2", 1_000_000],
+  ])("keeps few slabs for a peer that leaves the window of %s shut", (_what, windowBytes) => {
+    const [near, far] = [new Rig(true, windowBytes), new Rig(false, 1_000_000)];
+    const shut = near.session.openLane();
+    const pongs = Array.from({ length: 8_000 }, (_, index) => Buffer.alloc(10, index));
+    let keptCount = pongs.length;
+    for (const pong of pongs.map(roomy)) {
+      shut.write(pong, () => {
+        keptCount -= 1;
+        pong.fill(0);
+      });
+    }
+    expect(keptCount).toBeLessThanOrEqual(maxStreamWrites);
+    near.receive(encodeCapsule(capsuleType.maxStreamData, [1, 1_000_000]));
+    near.receive(encodeCapsule(capsuleType.maxData, [1_000_000]));
+    for (const done of near.unfinished) done();
+    expect(keptCount).toBe(0);
+    far.receive(near.sent());
+    const received: Uint8Array[] = [];
+    far.lanes[0]?.onBytes((chunk) => received.push(chunk));
+    expect(Buffer.concat(received).equals(Buffer.concat(pongs))).toBe(true);
   });
 
   it("drops what is written after the end", () => {
