@@ -24,6 +24,7 @@ test("rollouts and crashes of producers from 20 seeds lose no item and interrupt
 test.each([
   [82, "a pod is taken for lost twice in a minute"],
   [1_657, "the pod that was to go on ends first"],
+  [2_901, "a pod takes a queue, is cut off before it says so, and gives it on"],
 ])("seed %i, in which %s, has no violation", (seed) => {
   expect(runQueuesSimulation(seed).violation).toBeUndefined();
 });

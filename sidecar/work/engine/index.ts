@@ -77,6 +77,6 @@ export {
   leaseRefusal,
   lostItem,
   isTicket,
-  nodeOfTicket,
+  parseTicket,
   Tickets,
 } from "./ticket.ts";

@@ -58,7 +58,7 @@ export class LastingQueue {
       }
     | undefined;
   #isHandedOver = false;
-  /** Another pod has items of this one, which it took for ended: which, is being asked. */
+  /** Another pod may have taken items of this one: which, is being asked. */
   #taken: { readonly by: NodeId; readonly claim: Claim } | undefined;
   #hasLostItems = false;
   /** It stands still, so that the copy can come even with it. */
@@ -317,11 +317,12 @@ export class LastingQueue {
     if (this.#taken?.claim.answered(call, answer, nowMs) === true) return;
     if (this.#others.answered(call, answer, nowMs)) return;
     const { isLost, takenBy } = this.#place.answered(call, answer, nowMs);
-    if (takenBy !== undefined && !this.isGiven && this.#taken === undefined) {
-      const tickets = this.queue.tickets();
-      this.#taken = { by: takenBy, claim: new Claim({ tickets }, [takenBy], nowMs) };
-    }
+    if (takenBy !== undefined && !this.isGiven) this.#askWhoHas(takenBy, [takenBy], nowMs);
     if (isLost) this.#goOn(nowMs);
+  }
+
+  #askWhoHas(by: NodeId, pods: readonly NodeId[], nowMs: number): void {
+    this.#taken ??= { by, claim: new Claim({ tickets: this.queue.tickets() }, pods, nowMs) };
   }
 
   /** There is no copy that the queue could be given to. */
@@ -349,7 +350,7 @@ export class LastingQueue {
     const isOurs = (effect: LastingEffect): boolean =>
       effect.type !== "send" && (effect.type !== "outcome" || !claim.known.has(effect.item.ticket));
     this.#held = this.#held.map((held) => ({ ...held, effects: held.effects.filter(isOurs) }));
-    this.#out.push({ type: "takenOver", by, items: claim.known.size });
+    if (claim.known.size > 0) this.#out.push({ type: "takenOver", by, items: claim.known.size });
   }
 
   #handOver(nowMs: number): void {
@@ -415,15 +416,19 @@ export class LastingQueue {
       this.#given = { to, sinceMs, call: undefined, askAtMs: nowMs + giveAgainMs };
     } else {
       // It has started again since, and knows nothing of the queue. Or nobody hears of it: better
-      // that work is done twice than never.
+      // that work is done twice than never. But it may have given the queue on before it ended.
       this.#given = undefined;
+      const others = this.#others.nodeIds.filter((it) => it !== to.nodeId);
+      if (answer === undefined) this.#askWhoHas(to.nodeId, others, nowMs);
       this.#place.lose(to, nowMs);
       this.#goOn(nowMs);
     }
   }
 
   #podAsked(asked: Extract<LastingInput, { readonly type: "podAsked" }>, nowMs: number): void {
-    const isDropping = this.#taken !== undefined;
+    // Who asks for its own items may have got them from here.
+    const isOwn = asked.request.case === "claim" && asked.request.value.nodeId === "";
+    const isDropping = this.#taken !== undefined || (this.isGiven && isOwn);
     const state = { isEnding: this.#isStopping, canTake: !this.#isStill, isDropping };
     const answer = this.#others.answer(asked, state, nowMs);
     if (answer !== undefined) this.#out.push({ type: "answerPod", call: asked.call, answer });

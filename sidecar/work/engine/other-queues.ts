@@ -99,6 +99,11 @@ export class OtherQueues {
     return this.#arriving.length > 0 || this.#claims.size > 0 || this.lostPods().length > 0;
   }
 
+  /** The other pods of the Demand. */
+  get nodeIds(): readonly NodeId[] {
+    return this.#pods.map(({ nodeId }) => nodeId);
+  }
+
   get hasCopies(): boolean {
     return this.#kept.size > 0;
   }
@@ -134,8 +139,7 @@ export class OtherQueues {
   /** Other pods of the Demand. A newer start of one shows that the one before has ended. */
   usePods(pods: readonly OtherPod[], nowMs: number): void {
     this.#pods = pods;
-    const nodeIds = pods.map(({ nodeId }) => nodeId);
-    for (const { claim } of this.#claims.values()) claim.keepPods(nodeIds);
+    for (const { claim } of this.#claims.values()) claim.keepPods(this.nodeIds);
     const starts = new Map(pods.map(({ nodeId, incarnation = 0 }) => [nodeId, incarnation]));
     this.#claim(({ owner }) => (starts.get(owner.nodeId) ?? 0) > owner.incarnation, nowMs);
   }

@@ -181,11 +181,6 @@ function isAsWritten(bytes: Uint8Array): boolean {
   return bytes[markAt] === 0x21 && bytes.length === markAt + 9;
 }
 
-/** The node that gave a ticket; undefined when the text is none. */
-export function nodeOfTicket(text: string): NodeId | undefined {
-  return parseTicket(text)?.nodeId;
-}
-
 /** @returns what the text names, or undefined when it is no lease token. */
 export function parseLeaseToken(text: string): LeaseTokenParts | undefined {
   const dot = text.indexOf(".");

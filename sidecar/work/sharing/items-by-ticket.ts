@@ -7,7 +7,7 @@ import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Timers, WallClock } from "../../../runtime/index.ts";
 import type { Refusal, Result } from "../../http/refusal.ts";
 import type { Demands } from "../demands.ts";
-import { nodeOfTicket } from "../engine/index.ts";
+import { parseTicket } from "../engine/index.ts";
 import { itemViewOfMessage } from "../messages/item-messages.ts";
 import { explanationOf, refusalOf } from "../messages/queue-messages.ts";
 import type { ExplanationView, ItemView, ProducerService } from "../work-service.ts";
@@ -152,7 +152,7 @@ export class ItemsByTicket implements ByTicket {
   /** First who gave the ticket, then all others. @returns undefined: nobody has it. */
   async #search<T>(ticket: string, wish: Wish<T>): Promise<Result<T> | undefined> {
     const { clock, queues } = this.#components;
-    const giver = nodeOfTicket(ticket);
+    const giver = parseTicket(ticket)?.nodeId;
     const all = queues();
     let isAway = clock.nowMs() < this.#startedMs + hearsOfOthersMs;
     const ask = async (queue: OtherQueue) => {
