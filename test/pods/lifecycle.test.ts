@@ -138,7 +138,13 @@ test("a killed sidecar comes back newer, at the same socket, with the same token
   expect(after.incarnation).toBeGreaterThan(before.incarnation);
   expect(after.token).toBe(before.token);
   // The queue was in memory: its ticket is answered with that, never with another item.
-  expect(answerAbout(ticket)).toMatchObject({ code: "QUEUE_LOST" });
+  // In its first seconds the sidecar may still hear of other pods, and says QUEUE_AWAY.
+  const answer = await eventually(() => {
+    const told = answerAbout(ticket);
+    expect(told).not.toMatchObject({ code: "QUEUE_AWAY" });
+    return told;
+  }, waiting);
+  expect(answer).toMatchObject({ code: "QUEUE_LOST" });
   expect(containerOf(readPod(asks), "app-0").restartCount, "the application goes on").toBe(0);
   expect(spillway(["send", "-n", namespace, "asks", "{}", "--wait"])).toContain("done");
 });

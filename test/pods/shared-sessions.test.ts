@@ -134,7 +134,7 @@ test("while no relay can be reached, a user gets an error and keeps the cookie",
 });
 
 /** Each pod calls for a part of 10,000 sessions. @param next 1: for that of the next pod. */
-function callForAll(verb: "write" | "read", next = 0): Promise<readonly object[]> {
+function callForAll(verb: "write" | "read", next = 0) {
   const calls = webs.map((web, index) => {
     const from = ((index + next) % webs.length) * share;
     return tier.statuses(web, { verb, from, to: from + share });
@@ -146,7 +146,8 @@ const share = 10_000 / webs.length;
 const each = (status: number) => webs.map(() => ({ [status]: share }));
 
 test("10,000 sessions are all there after a rolling restart of those that keep them", async () => {
-  expect(await callForAll("write")).toEqual(each(201));
+  // A write that got 503 may have been done: its next try gets 204.
+  for (const it of await callForAll("write")) expect((it[201] ?? 0) + (it[204] ?? 0)).toBe(share);
   kubectl(["-n", namespace, "rollout", "restart", "statefulset/sessions-relief"]);
   // Written anew while they restart.
   expect(await callForAll("write")).toEqual(each(204));
