@@ -258,7 +258,7 @@ export class DemandHost implements LinkOwner {
     return this.#lasting.expectsItems(this.#components.clock.nowMs());
   }
 
-  /** Pods that cannot be reached, and of whose queues there are copies here. */
+  /** See `LastingQueue.lostPods`. */
   lostPods(): readonly NodeId[] {
     return this.#lasting.lostPods();
   }
