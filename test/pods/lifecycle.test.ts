@@ -7,7 +7,7 @@ import { sidecarName } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { runInside } from "./inside-pod.ts";
 import { installChart, optedInNamespace } from "./installed.ts";
-import { kubectl, openedRig, spillway } from "./pod-cluster.ts";
+import { kubectl, kubectlAside, openedRig, spillway } from "./pod-cluster.ts";
 import { containerOf, inPhase, readPod } from "./pod-object.ts";
 import { apply, applyPrograms, programPod } from "./program-pods.ts";
 import type { ProviderLine } from "./programs/provider.ts";
@@ -25,9 +25,10 @@ function provider(name: string): object {
   return programPod(name, { run: ["provider.ts"], labels: ends.does, env });
 }
 
-/** What a provider told so far. */
-function linesOf(name: string): readonly ProviderLine[] {
-  const text = kubectl(["-n", namespace, "logs", name, "-c", "app-0", "--ignore-errors"]);
+const providerLog = ["-n", namespace, "logs", "does-0", "-c", "app-0"];
+
+/** What a provider told in its log. */
+function linesOf(text: string): readonly ProviderLine[] {
   const lines = text.split("\n").filter((it) => it.startsWith("{"));
   return lines.map((it) => JSON.parse(it) as ProviderLine);
 }
@@ -65,9 +66,11 @@ afterAll(() => {
 });
 
 test("the drain begins with the end of the pod, long before its application has ended", async () => {
+  // The log goes with the pod.
+  const wholeLog = kubectlAside([...providerLog, "--follow"]);
   const held = send(namespace);
   const begun = (): ProviderLine => {
-    const line = linesOf("does-0").find(({ what }) => what === "taken");
+    const line = linesOf(kubectl(providerLog)).find(({ what }) => what === "taken");
     if (line === undefined) throw new Error("nothing is taken yet");
     return line;
   };
@@ -86,8 +89,7 @@ test("the drain begins with the end of the pod, long before its application has 
   const seenAtMs = Date.now();
   const later = [send(namespace), send(namespace)];
 
-  await eventually(() => linesOf("does-0").some(({ what }) => what === "ended"), waiting);
-  const lines = linesOf("does-0");
+  const lines = linesOf(await wholeLog);
   const when = (what: ProviderLine["what"]): number =>
     lines.find((it) => it.what === what)?.atMs ?? Number.NaN;
   expect(seenAtMs, "before the application had ended").toBeLessThan(when("ended"));
