@@ -93,7 +93,8 @@ test("the drain begins with the end of the pod, long before its application has 
   const when = (what: ProviderLine["what"]): number =>
     lines.find((it) => it.what === what)?.atMs ?? Number.NaN;
   expect(seenAtMs, "before the application had ended").toBeLessThan(when("ended"));
-  expect(when("ended") - when("told to end")).toBeGreaterThanOrEqual(endMs);
+  // A timer can come a millisecond early by the wall clock.
+  expect(when("ended") - when("told to end")).toBeGreaterThanOrEqual(endMs - 1);
   expect(lines.filter(({ what }) => what === "taken").map(({ ticket }) => ticket)).toEqual([held]);
   expect(lines.find(({ what }) => what === "done")).toMatchObject({ ticket: held, status: 200 });
 
