@@ -38,8 +38,11 @@ import type { CapabilityComponents } from "./ports.ts";
 import type { CapabilitySnapshot } from "./snapshot.ts";
 import { countTry } from "./target.ts";
 
-/** A lost link over which leases are held is opened again after this, ms. */
-const heldRetryMs = 200;
+/**
+ * A lost link over which leases are held is opened again soon, unless their results are larger.
+ * Then it may have ended because they had no room, and would do so again.
+ */
+const heldRetry = { afterMs: 200, resultBytes: 1_048_576 } as const;
 
 /**
  * A pool. Feed it inputs in the order of time; carry out the effects in the order given.
@@ -302,9 +305,13 @@ export class CapabilityPool {
     countTry(this.#state, link.target, true, nowMs);
     dropLink(this.#state, link);
     // A queue that is about to go to another pod waits only briefly to say where its leases are.
-    if (link.phase !== "asking" && link.target.leases.size > 0) {
-      link.target.retryAtMs = nowMs + heldRetryMs;
+    if (link.phase === "asking" || link.target.leases.size === 0) return;
+    let resultBytes = 0;
+    for (const { verb } of link.target.leases.values()) {
+      const kind = verb?.message.kind;
+      if (kind?.case === "complete") resultBytes += kind.value.result.length;
     }
+    if (resultBytes <= heldRetry.resultBytes) link.target.retryAtMs = nowMs + heldRetry.afterMs;
   }
 
   #dialFailed(nodeId: NodeId, nowMs: number): void {
