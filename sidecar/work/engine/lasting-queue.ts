@@ -58,7 +58,7 @@ export class LastingQueue {
       }
     | undefined;
   #isHandedOver = false;
-  /** Another pod may have taken items of this one: which, is being asked. */
+  /** Another pod may have taken items of this one. The claim asks which. */
   #taken: { readonly by: NodeId; readonly claim: Claim } | undefined;
   #hasLostItems = false;
   /** It stands still, so that the copy can come even with it. */
@@ -152,7 +152,7 @@ export class LastingQueue {
     return this.#place.pods;
   }
 
-  /** Pods that are gone or cannot be reached, and of whose queues there are copies here. */
+  /** See `OtherQueues.lostPods`. */
   lostPods(): readonly NodeId[] {
     return this.#others.lostPods();
   }

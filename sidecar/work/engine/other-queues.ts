@@ -108,7 +108,7 @@ export class OtherQueues {
     return this.#kept.size > 0;
   }
 
-  /** Pods that cannot be reached or are no longer named, and of whose queues there are copies. */
+  /** Pods that have a copy here, and have left the Demand or cannot be reached. */
   lostPods(): readonly NodeId[] {
     const isLost = ({ owner, lostAtMs }: KeptQueue): boolean =>
       lostAtMs < Infinity || this.#pods.every(({ nodeId }) => nodeId !== owner.nodeId);

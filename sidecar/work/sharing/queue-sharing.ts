@@ -31,8 +31,8 @@ const idleMs = 30_000;
 const copies = { mostUsed: 0.85, lookMs: 1_000 } as const;
 
 /**
- * A pod that is no longer named is still heard for so long, ms. One that was deleted by force works
- * on for a while: its copy has to know what it accepts and finishes.
+ * How long a pod keeps its links after it has left the Demand, ms. A pod that was deleted by force
+ * still runs for a while, and its copy must get these last changes.
  */
 const leavingMs = 30_000;
 
@@ -50,7 +50,7 @@ export class QueueSharing {
   readonly #turns: AnswerTurns;
   /** Links of other pods, by the Demand that they are for. */
   readonly #links = new Map<string, Map<LinkId, NodeId>>();
-  /** Pods that had a link when they were last named, and how to stop waiting for their end. */
+  /** Pods that left the Demand with an open link, each with what cancels its timer. */
   readonly #leaving = new Map<OtherQueue, () => void>();
   /** Other pods, by Demand, as they were told last. */
   readonly #pods = new Map<string, readonly OtherPod[]>();
