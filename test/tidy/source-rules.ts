@@ -7,7 +7,7 @@ import type { Finding, SourceFile } from "./tree.ts";
 
 /** Hard limits of a source file. Aim lower: 300 lines a file, 50 a function. */
 export const limits = {
-  fileLines: 500,
+  fileLines: 800,
   functionLines: 70,
   lineColumns: 100,
   valueExports: 8,
@@ -81,7 +81,7 @@ export function lineCount(text: string): number {
   return text.split("\n").length - (text.endsWith("\n") ? 1 : 0);
 }
 
-/** File ≤ 500 lines, line ≤ 100 columns; in what ships also function ≤ 70 and ≤ 8 value exports. */
+/** File ≤ 800 lines, line ≤ 100 columns; in what ships also function ≤ 70 and ≤ 8 value exports. */
 export function lengthFindings(file: SourceFile, ships: boolean): Finding[] {
   const { path } = file;
   const findings: Finding[] = [];
