@@ -82,7 +82,7 @@ describe("source rules can fail", () => {
   const long = `export function f(): void {\n${"  f();\n".repeat(70)}}\n`;
 
   test("a long file, line and function, and too many exports", () => {
-    expect(asLines(lengthFindings(snippet("\n".repeat(501)), true))[0]).toContain("501 lines");
+    expect(asLines(lengthFindings(snippet("\n".repeat(801)), true))[0]).toContain("801 lines");
     expect(asLines(lengthFindings(snippet(`// ${"x".repeat(98)}`), true))[0]).toContain(
       "101 columns",
     );
