@@ -1,0 +1,159 @@
+/**
+ * A limit on the bytes that many holders (uploads, connections, streams) buffer together.
+ *
+ * A holder reserves bytes when they arrive and releases them when it has passed them on. When the
+ * budget is used up, holders wait in the order in which they came. That is backpressure: nobody is
+ * evicted, and the holders' own timeouts free what is stuck.
+ *
+ * Waiting alone could deadlock: ten uploads that each hold a tenth of the budget would wait for
+ * each other forever. So the oldest holder, the one that has held bytes for the longest time, may
+ * always grow to its own limit, even beyond the budget. It finishes and releases its bytes, and the
+ * next one becomes the oldest.
+ *
+ * Invariant: all holders together have at most the budget plus what the oldest one holds.
+ */
+
+/** One user of a budget. */
+export interface ByteHolder {
+  /** The bytes that it has reserved and not released. */
+  readonly heldBytes: number;
+  /** @returns false if the bytes do not fit now, others wait already, or the holder is closed. */
+  tryReserve(bytes: number): boolean;
+  /**
+   * Waits until the bytes fit. The reservations of one holder are granted in order.
+   * @returns false if `signal` aborted or the holder was closed first. Nothing is reserved then.
+   */
+  reserve(bytes: number, signal?: AbortSignal): Promise<boolean>;
+  /** Returns bytes to the budget, at most those that it holds. */
+  release(bytes: number): void;
+  /** Returns all its bytes and ends its waits. It can be called more than once. */
+  close(): void;
+}
+
+interface Account {
+  readonly limitBytes: number;
+  readonly waiters: Set<Waiter>;
+  heldBytes: number;
+  isClosed: boolean;
+}
+
+interface Waiter {
+  readonly account: Account;
+  readonly bytes: number;
+  readonly settle: (isGranted: boolean) => void;
+}
+
+/** Bytes shared first come, first served. */
+export class ByteBudget {
+  readonly limitBytes: number;
+  /** The accounts that hold bytes, the oldest first. */
+  readonly #holding = new Set<Account>();
+  /** All waiting reservations, in the order of their arrival. */
+  readonly #waiters = new Set<Waiter>();
+  /** Whether a reservation waits for the budget, and not only for its own holder's limit. */
+  #isContended = false;
+  #usedBytes = 0;
+
+  constructor(limitBytes: number) {
+    this.limitBytes = limitBytes;
+  }
+
+  /** The bytes that all holders have reserved. */
+  get usedBytes(): number {
+    return this.#usedBytes;
+  }
+
+  /**
+   * Creates a holder. It costs the budget nothing while it neither holds nor waits.
+   * @param limitBytes what it may hold at once. The default, a quarter of the budget, suits a
+   *   stream. A holder that has nothing may make one larger reservation, so that no message is
+   *   too large to be sent.
+   */
+  open(limitBytes = this.limitBytes / 4): ByteHolder {
+    const account: Account = { limitBytes, waiters: new Set(), heldBytes: 0, isClosed: false };
+    return {
+      get heldBytes() {
+        return account.heldBytes;
+      },
+      tryReserve: (bytes) => this.#tryReserve(account, bytes),
+      reserve: (bytes, signal) => this.#reserve(account, bytes, signal),
+      release: (bytes) => {
+        this.#release(account, bytes);
+      },
+      close: () => {
+        account.isClosed = true;
+        for (const waiter of account.waiters) waiter.settle(false);
+        this.#release(account, account.heldBytes);
+      },
+    };
+  }
+
+  #tryReserve(account: Account, bytes: number): boolean {
+    if (account.isClosed || account.waiters.size > 0) return false;
+    if (!fitsHolder(account, bytes) || !this.#fitsBudget(account, bytes)) return false;
+    this.#take(account, bytes);
+    return true;
+  }
+
+  #reserve(account: Account, bytes: number, signal?: AbortSignal): Promise<boolean> {
+    if (account.isClosed || signal?.aborted === true) return Promise.resolve(false);
+    if (this.#tryReserve(account, bytes)) return Promise.resolve(true);
+    return new Promise((resolve) => {
+      const abort = (): void => {
+        waiter.settle(false);
+        this.#grantWaiters();
+      };
+      const settle = (isGranted: boolean): void => {
+        signal?.removeEventListener("abort", abort);
+        this.#waiters.delete(waiter);
+        account.waiters.delete(waiter);
+        resolve(isGranted);
+      };
+      const waiter: Waiter = { account, bytes, settle };
+      signal?.addEventListener("abort", abort);
+      if (account.waiters.size === 0 && fitsHolder(account, bytes)) this.#isContended = true;
+      this.#waiters.add(waiter);
+      account.waiters.add(waiter);
+    });
+  }
+
+  #fitsBudget(account: Account, bytes: number): boolean {
+    if (!this.#isContended && this.#usedBytes + bytes <= this.limitBytes) return true;
+    return account === (first(this.#holding) ?? account);
+  }
+
+  #take(account: Account, bytes: number): void {
+    account.heldBytes += bytes;
+    this.#usedBytes += bytes;
+    if (account.heldBytes > 0) this.#holding.add(account);
+  }
+
+  #release(account: Account, bytes: number): void {
+    const releasedBytes = Math.min(bytes, account.heldBytes);
+    account.heldBytes -= releasedBytes;
+    this.#usedBytes -= releasedBytes;
+    if (account.heldBytes === 0) this.#holding.delete(account);
+    this.#grantWaiters();
+  }
+
+  #grantWaiters(): void {
+    this.#isContended = false;
+    for (const waiter of this.#waiters) {
+      const { account, bytes } = waiter;
+      // A holder at its own limit waits for itself, and holds up nobody else.
+      if (first(account.waiters) !== waiter || !fitsHolder(account, bytes)) continue;
+      if (this.#fitsBudget(account, bytes)) {
+        this.#take(account, bytes);
+        waiter.settle(true);
+      } else this.#isContended = true;
+    }
+  }
+}
+
+function fitsHolder({ heldBytes, limitBytes }: Account, bytes: number): boolean {
+  return heldBytes === 0 || heldBytes + bytes <= limitBytes;
+}
+
+function first<T>(set: ReadonlySet<T>): T | undefined {
+  return set.values().next().value;
+}

@@ -1,0 +1,74 @@
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { ByteBudget } from "../../../runtime/byte-budget.ts";
+
+/** A budget of 100 bytes, of which the oldest holder has 90. */
+function nearlyFull() {
+  const budget = new ByteBudget(100);
+  const oldest = budget.open(200);
+  oldest.tryReserve(90);
+  return { budget, oldest };
+}
+
+describe("a byte budget", () => {
+  test("lets no small reservation overtake a large one that waits", async () => {
+    const { budget, oldest } = nearlyFull();
+    const large = budget.open(100).reserve(50);
+    expect(budget.open().tryReserve(1)).toBe(false);
+    const small = budget.open().reserve(1);
+    expect(budget.usedBytes).toBe(90);
+    oldest.release(45);
+    expect(await Promise.all([large, small])).toEqual([true, true]);
+    expect(budget.usedBytes).toBe(96);
+  });
+
+  test("lets only the oldest holder exceed it, up to that holder's own limit", () => {
+    const { budget, oldest } = nearlyFull();
+    expect(budget.open(200).tryReserve(11)).toBe(false);
+    expect(oldest.tryReserve(110)).toBe(true);
+    expect(oldest.tryReserve(1)).toBe(false);
+  });
+
+  test("stops a stream that does not read at a quarter, and serves the others", async () => {
+    const budget = new ByteBudget(100);
+    const stream = budget.open();
+    expect(stream.tryReserve(25)).toBe(true);
+    const next = stream.reserve(10);
+    expect(budget.open().tryReserve(25)).toBe(true);
+    expect(stream.heldBytes).toBe(25);
+    stream.release(10);
+    expect(await next).toBe(true);
+  });
+
+  test.each(["aborted", "closed"])("serves those behind a wait that was %s", async (how) => {
+    const { budget } = nearlyFull();
+    const controller = new AbortController();
+    const holder = budget.open(100);
+    const large = holder.reserve(50, controller.signal);
+    const small = budget.open().reserve(5);
+    if (how === "aborted") controller.abort();
+    else holder.close();
+    expect(await Promise.all([large, small])).toEqual([false, true]);
+    expect(budget.usedBytes).toBe(95);
+  });
+
+  test("lets any number of partial uploads finish, within itself plus one upload", async () => {
+    const chunks = fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 8 });
+    await fc.assert(
+      fc.asyncProperty(fc.array(chunks, { maxLength: 30 }), async (uploads) => {
+        const budget = new ByteBudget(100);
+        await Promise.all(
+          uploads.map(async (sizes) => {
+            const holder = budget.open(160);
+            for (const bytes of sizes) {
+              expect(await holder.reserve(bytes)).toBe(true);
+              expect(budget.usedBytes).toBeLessThanOrEqual(100 + 160);
+            }
+            holder.close();
+          }),
+        );
+        expect(budget.usedBytes).toBe(0);
+      }),
+    );
+  });
+});
