@@ -5,7 +5,6 @@ import {
   type ToQueue,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../../runtime/index.ts";
-import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Result } from "../../http/refusal.ts";
 import type { LinkId, LinkOwner, Links } from "../../peers/links.ts";
 import type { Demands } from "../demands.ts";
@@ -18,10 +17,6 @@ import {
   type QueueAnswer,
 } from "../messages/queue-messages.ts";
 import type { ItemView } from "../work-service.ts";
-import type { AnswerTurns } from "./answer-turns.ts";
-
-/** Calls of one pod without an answer, over all its links. It has fewer: see `ItemsByTicket`. */
-const callsAtOnce = 4_000;
 
 /** Longest wait of one call, ms: who waits for longer asks again. */
 export const longestWaitMs = 10_000;
@@ -31,9 +26,6 @@ export interface QueueAnswersComponents {
   readonly links: Pick<Links, "send" | "refuse">;
   readonly wallClock: WallClock;
   readonly logger: Logger;
-  /** Calls that are under way, by pod. */
-  readonly underWay: Map<NodeId, number>;
-  readonly turns: AnswerTurns;
 }
 
 /** For an item that nobody has found, and that is not known to be lost. */
@@ -70,32 +62,14 @@ export class QueueAnswers implements LinkOwner {
       this.#components.links.refuse(link, "the call to a queue cannot be read");
       return;
     }
-    const { call } = message;
-    if (this.#count(0) >= callsAtOnce) {
-      const detail = `The pod with the item is already answering ${callsAtOnce} calls of this one.`;
-      const value = { code: "TOO_MANY_WAITERS", detail, retryAfterMs: 1_000 };
-      this.#components.links.send(link, bytesOfAnswer(call, { case: "refused", value }));
-      return;
-    }
-    this.#count(1);
     void this.#answerOrFailure(message).then((answer) => {
-      this.#components.turns.add(this.#pod.nodeId, () => {
-        this.#count(-1);
-        return this.#send(link, call, answer);
-      });
+      if (this.#gone.signal.aborted) return;
+      this.#components.links.send(link, this.#bytesOf(message.call, answer));
     });
   }
 
   onLost(): void {
     this.#gone.abort();
-  }
-
-  /** @returns bytes that were written. */
-  #send(link: LinkId, call: bigint, answer: QueueAnswer): number {
-    if (this.#gone.signal.aborted) return 0;
-    const bytes = this.#bytesOf(call, answer);
-    this.#components.links.send(link, bytes);
-    return bytes.length;
   }
 
   /** Whatever fails, also an answer that is no message: it does not end the process. */
@@ -134,16 +108,6 @@ export class QueueAnswers implements LinkOwner {
     const answer = await this.#carryOut(kind.value);
     const mayCome = answer === notHere && this.#demands.hosts.get(this.#demand)?.expectsItems;
     return mayCome === true ? { case: "refused", value: away } : answer;
-  }
-
-  /** @returns calls of the pod that are under way then. */
-  #count(more: number): number {
-    const { underWay } = this.#components;
-    const { nodeId } = this.#pod;
-    const count = (underWay.get(nodeId) ?? 0) + more;
-    if (count === 0) underWay.delete(nodeId);
-    else underWay.set(nodeId, count);
-    return count;
   }
 
   async #carryOut({ ticket, verb, waitMs }: ItemCall): Promise<QueueAnswer> {

@@ -6,7 +6,6 @@ import { NamedLinks } from "../../peers/named-links.ts";
 import type { Demands } from "../demands.ts";
 import type { CopyAnswer, CopyRequest, OtherPod } from "../engine/index.ts";
 import type { HostComponents } from "../host-components.ts";
-import { AnswerTurns } from "./answer-turns.ts";
 import { QueueAnswers } from "./queue-answers.ts";
 import { bytesOfAnswer, type QueueAnswer } from "../messages/queue-messages.ts";
 import { ItemsByTicket, type OtherQueue } from "./items-by-ticket.ts";
@@ -44,8 +43,6 @@ export class QueueSharing {
   readonly #components: QueueSharingComponents;
   readonly #served: NamedLinks;
   readonly #calls = new Map<string, { readonly queue: OtherQueue; readonly calls: QueueCalls }>();
-  readonly #underWay = new Map<NodeId, number>();
-  readonly #turns: AnswerTurns;
   #lackingLooks = 0;
   /** Links of other pods, by the Demand that they are for. */
   readonly #links = new Map<string, Map<LinkId, NodeId>>();
@@ -60,7 +57,6 @@ export class QueueSharing {
     this.#demands = demands;
     this.#components = components;
     this.#served = new NamedLinks(components.neighbourhood.links, queuesService);
-    this.#turns = new AnswerTurns(components);
     this.items = new ItemsByTicket(demands, {
       ...components,
       queues: () => this.#queues(),
@@ -164,10 +160,7 @@ export class QueueSharing {
   #accept(demand: string, link: LinkId, pod: LinkPeer): LinkOwner {
     this.#lookAtMemoryLater();
     const { neighbourhood, wallClock, logger } = this.#components;
-    const components = {
-      ...{ links: neighbourhood.links, wallClock, logger },
-      ...{ underWay: this.#underWay, turns: this.#turns },
-    };
+    const components = { links: neighbourhood.links, wallClock, logger };
     const answers = new QueueAnswers({ demand, pod }, this.#demands, components);
     const links = this.#links.get(demand) ?? new Map<LinkId, NodeId>();
     this.#links.set(demand, links.set(link, pod.nodeId));
