@@ -5,7 +5,6 @@ import { processMemory } from "../../runtime/process-memory.ts";
 import { parseExactJson } from "../contract/exact-json.ts";
 import { ApiError } from "./api-error.ts";
 import { apiLimits } from "./limits.ts";
-import { longTurn } from "./long-turns.ts";
 import { jsonMediaType, protobufMediaType } from "./media-type.ts";
 import { sendProblem } from "./problem.ts";
 import { errorText } from "../../runtime/error-text.ts";
@@ -13,12 +12,9 @@ import { errorText } from "../../runtime/error-text.ts";
 /** Levels of nesting of a JSON body: those of a payload, inside those of a batch. */
 const maxBodyDepth = 110;
 
-/** Payload routes: the handler gets the bytes and converts them by the contract, in its turn. */
+/** Payload routes: the handler gets the bytes and converts them by the contract. */
 export function takePayloads(app: FastifyInstance): void {
   app.removeAllContentTypeParsers();
-  app.addHook("preValidation", async ({ body }) => {
-    if (body instanceof Uint8Array) await longTurn(body.length);
-  });
   app.addContentTypeParser<Buffer>(
     [jsonMediaType, protobufMediaType],
     { parseAs: "buffer" },

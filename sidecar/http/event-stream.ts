@@ -9,7 +9,6 @@ import type { Timers } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
 import { maxHoldMs } from "../../runtime/turn-pump.ts";
 import { apiLimits } from "./limits.ts";
-import { longTurn } from "./long-turns.ts";
 import type { ApiMetrics } from "./metrics.ts";
 import type { Refusal } from "./refusal.ts";
 import type { WaitingAnswers } from "./waiting-answers.ts";
@@ -32,15 +31,12 @@ export interface EventStreamComponents {
   readonly onWaiting: (change: number) => void;
 }
 
-/** Events with larger payloads take turns with those of all other streams. */
-const largeBytes = 262_144;
-
 /** An answer that goes on. */
 export class EventStream {
   readonly #raw: ServerResponse;
   readonly #components: EventStreamComponents;
   readonly #onClose: () => void;
-  readonly #waiting: { readonly render: () => ServerEvent; needsTurn: boolean }[] = [];
+  readonly #waiting: (() => ServerEvent)[] = [];
   readonly #releases = new Set<() => void>();
   #cancelComment: () => void = () => undefined;
   #cancelStall: () => void = () => undefined;
@@ -97,13 +93,13 @@ export class EventStream {
   }
 
   /** @param render called when the client can take the event; never after the end. */
-  push(render: () => ServerEvent, payloadBytes = 0): void {
+  push(render: () => ServerEvent): void {
     if (this.#closed) return;
     if (this.#waiting.length >= apiLimits.streamEvents) {
       this.cutOff();
       return;
     }
-    this.#waiting.push({ render, needsTurn: payloadBytes > largeBytes });
+    this.#waiting.push(render);
     if (this.#stalled || this.#goesOn) this.#tellWaiting();
     else this.#drain();
   }
@@ -134,14 +130,9 @@ export class EventStream {
     const beganMs = clock.nowMs() - this.#spentMs;
     let taken = 0;
     let isTaken = true;
-    for (const next of this.#waiting) {
-      if (next.needsTurn) {
-        next.needsTurn = false;
-        void this.#goOnInTurn();
-        break;
-      }
+    for (const render of this.#waiting) {
       taken += 1;
-      isTaken = this.#write(next.render());
+      isTaken = this.#write(render());
       this.#spentMs = clock.nowMs() - beganMs;
       if (!isTaken || this.#spentMs >= maxHoldMs) break;
     }
@@ -155,12 +146,6 @@ export class EventStream {
   #goOnLater(): void {
     this.#goesOn = true;
     this.#cancelTurn = this.#components.timers.after(0, () => this.#goOn());
-  }
-
-  async #goOnInTurn(): Promise<void> {
-    this.#goesOn = true;
-    await longTurn(largeBytes);
-    this.#goOn();
   }
 
   #goOn(): void {

@@ -3,11 +3,8 @@ import { vi } from "vitest";
 import type { MemoryNode } from "./memory-node.ts";
 
 /** @returns the number of the turn of each such payload from now on. */
-export function turnsOfJson(
-  node: MemoryNode,
-  kind: "request" | "response" = "request",
-): readonly number[] {
-  const codec = node.contractOf("capability", "resizer")?.[kind];
+export function turnsOfJson(node: MemoryNode): readonly number[] {
+  const codec = node.contractOf("capability", "resizer")?.request;
   if (codec === undefined) throw new Error("no contract");
   const decode = codec.decodeToJson.bind(codec);
   const turns: number[] = [];

@@ -10,7 +10,6 @@ import {
 } from "./add-options.ts";
 import { clientGone } from "../../http/client-gone.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { longTurn } from "../../http/long-turns.ts";
 import { payloadOfJson } from "../../http/payload.ts";
 import { problemBody, type ProblemBody, sendProblem } from "../../http/problem.ts";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
@@ -78,9 +77,7 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
       if (!contract.ok) return sendProblem(reply, contract.refusal);
       const gone = clientGone(reply);
       const items: BatchAnswer[] = [];
-      const bodyBytes = Number(request.headers["content-length"] ?? apiLimits.jsonBodyBytes);
       for (const [index, entry] of request.body.items.entries()) {
-        await longTurn(bodyBytes / request.body.items.length);
         const at = `items[${String(index)}]`;
         items.push(
           await addEntry(context, { demand, codec: contract.value.request, at, gone }, entry),

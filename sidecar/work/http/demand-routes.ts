@@ -1,6 +1,5 @@
 /** Demands of this node, and the stream of their outcomes. */
 import type { FastifyInstance } from "fastify";
-import { KeyedTurns } from "../../../runtime/keyed-turns.ts";
 import type { StreamingContext, WorkContext } from "./work-context.ts";
 import { type EventStream, type ServerEvent, tooManyStreams } from "../../http/event-stream.ts";
 import { itemJsonText } from "./item-json.ts";
@@ -8,7 +7,6 @@ import { apiLimits } from "../../http/limits.ts";
 import { pageOf, type PageQuery } from "../../http/page.ts";
 import type { ItemState, ItemsPage, ItemView, OutcomeEvent } from "../work-service.ts";
 import { jsonMediaType } from "../../http/media-type.ts";
-import { longTurn } from "../../http/long-turns.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
@@ -140,8 +138,6 @@ interface ItemsRoute {
 }
 
 function itemsRoute(app: FastifyInstance, context: WorkContext): void {
-  // Pages that took turns with each other would all be half made at once.
-  const pages = new KeyedTurns();
   app.route<ItemsRoute>({
     method: "GET",
     url: "/v1/demands/:demand/items",
@@ -171,12 +167,8 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
         after: cursor,
       });
       if (!found.ok) return sendProblem(reply, found.refusal);
-      const page = withinBytes(found.value);
-      await pages.run(request.params.demand, async () => {
-        const body = await pageText(page, context);
-        void reply.type(`${jsonMediaType}; charset=utf-8`).send(body);
-      });
-      return reply;
+      const body = pageText(withinBytes(found.value), context);
+      return reply.type(`${jsonMediaType}; charset=utf-8`).send(body);
     },
   });
 }
@@ -185,17 +177,11 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
  * Each item becomes text at once: decoded, a result of 4 KiB can take megabytes. The page ends
  * early if the text becomes too long.
  */
-async function pageText({ items, more }: ItemsPage, context: WorkContext): Promise<Buffer> {
+function pageText({ items, more }: ItemsPage, context: WorkContext): Buffer {
   const texts: Buffer[] = [];
   let bytes = 0;
-  let inTurnBytes = 0;
   for (const item of items) {
     if (bytes > apiLimits.pageJsonBytes) break;
-    // Short results take a turn together.
-    inTurnBytes += resultOf(item).length;
-    const turn = longTurn(inTurnBytes);
-    if (turn !== undefined) inTurnBytes = 0;
-    await turn;
     const text = itemJsonText(item, context.node.work);
     texts.push(text);
     bytes += text.length;
@@ -311,14 +297,13 @@ function pushOutcome(
   context: WorkContext,
   held?: string | Uint8Array,
 ): void {
-  const result = resultOf(event.item);
   const { work } = context.node;
   work.countReader(event.item, 1);
   const release = stream.hold(held, () => work.countReader(event.item, -1));
   stream.push(() => {
     release();
     return eventOf(event, context);
-  }, result.length);
+  });
 }
 
 function eventOf(event: OutcomeEvent, context: WorkContext): ServerEvent {

@@ -1,7 +1,6 @@
 /** Items and outcomes as JSON: results by the contract of their demand. */
 import { jsonExcess } from "../../../runtime/pure/json-depth.ts";
 import { jsonBytes } from "../../http/json-bytes.ts";
-import { longTurn } from "../../http/long-turns.ts";
 import { parsePrintableJson } from "../../contract/exact-json.ts";
 import type {
   ApplicationErrorView,
@@ -64,7 +63,6 @@ type Contracts = Pick<WorkService, "contractOf">;
 
 /** Texts of items: hundreds may wait for the same one, or read it on a stream. */
 const texts = new WeakMap<ItemView, Buffer>();
-const turns = new WeakMap<ItemView, Promise<Buffer>>();
 
 /** The JSON text of an item. Cost: as `itemJson`, once for all that have the same view. */
 export function itemJsonText(item: ItemView, contracts: Contracts): Buffer {
@@ -82,18 +80,6 @@ function newText(item: ItemView, contracts: Contracts): Buffer {
 function payloadBytesOf({ outcome, deadLetter }: ItemView): number {
   const resultBytes = outcome?.kind === "result" ? outcome.result.length : 0;
   return resultBytes + (deadLetter?.request.length ?? 0);
-}
-
-/** The same, made when it is its turn. */
-export function itemJsonTextInTurn(item: ItemView, contracts: Contracts): Promise<Buffer> {
-  const known = turns.get(item) ?? takeTurn(item, contracts);
-  turns.set(item, known);
-  return known;
-}
-
-async function takeTurn(item: ItemView, contracts: Contracts): Promise<Buffer> {
-  await longTurn(payloadBytesOf(item));
-  return itemJsonText(item, contracts);
 }
 
 /** @returns the JSON form. Cost: decodes the result, or a dead item's request. */

@@ -10,7 +10,7 @@ import {
   addWithin,
 } from "./add-options.ts";
 import { clientGone } from "../../http/client-gone.ts";
-import { itemJsonTextInTurn } from "./item-json.ts";
+import { itemJsonText } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { jsonMediaType, prefersProtobuf, protobufMediaType } from "../../http/media-type.ts";
 import { payloadOfBody } from "../../http/payload.ts";
@@ -39,22 +39,19 @@ const itemAnswer = {
 const ticketParams = closedObject({ ticket: ticketSchema }, ["ticket"]);
 
 /** Answers with an item as JSON, or with its bare result to who prefers protobuf. */
-async function sendItem(
+function sendItem(
   context: WorkContext,
   request: FastifyRequest,
   reply: FastifyReply,
   item: ItemView,
-): Promise<FastifyReply> {
+): FastifyReply {
   if (item.outcome?.kind === "result" && prefersProtobuf(request)) {
     return reply
       .headers({ "spillway-ticket": item.ticket, "spillway-state": item.state })
       .type(protobufMediaType)
       .send(item.outcome.result);
   }
-  const { work } = context.node;
-  work.countReader(item, 1);
-  const text = await itemJsonTextInTurn(item, work).finally(() => work.countReader(item, -1));
-  return reply.type(jsonMediaType).send(text);
+  return reply.type(jsonMediaType).send(itemJsonText(item, context.node.work));
 }
 
 /** An add that answers another state found an ended item under its idempotency key. */

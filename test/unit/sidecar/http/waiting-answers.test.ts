@@ -7,7 +7,6 @@ import { eventually } from "../../../support/eventually.ts";
 import { FakeTime } from "../../../support/fake-time.ts";
 import { open, openStream, socketCall, type SocketCall } from "../../../support/socket-client.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { turnsOfJson } from "../../../support/turns-of-json.ts";
 
 const mebibyte = 1024 * 1024;
 const outcomes = "/v1/demands/pictures/outcomes";
@@ -89,9 +88,6 @@ test("the queue hears of each reader that waits for a result, and of its end", a
   const sidecar = await smallSidecar();
   const changes: number[] = [];
   sidecar.node.countReader = (_item, change) => void changes.push(change);
-  await sidecar.addResult();
-  await socketCall(sidecar.socketPath, { path: "/v1/items/t1" });
-  expect(changes).toEqual([1, -1]);
   await sidecar.askWithoutReading({ path: outcomes });
   for (let n = 0; n < 12; n++) await sidecar.addResult();
   expect(await sidecar.cutOffCount()).toBe(1);
@@ -117,17 +113,4 @@ test("the queue hears of kept results that wait for a client that continues", as
   expect(waiting).toBeGreaterThan(6);
   abort();
   await eventually(() => waiting === 0);
-});
-
-test("streams that each stop at another large event take turns, and the oldest give way", async () => {
-  const sidecar = await smallSidecar();
-  for (let n = 0; n < 12; n++) await sidecar.addResult();
-  const turns = turnsOfJson(sidecar.node, "response");
-  await Promise.all(
-    Array.from({ length: 12 }, (_, n) =>
-      sidecar.askWithoutReading({ path: outcomes, headers: { "last-event-id": String(n) } }),
-    ),
-  );
-  await eventually(async () => (await sidecar.cutOffCount()) === 7);
-  expect(new Set(turns).size).toBe(12);
 });

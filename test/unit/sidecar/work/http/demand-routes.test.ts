@@ -3,7 +3,6 @@ import { apiFixture, type ApiFixture } from "../../../../support/api-fixture.ts"
 import { eventually } from "../../../../support/eventually.ts";
 import { openStream, socketCall } from "../../../../support/socket-client.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { longPayload, turnsOfJson } from "../../../../support/turns-of-json.ts";
 
 async function listening(): Promise<ApiFixture & { socketPath: string }> {
   const socketPath = `${temporaryFolder()}/app.sock`;
@@ -159,14 +158,6 @@ describe("items of a demand", () => {
     });
     expect((await listed(fixture, "?state=ready")).items).toMatchObject([{ ticket: "t2" }]);
     expect(await listed(fixture, "?state=dead")).toEqual({ items: [] });
-  });
-
-  test("with long results are made into JSON a turn each: peers are heard in between", async () => {
-    const fixture = await apiFixture();
-    for (let item = 0; item < 5; item++) await finish(fixture, "a", longPayload);
-    const turns = turnsOfJson(fixture.node, "response");
-    expect((await listed(fixture, "")).items).toHaveLength(5);
-    expect(new Set(turns).size).toBe(5);
   });
 
   test("with small results whose JSON is long end a page sooner", async () => {
