@@ -5,7 +5,6 @@ import type { Logger, Timers } from "../../runtime/index.ts";
 import { OpenConnections, type OpenConnectionsOptions } from "../../runtime/open-connections.ts";
 import { ApiError } from "./api-error.ts";
 import { refusalOfError } from "./error-refusal.ts";
-import { joinChunks } from "./joined-body.ts";
 import { LazyValidators, withoutDefaultCompilers } from "./lazy-validators.ts";
 import { apiLimits } from "./limits.ts";
 import { problemBody, problemMediaType, sendProblem } from "./problem.ts";
@@ -48,7 +47,6 @@ export function createServer(
     },
   });
   boundConnections(app, { maxUnanswered: apiLimits.unanswered, ...bounds });
-  joinChunks(app);
   new LazyValidators().attach(app);
   app.setSerializerCompiler(() => (data) => JSON.stringify(data));
   answerRefusals(app, components);
