@@ -19,32 +19,35 @@ import type { OperatorCommand, OperatorReply } from "./operator-messages.ts";
 
 /** Each pod is selected by so many Demands and one Capability, as in a cluster of some size. */
 const demandsPerPod = 4;
-/** So many pods hold a queue that the Capability can serve: the peers of all. */
-const peers = 20;
+/** Replicas of one workload. They have the same Demands, so they are each other's peers. */
+const podsPerWorkload = 20;
 
 let generation = 0;
 let pods: readonly TestPod[] = [];
-const capability = testCapability();
-const served = testDemand({ name: "served" });
-const otherContract = {
-  request: "bench.v1.Other",
-  response: "bench.v1.OtherDone",
-  schema: { descriptorSet: "aGVsbG8=" },
-};
 
-function demands(): DesiredDemand[] {
-  return Array.from({ length: demandsPerPod }, (_, index) =>
-    testDemand({
-      uid: createHash("sha1").update(index.toString()).digest("hex").slice(0, 36),
-      name: `demand-${index.toString()}`,
-      // Of the first one each change makes another generation.
+/** A contract of this workload only, so that its pods are not told of other workloads. */
+function contractOf(workload: number) {
+  return {
+    request: `bench.v1.Job${workload.toString()}`,
+    response: "bench.v1.Done",
+    schema: { descriptorSet: "aGVsbG8=" },
+  };
+}
+
+function demandsOf(workload: number): DesiredDemand[] {
+  return Array.from({ length: demandsPerPod }, (_, index) => {
+    const name = `demand-${workload.toString()}-${index.toString()}`;
+    return testDemand({
+      uid: createHash("sha1").update(name).digest("hex").slice(0, 36),
+      name,
+      // Each change makes another generation of the first one.
       generation: index === 0 ? generation + 1 : 1,
       spec: {
-        contract: otherContract,
+        contract: contractOf(workload),
         maxProviders: 10 + (index === 0 ? generation % 100 : 0),
       },
-    }),
-  );
+    });
+  });
 }
 
 const authority = await Authority.open(
@@ -72,11 +75,13 @@ const plane = await ControlPlane.start(
 plane.lead();
 
 function assignAll(): void {
-  const all = demands();
-  for (const [index, pod] of pods.entries()) {
-    const assigned = { ...pod, ips: ["10.0.0.1"], roles: [] };
-    const held = index < peers ? [...all, served] : all;
-    plane.assign({ pod: assigned, demands: held, capabilities: [capability], tiers: [] });
+  for (let workload = 0; workload * podsPerWorkload < pods.length; workload++) {
+    const demands = demandsOf(workload);
+    const capabilities = [testCapability({ spec: { contract: contractOf(workload) } })];
+    for (const pod of pods.slice(workload * podsPerWorkload, (workload + 1) * podsPerWorkload)) {
+      const assigned = { ...pod, ips: ["10.0.0.1"], roles: [] };
+      plane.assign({ pod: assigned, demands, capabilities, tiers: [] });
+    }
   }
 }
 
