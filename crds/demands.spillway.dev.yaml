@@ -233,17 +233,17 @@ spec:
                   type: object
                   description: What happens after a failed attempt.
                   default:
-                    maxAttempts: 5
+                    maxAttempts: 35
                     backoff:
                       initial: 200ms
                       factor: 2
                   properties:
                     maxAttempts:
-                      description: After this many failed attempts an item is given up. Its state is then `dead`.
+                      description: After this many failed attempts an item is given up. Its state is then `dead`. With the default backoff, 35 attempts take about two hours.
                       type: integer
                       minimum: 1
                       maximum: 100
-                      default: 5
+                      default: 35
                       format: int32
                     backoff:
                       description: Delay before the next attempt. After the n-th failure it is a random time from 0 to min(max, initial × factor^(n − 1)).
@@ -335,15 +335,13 @@ spec:
                   type: object
                   description: How many dead items are kept, and for how long.
                   default:
-                    maxItems: 1000
                     maxAge: 24h
                   properties:
                     maxItems:
-                      description: Most dead items that are kept. Beyond it, the oldest are deleted.
+                      description: Most dead items that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxItems`.
                       type: integer
                       minimum: 0
                       maximum: 1000000
-                      default: 1000
                       format: int32
                     maxAge:
                       type: string

@@ -37,7 +37,7 @@ const lease = z
   .transform(progress.fill)
   .meta({ description: "Time limits of one attempt.", ...progress.meta });
 
-const growth = notAbove({ low: "initial", high: "max", otherwise: "1m" }, "duration");
+const growth = notAbove({ low: "initial", high: "max", otherwise: "10m" }, "duration");
 
 const backoff = z
   .strictObject({
@@ -66,8 +66,9 @@ const backoff = z
 
 const retry = z
   .strictObject({
-    maxAttempts: z.int().min(1).max(100).default(5).meta({
-      description: "After this many failed attempts an item is given up. Its state is then `dead`.",
+    maxAttempts: z.int().min(1).max(100).default(35).meta({
+      description:
+        "After this many failed attempts an item is given up. Its state is then `dead`. With the default backoff, 35 attempts take about two hours.",
     }),
     backoff: backoff.prefault({}),
   })
@@ -99,12 +100,10 @@ const queue = z
 
 const deadLetter = z
   .strictObject({
-    maxItems: z
-      .int()
-      .min(0)
-      .max(1_000_000)
-      .default(1_000)
-      .meta({ description: "Most dead items that are kept. Beyond it, the oldest are deleted." }),
+    maxItems: z.int().min(0).max(1_000_000).optional().meta({
+      description:
+        "Most dead items that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxItems`.",
+    }),
     maxAge: durationField("How long a dead item is kept.", { min: "1s", max: "720h" }).default(
       "24h",
     ),

@@ -10,7 +10,11 @@ import { SdkError } from "./sdk-error.ts";
 export interface Ticket<Res extends Message> {
   /** Id of the item. Rejects with an SdkError `ITEM_REFUSED` if the item was refused. */
   readonly id: Promise<string>;
-  /** How the item ended. It never rejects, because errors are outcomes too. */
+  /**
+   * How the item ended. It never rejects, because errors are outcomes too. By default, failed
+   * attempts are retried for about two hours. For an earlier answer, set `deadlineMs`, throw
+   * `RejectError` in the worker, or lower the Demand's `retry.maxAttempts`.
+   */
   readonly outcome: Promise<Outcome<Res>>;
   /** Cancels the item. If this came in time, the outcome is `CANCELLED`. */
   cancel(): void;

@@ -117,7 +117,7 @@ describe("manifests", () => {
     const backoff = { initial: "200ms", factor: 2 };
     expect(first["spec"].retry).toEqual({ maxAttempts: 8, backoff });
     // The longest delay is at least the first one: it is filled in on reading.
-    const retry = { maxAttempts: 8, backoff: { ...backoff, max: "1m" } };
+    const retry = { maxAttempts: 8, backoff: { ...backoff, max: "10m" } };
     expect(demandRead).toEqual({ ...first["spec"], retry });
     const said = await cluster.admin.kubectl(["apply", ...exampleFiles]);
     expect(said.match(/ unchanged$/gm)).toHaveLength(2);

@@ -18,13 +18,13 @@ export interface DemandSettings {
   };
   /** What happens after a failed attempt. */
   readonly retry: {
-    /** After this many failed attempts an item is given up. Its state is then `dead`. 1 to 100. @default 5 */
+    /** After this many failed attempts an item is given up. Its state is then `dead`. With the default backoff, 35 attempts take about two hours. 1 to 100. @default 35 */
     readonly maxAttempts: number;
     /** Delay before the next attempt. After the n-th failure it is a random time from 0 to min(max, initial × factor^(n − 1)). */
     readonly backoff: {
       /** Longest delay before the second attempt. ms, 1 to 3,600,000. @default 200 */
       readonly initialMs: number;
-      /** Longest delay before any attempt. ms, 1 to 86,400,000. @default 60,000, or `initial` if that is more */
+      /** Longest delay before any attempt. ms, 1 to 86,400,000. @default 600,000, or `initial` if that is more */
       readonly maxMs: number;
       /** After each failed attempt, the longest delay is multiplied by this. 1 to 10. @default 2 */
       readonly factor: number;
@@ -45,8 +45,8 @@ export interface DemandSettings {
   };
   /** How many dead items are kept, and for how long. */
   readonly deadLetter: {
-    /** Most dead items that are kept. Beyond it, the oldest are deleted. 0 to 1,000,000. @default 1,000 */
-    readonly maxItems: number;
+    /** Most dead items that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxItems`. 0 to 1,000,000. */
+    readonly maxItems?: number;
     /** How long a dead item is kept. ms, 1,000 to 2,592,000,000. @default 86,400,000 */
     readonly maxAgeMs: number;
   };
@@ -96,7 +96,7 @@ export const demandSettings: Settings<DemandSettings> = {
       name: "retry",
       is: "group",
       fields: [
-        { name: "maxAttempts", is: "number", isWhole: true, min: 1, max: 100, otherwise: 5 },
+        { name: "maxAttempts", is: "number", isWhole: true, min: 1, max: 100, otherwise: 35 },
         {
           name: "backoff",
           is: "group",
@@ -107,7 +107,7 @@ export const demandSettings: Settings<DemandSettings> = {
               is: "duration",
               min: 1,
               max: 86400000,
-              otherwise: 60000,
+              otherwise: 600000,
               notBelow: "initial",
             },
             { name: "factor", is: "number", isWhole: false, min: 1, max: 10, otherwise: 2 },
@@ -130,7 +130,7 @@ export const demandSettings: Settings<DemandSettings> = {
       name: "deadLetter",
       is: "group",
       fields: [
-        { name: "maxItems", is: "number", isWhole: true, min: 0, max: 1000000, otherwise: 1000 },
+        { name: "maxItems", is: "number", isWhole: true, min: 0, max: 1000000 },
         { name: "maxAge", is: "duration", min: 1000, max: 2592000000, otherwise: 86400000 },
       ],
     },

@@ -4,7 +4,7 @@ import { largestPayloadBytes } from "./option-bound.ts";
 /** How a DemandQueue behaves: what its Demand says, and bounds that nobody sets. */
 export interface DemandOptions extends DemandSettings {
   readonly queue: DemandSettings["queue"] & typeof waitingBounds;
-  readonly deadLetter: DemandSettings["deadLetter"] & typeof deadLetterBounds;
+  readonly deadLetter: Required<DemandSettings["deadLetter"]> & typeof deadLetterBounds;
 }
 
 const mebibyte = 1_048_576;
@@ -30,6 +30,11 @@ export function demandOptions(settings: DemandSettings): DemandOptions {
   return {
     ...settings,
     queue: { ...settings.queue, ...waitingBounds },
-    deadLetter: { ...settings.deadLetter, ...deadLetterBounds },
+    deadLetter: {
+      ...settings.deadLetter,
+      // An outage that fails a whole queue must leave every item to be redriven.
+      maxItems: settings.deadLetter.maxItems ?? settings.queue.maxItems,
+      ...deadLetterBounds,
+    },
   };
 }

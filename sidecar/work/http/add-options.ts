@@ -57,7 +57,7 @@ export const addHeadersSchema = {
     prefer: {
       type: "string",
       description:
-        "`wait=SECONDS`, at most 300. The answer has the outcome if there is one in this time.",
+        "`wait=SECONDS`, at most 300. The answer has the outcome if there is one in this time. By default, failed attempts are retried for about two hours. For an earlier outcome, set a deadline, `reject` in the worker, or lower `retry.maxAttempts` of the Demand.",
     },
   },
 } as const;

@@ -142,7 +142,8 @@ function lookRoute(app: FastifyInstance, context: WorkContext): void {
         wait: {
           type: "string",
           maxLength: 64,
-          description: "Longest time to wait, such as 30s. At most 300 s.",
+          description:
+            "Longest time to wait, such as 30s. At most 300 s. Retries can take hours: see `Prefer` of adding an item.",
         },
       }),
       response: {

@@ -28,7 +28,7 @@ test("a bound that is not written follows the field that must not be above it", 
   const demand = demandManifest((it) => {
     it.spec.desiredProviders = 11;
     it.spec.lease = { progressTimeout: "1h" };
-    it.spec.retry = { backoff: { initial: "2m" } };
+    it.spec.retry = { backoff: { initial: "20m" } };
   });
   expect(check(schemas.Demand, demand)).toMatchObject({
     ok: true,
@@ -36,7 +36,7 @@ test("a bound that is not written follows the field that must not be above it", 
       spec: {
         maxProviders: 11,
         lease: { maxRuntime: "1h" },
-        retry: { backoff: { max: "2m" } },
+        retry: { backoff: { max: "20m" } },
       },
     },
   });

@@ -38,9 +38,9 @@ describe("a resource as a sidecar is told it", () => {
       desiredProviders: 1,
       maxProviders: 10,
       lease: { duration: "15s", maxRuntime: "10m" },
-      retry: { maxAttempts: 5, backoff: { initial: "200ms", max: "1m", factor: 2 } },
+      retry: { maxAttempts: 35, backoff: { initial: "200ms", max: "10m", factor: 2 } },
       queue: { maxItems: 10_000, maxBytes: "256Mi", overflow: "Refuse", durability: "Memory" },
-      deadLetter: { maxItems: 1_000, maxAge: "24h" },
+      deadLetter: { maxAge: "24h" },
       retention: { maxItems: 10_000, maxBytes: "64Mi", maxAge: "1h" },
       paused: false,
     });

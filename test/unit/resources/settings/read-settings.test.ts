@@ -19,9 +19,9 @@ const demandDefaults = {
   desiredProviders: 1,
   maxProviders: 10,
   lease: { durationMs: 15_000, maxRuntimeMs: 600_000 },
-  retry: { maxAttempts: 5, backoff: { initialMs: 200, maxMs: 60_000, factor: 2 } },
+  retry: { maxAttempts: 35, backoff: { initialMs: 200, maxMs: 600_000, factor: 2 } },
   queue: { maxItems: 10_000, maxBytes: 268_435_456, overflow: "refuse", durability: "memory" },
-  deadLetter: { maxItems: 1_000, maxAgeMs: 86_400_000 },
+  deadLetter: { maxAgeMs: 86_400_000 },
   retention: { maxItems: 10_000, maxBytes: 67_108_864, maxAgeMs: 3_600_000 },
   paused: false,
 };
@@ -174,12 +174,12 @@ describe("a field that is never below another", () => {
     const written = {
       desiredProviders: 20,
       lease: { progressTimeoutMs: 3_600_000 },
-      retry: { backoff: { initialMs: 120_000 } },
+      retry: { backoff: { initialMs: 1_200_000 } },
     };
     expect(read(demandSettings, written, "options")).toMatchObject({
       maxProviders: 20,
       lease: { maxRuntimeMs: 3_600_000 },
-      retry: { backoff: { maxMs: 120_000 } },
+      retry: { backoff: { maxMs: 1_200_000 } },
     });
     const tier = read(sessionTierSettings, { ttl: { idle: "48h" } }, "manifest");
     expect(tier).toMatchObject({ ttl: { absoluteMs: 172_800_000 } });
