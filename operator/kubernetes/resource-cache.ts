@@ -365,7 +365,7 @@ export class ResourceCache<T extends ApiObject> {
       failed: "a list or watch failed. Trying again",
       silent: "a watch was silent for too long. Closing its connection",
       gone: "the resource version is too old. Listing again",
-      notStreamed: "the API server does not stream lists. Reading pages instead",
+      notStreamed: "the API server did not stream a list. Reading pages instead",
       tooLong: "ignored an object, because it is too large",
     } as const;
     const error = what === "silent" || what === "tooLong" ? undefined : this.#lastError;

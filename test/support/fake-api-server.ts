@@ -22,6 +22,8 @@ export interface Fault {
   readonly answer: number | "reset" | "silence";
   /** Reason of the Status. */
   readonly reason?: string;
+  /** The response has the status 200, and an ERROR event with `answer`, as a failing watch has. */
+  readonly asEvent?: boolean;
   /** Header, seconds. */
   readonly retryAfter?: number;
   /** Only requests whose `METHOD path?query` matches. @default all */
@@ -167,7 +169,10 @@ export class FakeApiServer {
     const fault = this.#faultOf(`${method} ${url}`);
     if (fault === undefined) this.#serve(new URL(url, this.url), { method, body }, response);
     else if (fault.answer === "reset") response.destroy();
-    else if (typeof fault.answer === "number") {
+    else if (fault.asEvent === true) {
+      const object = { kind: "Status", code: fault.answer, reason: fault.reason ?? "Faulty" };
+      response.end(`${JSON.stringify({ type: "ERROR", object })}\n`);
+    } else if (typeof fault.answer === "number") {
       if (fault.retryAfter !== undefined) response.setHeader("retry-after", fault.retryAfter);
       refuse(response, fault.answer, fault.reason ?? "Faulty");
     }

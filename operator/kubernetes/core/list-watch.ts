@@ -8,6 +8,9 @@
  * - listing: pages come. Left when the last has come (watching), or on failure (waiting).
  * - streaming: a watch that sends what exists first (a streamed list). Left by the bookmark that
  *   ends it (watching), by a server that does not know how (listing), or on failure (waiting).
+ *   If the server fails it with a 5xx status, ends it early or falls silent, the next attempt reads
+ *   pages. An API server with an old etcd responds with 500 every time. A 5xx status can also be a
+ *   passing fault, so a later list tries the stream again.
  * - watching: changes come. Left when the stream ends (watching again at once, or waiting if it was
  *   short), by `GONE` (a list), by silence or failure (waiting).
  * - waiting: for the end of a backoff. Left when it comes.
@@ -102,12 +105,15 @@ interface Page {
   readonly continueToken: string | undefined;
 }
 
+/** What follows a backoff. A `list` is streamed if possible, and `pages` never is. */
+type Next = "list" | "pages" | "watch";
+
 type State =
   | { readonly type: "idle" }
   | ({ readonly type: "listing" } & Page)
   | { readonly type: "streaming" }
   | { readonly type: "watching"; readonly sinceMs: number; eventCount: number }
-  | { readonly type: "waiting"; readonly untilMs: number; readonly next: "list" | "watch" }
+  | { readonly type: "waiting"; readonly untilMs: number; readonly next: Next }
   | { readonly type: "stopped" };
 
 const defaultPolicy = { pageSize: 500, silenceMs: 100_000, streamedList: true } as const;
@@ -196,17 +202,18 @@ export class ListWatch<T extends ApiObject> {
   advance(nowMs: number): ListWatchEffect<T>[] {
     if (nowMs < this.nextDeadlineMs()) return [];
     if (this.#state.type === "waiting") {
-      return this.#state.next === "list" ? this.#list(nowMs) : this.#watch(nowMs);
+      const { next } = this.#state;
+      return next === "watch" ? this.#watch(nowMs) : this.#list(nowMs, next);
     }
-    const next = this.#state.type === "streaming" ? "list" : "watch";
+    const next = this.#state.type === "streaming" ? "pages" : "watch";
     return [{ type: "abort" }, ...this.#wait("silent", { next, nowMs })];
   }
 
-  #list(nowMs: number): ListWatchEffect<T>[] {
+  #list(nowMs: number, how: "list" | "pages" = "list"): ListWatchEffect<T>[] {
     this.#attempt += 1;
     this.#lastSignMs = nowMs;
     const attempt = this.#attempt;
-    if (this.#streamedList) {
+    if (this.#streamedList && how === "list") {
       this.#state = { type: "streaming" };
       return [
         { type: "beginReplace" },
@@ -283,7 +290,7 @@ export class ListWatch<T extends ApiObject> {
   }
 
   #ended(nowMs: number): ListWatchEffect<T>[] {
-    if (this.#state.type === "streaming") return this.#wait("failed", { next: "list", nowMs });
+    if (this.#state.type === "streaming") return this.#wait("failed", { next: "pages", nowMs });
     if (this.#state.type !== "watching") return [];
     const { sinceMs, eventCount } = this.#state;
     if (eventCount > 0 || nowMs - sinceMs >= shortWatchMs) return this.#watch(nowMs);
@@ -295,6 +302,9 @@ export class ListWatch<T extends ApiObject> {
     if (state.type === "streaming" && isUnknownToServer(failure.code)) {
       this.#streamedList = false;
       return [trouble("notStreamed", failure.code, 0), ...this.#list(nowMs)];
+    }
+    if (state.type === "streaming" && failure.code === "SERVER_ERROR") {
+      return this.#wait("notStreamed", { next: "pages", nowMs, failure });
     }
     // Whoever makes a few objects as large as can be must not keep all others from being listed.
     if (state.type === "listing" && failure.code === "ANSWER_TOO_LARGE") {
@@ -318,9 +328,9 @@ export class ListWatch<T extends ApiObject> {
   }
 
   #wait(
-    what: "failed" | "silent" | "gone",
+    what: "failed" | "silent" | "gone" | "notStreamed",
     after: {
-      readonly next: "list" | "watch";
+      readonly next: Next;
       readonly nowMs: number;
       readonly failure?: ListWatchFailure;
     },

@@ -182,6 +182,23 @@ describe("a cache", () => {
     expect(server.requests[1]?.url).toContain("limit=500");
   });
 
+  it.each([false, true])(
+    "reads in pages where every streamed list fails with 500 (as an ERROR event: %s)",
+    async (asEvent) => {
+      server.fail({ answer: 500, asEvent, matching: /sendInitialEvents/, times: Infinity });
+      server.put(widgetsPath, widget("a"));
+      const { cache, changes } = cacheOf();
+      cache.start();
+      await eventually(async () => {
+        await rig.time.elapse(100);
+        return cache.hasSynced;
+      });
+      server.put(widgetsPath, widget("b"));
+      await eventually(() => changes.length === 2);
+      expect(changes).toEqual(["upserted a", "upserted b"]);
+    },
+  );
+
   it("waits as long as the server asks before it lists again", async () => {
     server.fail({ answer: 429, retryAfter: 7 });
     const { cache } = cacheOf();

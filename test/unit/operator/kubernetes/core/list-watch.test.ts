@@ -62,6 +62,22 @@ describe("a streamed list", () => {
     expect(types(effects)).toEqual(["trouble", "beginReplace", "list"]);
     expect(effects.at(-1)).toMatchObject({ limit: 2, continueToken: undefined });
   });
+
+  it.each([
+    ["fails", [{ type: "failed", attempt: 1, failure: { code: "SERVER_ERROR" } }]],
+    ["ends early", [{ type: "ended", attempt: 1 }]],
+    ["never finishes", []],
+  ] as const)("that the server %s is followed by pages, for this list only", (_, inputs) => {
+    const { engine } = started();
+    for (const input of inputs) engine.handle(input, 0);
+    if (engine.stateName === "streaming") engine.advance(engine.nextDeadlineMs());
+    const nowMs = engine.nextDeadlineMs();
+    expect(types(engine.advance(nowMs))).toEqual(["beginReplace", "list"]);
+    const page = { attempt: 2, items: [], resourceVersion: "7", continueToken: undefined };
+    expect(types(engine.handle({ type: "listed", ...page }, nowMs))).toContain("synced");
+    const gone = { type: "failed", attempt: 3, failure: { code: "GONE" } } as const;
+    expect(engine.handle(gone, nowMs + 60_000).at(-1)).toMatchObject({ initialEvents: true });
+  });
 });
 
 describe("a list in pages", () => {
