@@ -25,7 +25,7 @@ const scaleState = z
   .strictObject({
     currentReplicas: countField("Replicas that the target is set to now."),
     desiredReplicas: countField(
-      "Replicas that the work needs, within minReplicas and maxReplicas. It rises only as far as the workers are busy.",
+      "Replicas that the work needs, within minReplicas and maxReplicas.",
     ),
     quiescingPods: countField("Pods that take no new items because they are about to be removed."),
     idleSince: timeField(

@@ -67,8 +67,6 @@ export const conditionReasons = {
   Scaling: "The target is being scaled up or down.",
   ReportsMissing:
     "Some selected pods have not reported yet. Until they do, the target is scaled up only.",
-  WorkersIdle:
-    "Items wait, but too few workers have any, so the target is not scaled up further. This is usual while pods start. If it stays, see whether the Demand is paused or its `maxProviders` is too low.",
   ScaleTargetNotFound:
     "The target of `spec.scale` does not exist. Correct its kind and name, or create it in this namespace.",
   ScaleTargetForbidden:

@@ -1,7 +1,7 @@
 /**
  * How many replicas the work justifies, and how far down that is followed.
  *
- * Up at once, as far as the workers confirm the work. Down to the highest wish of the last
+ * Up at once, in one step. Down to the highest wish of the last
  * `stabilization`, so that a short gap in the work removes nobody; to `minReplicas` only after
  * `idleAfter` without work. Unknown work counts as work, and as a wish for what stands.
  * Source: Kubernetes, HorizontalPodAutoscaler, "Stabilization window".
@@ -10,12 +10,6 @@ import { type Capability, durationMs } from "../../resources/index.ts";
 
 /** What a Capability's author wishes of scaling. */
 export type ScaleSpec = NonNullable<Capability["spec"]["scale"]>;
-
-/**
- * The target grows to this many replicas for each worker that has items, and to this many if none
- * has. So the report of a queue alone starts few pods, and so do items that no worker can get.
- */
-export const replicasPerBusyWorker = 4;
 
 /** A wish of the past that still counts. */
 interface Wish {
@@ -40,8 +34,6 @@ export interface WishInput {
   readonly items: number;
   /** Some queues are not known. */
   readonly unknown: boolean;
-  /** Workers that say that they have items. */
-  readonly busy: number;
   /** Replicas that the target asks for now. */
   readonly current: number;
 }
@@ -53,8 +45,6 @@ export interface ReplicaWish {
   readonly desired: number;
   /** Fewer would do, but not all queues are known. */
   readonly heldByUnknown: boolean;
-  /** The items ask for more, but too few workers have any. */
-  readonly heldByIdle: boolean;
   /** ms from now; Infinity: only a change of the work does. */
   readonly changesAfterMs: number;
 }
@@ -78,17 +68,16 @@ export function nextWish(
   input: WishInput,
   { memory, nowMs }: { readonly memory: WishMemory; readonly nowMs: number },
 ): ReplicaWish {
-  const { items, unknown, busy, current } = input;
+  const { items, unknown, current } = input;
   const windowMs = durationMs(scale.stabilization);
   const workedAtMs = items > 0 || unknown ? nowMs : memory.workedAtMs;
   const idleAtMs = workedAtMs + durationMs(scale.idleAfter);
   const idle = nowMs >= idleAtMs;
   const atLeast = idle ? scale.minReplicas : Math.max(scale.minReplicas, 1);
   const asked = Math.min(Math.ceil(items / scale.itemsPerReplica), scale.maxReplicas);
-  const justified = Math.min(asked, Math.max(current, replicasPerBusyWorker * Math.max(busy, 1)));
   // From 0 only work (or minReplicas) raises it.
   const floor = current === 0 && items === 0 ? scale.minReplicas : atLeast;
-  const replicas = Math.min(Math.max(justified, floor), scale.maxReplicas);
+  const replicas = Math.min(Math.max(asked, floor), scale.maxReplicas);
   const wished = unknown ? Math.max(replicas, Math.min(current, scale.maxReplicas)) : replicas;
   const wishes = withWish(memory.wishes, { atMs: nowMs, replicas: wished }, nowMs - windowMs);
   const highest = wishes[0]?.replicas ?? replicas;
@@ -101,7 +90,6 @@ export function nextWish(
     memory: { wishes, workedAtMs },
     desired,
     heldByUnknown: unknown && replicas < current,
-    heldByIdle: replicas < asked,
     changesAfterMs: Math.min(...expiries),
   };
 }

@@ -7,7 +7,6 @@ import {
   firstMemory,
   nextWish,
   type ReplicaWish,
-  replicasPerBusyWorker,
   type ScaleSpec,
   type WishMemory,
 } from "./replica-wish.ts";
@@ -97,7 +96,6 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
     {
       items: observed.work.items,
       unknown: observed.work.unreported.length > 0,
-      busy: input.pods.filter(isBusy).length,
       current: target.replicas,
     },
     { memory: memory?.wish ?? firstMemory(target.replicas, idleSinceMs, nowMs), nowMs },
@@ -114,10 +112,6 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
     nowMs,
   );
   return outcomeOf(input, { own, wish, step, target });
-}
-
-function isBusy({ pod, report }: SelectedPod<PoolReport>): boolean {
-  return !pod.ended && report?.connected === true && (report.part?.running ?? 0) > 0;
 }
 
 interface Decided {
@@ -179,12 +173,6 @@ function marks(own: readonly SelectedPod<PoolReport>[], { marked }: ScaleInStep)
   });
 }
 
-const workersIdle: Judgement = {
-  status: "True",
-  reason: "WorkersIdle",
-  message: `Items wait, but the target grows only to ${replicasPerBusyWorker} replicas for each worker that has items. If the workers have started, look at the Demand: it may be paused, or its maxProviders may be too low.`,
-};
-
 function progressOf(
   { observed }: ScalingInput,
   { wish, step, target }: Decided,
@@ -195,9 +183,7 @@ function progressOf(
     const message = `The target is not scaled down until these pods have reported: ${names}${rest}.`;
     return { status: "True", reason: "ReportsMissing", message };
   }
-  if (wish.desired === target.replicas && step.quiesced.length === 0) {
-    return wish.heldByIdle ? workersIdle : undefined;
-  }
+  if (wish.desired === target.replicas && step.quiesced.length === 0) return undefined;
   const way = wish.desired > target.replicas ? "up" : "down";
   return { status: "True", reason: "Scaling", message: `The target is being scaled ${way}.` };
 }

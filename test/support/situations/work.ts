@@ -270,16 +270,6 @@ const scaling: readonly Situation[] = [
     made: "pods",
   },
   {
-    name: "idle-workers",
-    what: "Items wait, and the target is not scaled up, because most workers get none.",
-    says: { condition: "Progressing=True WorkersIdle" },
-    next: "Wait until the pods have started. Then see whether the Demand is paused, or raise its `maxProviders`.",
-    made: {
-      file: "test/unit/operator/reconcile/capability.test.ts",
-      test: "grows only as far as workers confirm what a queue reports",
-    },
-  },
-  {
     name: "unheard",
     what: "The target is not scaled down, because a queue has not reported yet.",
     says: { condition: "Progressing=True ReportsMissing" },

@@ -150,28 +150,6 @@ describe("the scale target of a Capability", () => {
     expect(verdicts(status)["Progressing"]).toBe("True/Scaling");
   });
 
-  test("grows only as far as workers confirm what a queue reports", () => {
-    const large = storedCapability((it) => {
-      withScale(it);
-      it.spec.scale.maxReplicas = 1_000;
-    });
-    const after = (replicas: number, running: readonly number[], connected = true) => {
-      const pods = running.map((count, at) => ({
-        pod: pod(`w${at}`),
-        report: report(pool({ running: count }), { connected }),
-      }));
-      const scaling = { work: { ...idle, items: 10_000 }, target: target(replicas, []) };
-      const { status } = reconcileCapability(large, observed({ scaling, pods }), nowMs);
-      return [status.scale?.desiredReplicas, verdicts(status)["Progressing"]];
-    };
-    expect(after(0, [])).toEqual([4, "True/Scaling"]);
-    expect(after(4, [0, 0, 0, 0])).toEqual([4, "True/WorkersIdle"]);
-    // One worker counts once, whatever it says.
-    expect(after(4, [10_000, 0, 0, 0])).toEqual([4, "True/WorkersIdle"]);
-    expect(after(4, [1, 1, 1, 1], false)[0]).toBe(4);
-    expect(after(4, [1, 1, 1, 1])).toEqual([16, "True/Scaling"]);
-  });
-
   test("at zero for lack of work is ready, and not until its first pod comes when there is work", () => {
     const judged = (items: number, replicas: number) => {
       const work = { ...idle, items };

@@ -17,13 +17,12 @@ const scale: ScaleSpec = {
   stabilization: "1m",
 };
 
-/** Without `busy`, all workers have items. */
-type Step = Omit<WishInput, "busy"> & { readonly atMs: number; readonly busy?: number };
+type Step = WishInput & { readonly atMs: number };
 
 function wishes(steps: readonly Step[], spec = scale): ReplicaWish[] {
   let memory = firstMemory(steps[0]?.current ?? 0, undefined, 0);
   return steps.map((step) => {
-    const wish = nextWish(spec, { busy: step.current, ...step }, { memory, nowMs: step.atMs });
+    const wish = nextWish(spec, step, { memory, nowMs: step.atMs });
     memory = wish.memory;
     return wish;
   });
@@ -44,17 +43,6 @@ describe("the wish for replicas", () => {
         { atMs: 2, current: 3, items: 5_000, ...known },
       ]),
     ).toEqual([1, 3, 10]);
-  });
-
-  test("idle workers keep it from rising, and remove nobody while items wait", () => {
-    const steps = [0, 1_000_000].map((atMs) => ({
-      atMs,
-      current: 8,
-      busy: 0,
-      items: 99,
-      ...known,
-    }));
-    expect(desired(steps)).toEqual([8, 8]);
   });
 
   test("falls only to the highest wish of the stabilization window", () => {
@@ -144,7 +132,7 @@ describe("the wish for replicas", () => {
     const memory = firstMemory(1, 0, 290_000);
     const wish = nextWish(
       scale,
-      { current: 1, busy: 0, items: 0, unknown: false },
+      { current: 1, items: 0, unknown: false },
       { memory, nowMs: 350_000 },
     );
     expect(wish.desired).toBe(0);
@@ -154,7 +142,6 @@ describe("the wish for replicas", () => {
     const step = fc.record({
       passMs: fc.integer({ min: 1, max: 40_000 }),
       items: fc.integer({ min: 0, max: 120 }),
-      busy: fc.integer({ min: 0, max: 3 }),
     });
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), (steps) => {
@@ -163,18 +150,17 @@ describe("the wish for replicas", () => {
         let nowMs = 0;
         const history = [{ atMs: 0, replicas: 3 }];
         let workedAtMs = 0;
-        for (const { passMs, items, busy } of steps) {
+        for (const { passMs, items } of steps) {
           nowMs += passMs;
           if (items > 0) workedAtMs = nowMs;
           const idle = nowMs - workedAtMs >= 300_000;
           const floor = idle || (current === 0 && items === 0) ? 0 : 1;
-          const confirmed = Math.max(current, 4, 4 * busy);
-          const replicas = Math.min(10, confirmed, Math.max(Math.ceil(items / 10), floor));
+          const replicas = Math.min(10, Math.max(Math.ceil(items / 10), floor));
           history.push({ atMs: nowMs, replicas });
           const recent = history.filter(({ atMs }) => atMs > nowMs - 60_000);
           const highest = Math.max(...recent.map((it) => it.replicas));
           const expected = replicas > current ? replicas : Math.min(current, highest);
-          const input = { items, unknown: false, busy, current };
+          const input = { items, unknown: false, current };
           const wish = nextWish(scale, input, { memory, nowMs });
           expect(wish.desired).toBe(expected);
           expect(wish.memory.wishes.length).toBeLessThanOrEqual(scale.maxReplicas + 1);
