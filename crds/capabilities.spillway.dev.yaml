@@ -372,7 +372,7 @@ spec:
                       maximum: 1000000000000
                       format: int64
                     desiredReplicas:
-                      description: Replicas that the work needs, within minReplicas and maxReplicas. It rises only as far as the workers are busy.
+                      description: Replicas that the work needs, within minReplicas and maxReplicas. Replicas that would get no work are not counted.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000

@@ -25,7 +25,7 @@ const scaleState = z
   .strictObject({
     currentReplicas: countField("Replicas that the target is set to now."),
     desiredReplicas: countField(
-      "Replicas that the work needs, within minReplicas and maxReplicas.",
+      "Replicas that the work needs, within minReplicas and maxReplicas. Replicas that would get no work are not counted.",
     ),
     quiescingPods: countField("Pods that take no new items because they are about to be removed."),
     idleSince: timeField(

@@ -38,9 +38,13 @@ export function usedReport(report: Report): Report {
       return first;
     });
   const demands = report.demands.map(
-    ({ resource, counts, oldestReady, connectedProviders, copy }) =>
+    ({ resource, counts, blockedItems, oldestReady, connectedProviders, copy }) =>
       create(DemandReportSchema, {
-        ...{ resource, counts, oldestReady, copy },
+        resource,
+        counts,
+        blockedItems,
+        oldestReady,
+        copy,
         connectedProviders: shared(connectedProviders),
       }),
   );

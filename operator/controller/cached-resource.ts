@@ -101,6 +101,8 @@ export interface SpecFacts {
   readonly scaleTarget?: string | undefined;
   /** Of a Demand. */
   readonly desiredProviders?: number;
+  /** Of a Demand: the providers that one queue admits. */
+  readonly maxProviders?: number;
   /** Of a Demand: what one queue may hold. */
   readonly maxItems?: number;
   /** Of a SessionTier whose pods share their sessions. */
@@ -204,6 +206,7 @@ export const keepDemand = keeper(
   (resource) => ({
     ...contractFacts(resource),
     desiredProviders: resource.spec.desiredProviders,
+    maxProviders: resource.spec.maxProviders,
     maxItems: resource.spec.queue.maxItems,
   }),
   (spec) => ({ ...spec, contract: slimContract(spec.contract) }),

@@ -234,7 +234,7 @@ function namespaceOf(key: string): string {
 }
 
 const noScaling: ObservedScaling = {
-  work: { items: 0, unreported: [], changesAfterMs: Number.POSITIVE_INFINITY },
+  work: { items: 0, queues: [], unreported: [], changesAfterMs: Number.POSITIVE_INFINITY },
 };
 
 /** What was decided of the target was not done, and is not told. */

@@ -89,6 +89,7 @@ function queueOf(report: DemandReport, desiredProviders: number, isSettled: bool
       cancelled: Number(counts?.cancelled ?? 0),
       expired: Number(counts?.expired ?? 0),
     },
+    blockedItems: Number(report.blockedItems),
     providers: connectedProviders,
     hasCopy: copy?.isWhole === true && isSettled,
     deficit: Math.max(0, desiredProviders - connectedProviders.length),

@@ -309,14 +309,15 @@ export class World extends Caches {
     const { cached, state } = of;
     const known = new Set(reportedOf(demands, state?.report?.demands, cached));
     const queues = [...known].map((it) => {
-      return { ...this.#queuePod(it, of), maxItems: it.kept?.facts?.maxItems ?? 0 };
+      const { maxItems = 0, maxProviders = 0 } = it.kept?.facts ?? {};
+      return { ...this.#queuePod(it, of), maxItems, maxProviders };
     });
     const { pending, ended } = observedPod(cached);
     if (pending || ended) return queues;
     // Of those that are not known one is enough: the pod's work may be anything.
     for (const demand of demands.values()) {
       if (known.has(demand) || !doesSelect(demand, cached)) continue;
-      return [...queues, { ...this.#queuePod(demand, of), maxItems: 0 }];
+      return [...queues, { ...this.#queuePod(demand, of), maxItems: 0, maxProviders: 0 }];
     }
     return queues;
   }

@@ -105,10 +105,12 @@ function scalingOf(
   observed: ObservedCapability,
   nowMs: number,
 ): ScalingOutcome | undefined {
-  const scale = read.ok ? read.resource.spec.scale : undefined;
+  if (!read.ok) return undefined;
+  const { scale, maxDemands } = read.resource.spec;
   if (scale === undefined) return undefined;
   return decideScaling({
     scale,
+    maxDemands,
     observed: observed.scaling,
     pods: observed.pods,
     memory: observed.memory,
@@ -180,7 +182,7 @@ function withoutPods(
 const scaledToZero: Judgement = {
   status: "True",
   reason: "ScaledToZero",
-  message: "There is no work, so no pods run. New items start them.",
+  message: "There is no work that a pod could get, so no pods run. New work starts them.",
 };
 
 const startingPods: Judgement = {

@@ -36,6 +36,8 @@ export interface ItemCounts {
 /** What a sidecar says of its queue of one Demand. */
 export interface QueueReport {
   readonly items: ItemCounts;
+  /** Ready items that cannot be leased now: the queue is paused, or their ordering key is busy. */
+  readonly blockedItems: number;
   /** How long the oldest ready item is ready; absent when none is. */
   readonly oldestReadyMs?: number;
   /** Node ids of the connected providers. */

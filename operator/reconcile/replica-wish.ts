@@ -1,8 +1,8 @@
 /**
  * How many replicas the work justifies, and how far down that is followed.
  *
- * Up at once, in one step. Down to the highest wish of the last
- * `stabilization`, so that a short gap in the work removes nobody; to `minReplicas` only after
+ * Up in one step, but never beyond the replicas that can get work. Down to the highest wish of the
+ * last `stabilization`, so that a short gap in the work removes nobody; to `minReplicas` only after
  * `idleAfter` without work. Unknown work counts as work, and as a wish for what stands.
  * Source: Kubernetes, HorizontalPodAutoscaler, "Stabilization window".
  */
@@ -32,6 +32,8 @@ export interface WishMemory {
 export interface WishInput {
   /** Ready and leased items that are known. */
   readonly items: number;
+  /** Replicas that can get some of these items. */
+  readonly usable: number;
   /** Some queues are not known. */
   readonly unknown: boolean;
   /** Replicas that the target asks for now. */
@@ -45,6 +47,8 @@ export interface ReplicaWish {
   readonly desired: number;
   /** Fewer would do, but not all queues are known. */
   readonly heldByUnknown: boolean;
+  /** The items call for more replicas, but those would get no work. */
+  readonly isLimited: boolean;
   /** ms from now; Infinity: only a change of the work does. */
   readonly changesAfterMs: number;
 }
@@ -68,16 +72,16 @@ export function nextWish(
   input: WishInput,
   { memory, nowMs }: { readonly memory: WishMemory; readonly nowMs: number },
 ): ReplicaWish {
-  const { items, unknown, current } = input;
+  const { items, usable, unknown, current } = input;
   const windowMs = durationMs(scale.stabilization);
   const workedAtMs = items > 0 || unknown ? nowMs : memory.workedAtMs;
   const idleAtMs = workedAtMs + durationMs(scale.idleAfter);
   const idle = nowMs >= idleAtMs;
   const atLeast = idle ? scale.minReplicas : Math.max(scale.minReplicas, 1);
   const asked = Math.min(Math.ceil(items / scale.itemsPerReplica), scale.maxReplicas);
-  // From 0 only work (or minReplicas) raises it.
-  const floor = current === 0 && items === 0 ? scale.minReplicas : atLeast;
-  const replicas = Math.min(Math.max(asked, floor), scale.maxReplicas);
+  // From 0 only work that a replica can get (or minReplicas) raises it.
+  const floor = current === 0 && usable === 0 ? scale.minReplicas : atLeast;
+  const replicas = Math.min(Math.max(Math.min(asked, usable), floor), scale.maxReplicas);
   const wished = unknown ? Math.max(replicas, Math.min(current, scale.maxReplicas)) : replicas;
   const wishes = withWish(memory.wishes, { atMs: nowMs, replicas: wished }, nowMs - windowMs);
   const highest = wishes[0]?.replicas ?? replicas;
@@ -90,6 +94,7 @@ export function nextWish(
     memory: { wishes, workedAtMs },
     desired,
     heldByUnknown: unknown && replicas < current,
+    isLimited: replicas < asked,
     changesAfterMs: Math.min(...expiries),
   };
 }

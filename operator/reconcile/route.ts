@@ -64,12 +64,27 @@ export interface QueuePod extends SelectedPod<QueueReport> {
   readonly goneAtMs?: number;
   /** Items that the Demand lets one queue hold. */
   readonly maxItems: number;
+  /** Providers that the Demand lets one queue admit. */
+  readonly maxProviders: number;
+}
+
+/** The work of one queue that has reported. */
+export interface QueueWork {
+  /** Ready and leased items, or 0 if all of them are blocked. */
+  readonly items: number;
+  /** Those that are not blocked, and so could be worked on at the same time. */
+  readonly unblockedItems: number;
+  readonly maxProviders: number;
+  /** Node ids of the connected providers. A provider's node id is the uid of its pod. */
+  readonly providers: readonly string[];
 }
 
 /** The work of a route, as far as it is known. */
 export interface RouteWork {
-  /** Ready and leased items that were reported. */
+  /** The sum of the items of `queues`. */
   readonly items: number;
+  /** Every running queue that has reported, also the empty ones. */
+  readonly queues: readonly QueueWork[];
   /** Pods whose queue is not known, by name: their work may be anything. */
   readonly unreported: readonly string[];
   /** When time alone makes a pod known to be gone, ms from now; Infinity: never. */
@@ -85,14 +100,17 @@ export const goneAfterMs = 60_000;
  * counts with what it said last. No pod counts for more than its queue may hold.
  */
 export function workOfRoute(pods: readonly QueuePod[], nowMs: number): RouteWork {
-  let items = 0;
+  const queues: QueueWork[] = [];
   let changesAfterMs = Number.POSITIVE_INFINITY;
   const unreported = new Set<string>();
-  for (const { pod, report, goneAtMs, maxItems } of pods) {
+  for (const { pod, report, goneAtMs, maxItems, maxProviders } of pods) {
     const queue = report?.part;
     if (queue !== undefined) {
+      if (goneAtMs !== undefined || pod.ended) continue;
       const { ready, leased } = queue.items;
-      if (goneAtMs === undefined && !pod.ended) items += Math.min(ready + leased, maxItems);
+      const unblockedItems = Math.min(Math.max(0, ready - queue.blockedItems) + leased, maxItems);
+      const items = unblockedItems === 0 ? 0 : Math.min(ready + leased, maxItems);
+      queues.push({ items, unblockedItems, maxProviders, providers: queue.providers });
       continue;
     }
     if (pod.pending || pod.ended) continue;
@@ -101,5 +119,6 @@ export function workOfRoute(pods: readonly QueuePod[], nowMs: number): RouteWork
     unreported.add(pod.name);
     changesAfterMs = Math.min(changesAfterMs, leftMs ?? Number.POSITIVE_INFINITY);
   }
-  return { items, unreported: [...unreported].sort(), changesAfterMs };
+  const items = queues.reduce((sum, queue) => sum + queue.items, 0);
+  return { items, queues, unreported: [...unreported].sort(), changesAfterMs };
 }

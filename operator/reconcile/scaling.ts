@@ -12,6 +12,7 @@ import {
 } from "./replica-wish.ts";
 import type { RouteWork } from "./route.ts";
 import { noScaleIn, type ScaleInMemory, type ScaleInStep, scaleInStep } from "./scale-in.ts";
+import { usableReplicas } from "./usable-replicas.ts";
 
 /** The target's subresource `scale`, as it was read last. */
 export type ScaleTarget =
@@ -62,6 +63,8 @@ export interface ScalingOutcome {
 /** The whole input of one decision. */
 export interface ScalingInput {
   readonly scale: ScaleSpec;
+  /** Queues that one worker joins at most. */
+  readonly maxDemands: number;
   readonly observed: ObservedScaling;
   readonly pods: readonly SelectedPod<PoolReport>[];
   readonly memory: ScaleMemory | undefined;
@@ -91,10 +94,16 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
   const own = input.pods.filter(({ pod }) => target.podUids.has(pod.uid));
   const idleSinceMs =
     previous?.idleSince === undefined ? undefined : Date.parse(previous.idleSince);
+  const usable = usableReplicas(observed.work.queues, {
+    itemsPerReplica: scale.itemsPerReplica,
+    maxDemands: input.maxDemands,
+    podUids: new Set(input.pods.map(({ pod }) => pod.uid)),
+  });
   const wish = nextWish(
     scale,
     {
       items: observed.work.items,
+      usable,
       unknown: observed.work.unreported.length > 0,
       current: target.replicas,
     },
@@ -173,6 +182,13 @@ function marks(own: readonly SelectedPod<PoolReport>[], { marked }: ScaleInStep)
   });
 }
 
+const scalingLimited: Judgement = {
+  status: "False",
+  reason: "ScalingLimited",
+  message:
+    "Items wait, but more replicas would get none of them. Raise maxProviders of the Demand, unless the items wait for their ordering keys or the Demand is paused.",
+};
+
 function progressOf(
   { observed }: ScalingInput,
   { wish, step, target }: Decided,
@@ -183,7 +199,9 @@ function progressOf(
     const message = `The target is not scaled down until these pods have reported: ${names}${rest}.`;
     return { status: "True", reason: "ReportsMissing", message };
   }
-  if (wish.desired === target.replicas && step.quiesced.length === 0) return undefined;
+  if (wish.desired === target.replicas && step.quiesced.length === 0) {
+    return wish.isLimited ? scalingLimited : undefined;
+  }
   const way = wish.desired > target.replicas ? "up" : "down";
   return { status: "True", reason: "Scaling", message: `The target is being scaled ${way}.` };
 }

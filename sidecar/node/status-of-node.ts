@@ -36,12 +36,16 @@ export function nodeStatus(node: Node, facts: StatusFacts): NodeStatus {
 }
 
 function demandStatus(host: DemandHost): DemandStatus {
-  const { name, counts, oldestReadyMs, pendingItems, pendingBytes, providers } = host.snapshot();
+  const { name, counts, blockedItems, oldestReadyMs, pendingItems, pendingBytes, providers } =
+    host.snapshot();
   const { maxItems, maxBytes } = host.queueBounds;
   const fill = Math.max(pendingItems / maxItems, pendingBytes / maxBytes);
   const { copy } = host;
   return {
-    ...{ name, counts, oldestReadyMs },
+    name,
+    counts,
+    blockedItems,
+    oldestReadyMs,
     ...(copy !== undefined && { copy }),
     queuedBytes: pendingBytes,
     fillPermille: Math.min(1_000, Math.round(fill * 1_000)),

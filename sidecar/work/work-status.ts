@@ -20,6 +20,8 @@ export interface DemandStatus {
     readonly cancelled: number;
     readonly expired: number;
   };
+  /** Ready items that cannot be leased now: the queue is paused, or their ordering key is busy. */
+  readonly blockedItems: number;
   /** Age of the oldest ready item, ms; 0 when none is ready. */
   readonly oldestReadyMs: number;
   readonly queuedBytes: number;

@@ -16,7 +16,8 @@ import { Uploads } from "./uploads.ts";
 import { openWebEntry } from "./web-entry.ts";
 
 const namespace = "scaled";
-const maxReplicas = 4;
+/** The Demand's `maxProviders`. It is lower than `maxReplicas`, so it limits the replicas. */
+const maxProviders = 4;
 /** Uploads at once that justify all replicas, and those of a quiet time. */
 const load = { high: 6, low: 1 } as const;
 const stepMs = 90_000;
@@ -31,11 +32,13 @@ beforeAll(async () => {
   const scale = {
     targetRef: { kind: "Deployment", name: "worker" },
     minReplicas: 0,
-    maxReplicas,
+    maxReplicas: 20,
     itemsPerReplica: 1,
     idleAfter: "5s",
     stabilization: "2s",
   };
+  const limit = JSON.stringify({ spec: { maxProviders } });
+  kubectl(["-n", namespace, "patch", "demand", "thumbnails", "--type=merge", "-p", limit]);
   const patch = JSON.stringify({ spec: { scale } });
   kubectl(["-n", namespace, "patch", "capability", "thumbnails", "--type=merge", "-p", patch]);
   const url = openWebEntry(namespace);
@@ -72,9 +75,9 @@ test("without work there are no workers", { timeout: 2 * stepMs }, async () => {
   await reaches((now) => now === 0, "no replicas");
 });
 
-test("work brings them back, as many as it justifies", { timeout: 2 * stepMs }, async () => {
+test("work brings them back, as many as the queues admit", { timeout: 2 * stepMs }, async () => {
   uploads.setAtOnce(load.high);
-  await reaches((now) => now === maxReplicas, "all replicas");
+  await reaches((now) => now === maxProviders, "all replicas");
 });
 
 test("an operator that is started again takes nobody away", { timeout: 300_000 }, async () => {
@@ -97,7 +100,7 @@ test("each time that there is less work, some go; all work is done", {
     // The work goes on meanwhile.
     await eventually(() => uploads.ended > ended, { timeoutMs: stepMs });
     uploads.setAtOnce(load.high);
-    await reaches((now) => now === maxReplicas, "all replicas again");
+    await reaches((now) => now === maxProviders, "all replicas again");
   }
 });
 

@@ -17,6 +17,7 @@ export function demandStatus(
   return {
     name: "jobs",
     counts: { ...noItems, ...counts },
+    blockedItems: 0,
     oldestReadyMs: 0,
     queuedBytes: 0,
     fillPermille: 0,

@@ -141,6 +141,7 @@ function demandReport(demand: DemandStatus) {
       expired: BigInt(counts.expired),
     },
     ...(counts.ready === 0 ? {} : { oldestReady: durationOf(oldestReadyMs) }),
+    blockedItems: BigInt(demand.blockedItems),
     queuedBytes: BigInt(demand.queuedBytes),
     fillPermille: demand.fillPermille,
     connectedProviders: connectedProviders.slice(0, 1_000),
@@ -186,10 +187,11 @@ function urgentOf(
     return resource === undefined ? "" : `${resource.uid} ${String(resource.generation)}`;
   };
   return JSON.stringify([
-    status.demands.map(({ name, counts, connectedProviders, copy }) => [
+    status.demands.map(({ name, counts, blockedItems, connectedProviders, copy }) => [
       objectOf("Demand", name),
       [copy?.nodeId, copy?.isWhole],
       Object.values(counts).map((count) => count > 0),
+      counts.ready + counts.leased > blockedItems,
       connectedProviders.toSorted(),
     ]),
     status.capabilities.map(({ name, running, slots, credit, joinedNodes, notDelivering }) => [

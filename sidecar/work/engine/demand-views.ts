@@ -19,6 +19,7 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
     counts: store.counts(),
     pendingItems: store.pendingItems,
     pendingBytes: store.pendingBytes,
+    blockedItems: store.counts().ready - (state.paused ? 0 : store.ready.grantable),
     waiters,
     oldestReadyMs: oldestSinceMs === undefined ? 0 : Math.max(0, nowMs - oldestSinceMs),
     desiredProviders: options.desiredProviders,

@@ -63,6 +63,8 @@ export interface DemandSnapshot {
   /** Ready, delayed and leased items and the bytes of their requests. */
   readonly pendingItems: number;
   readonly pendingBytes: number;
+  /** Ready items that cannot be leased now: the queue is paused, or their ordering key is busy. */
+  readonly blockedItems: number;
   /** Adds that wait for room. */
   readonly waiters: number;
   /** How long the oldest ready item has been ready; 0 when none is. */

@@ -270,6 +270,16 @@ const scaling: readonly Situation[] = [
     made: "pods",
   },
   {
+    name: "scaling-limited",
+    what: "Items wait, and the target is not scaled up, because more workers would get none.",
+    says: { condition: "Progressing=False ScalingLimited" },
+    next: "Raise `maxProviders` of the Demand. If the items share few ordering keys, use more keys.",
+    made: {
+      file: "test/unit/operator/reconcile/capability.test.ts",
+      test: "grows no further than the queues admit providers, and says so",
+    },
+  },
+  {
     name: "unheard",
     what: "The target is not scaled down, because a queue has not reported yet.",
     says: { condition: "Progressing=True ReportsMissing" },

@@ -49,6 +49,7 @@ test("what is asked of all at once is there without reading", () => {
     contractMap,
     scaleTarget: undefined,
     desiredProviders: 1,
+    maxProviders: 10,
     maxItems: 10_000,
   });
   expect(cachedCapability(scaled).kept?.facts).toMatchObject({

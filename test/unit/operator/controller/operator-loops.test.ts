@@ -211,6 +211,26 @@ describe("a Capability that scales", () => {
     }
   });
 
+  test("starts as many pods as the Demand's maxProviders admits", async () => {
+    const demand = shopDemand("thumbnails", (it) => {
+      it.spec.maxProviders = 3;
+    });
+    const { uid = "" } = rig.server.put(demands, demand).metadata;
+    const web = rig.server.put(pods, shopPod("web-0")).metadata.uid ?? "";
+    const queue = { demands: [{ resource: { uid, generation: 1n }, counts: { ready: 500n } }] };
+    rig.sidecars.reports(web, uid, create(ReportSchema, queue));
+    const none = { metadata: { name: "scale" }, spec: { replicas: 0 }, status: { replicas: 0 } };
+    rig.server.put(target, none);
+    rig.server.put(shopPaths.capabilities, scaler());
+    await rig.lead();
+    const written = () =>
+      rig.server.requests.find(
+        ({ method, url }) => method === "PATCH" && url.includes("worker/scale"),
+      );
+    await rig.until(() => written() !== undefined, "the replicas");
+    expect(written()?.body).toMatchObject({ spec: { replicas: 3 } });
+  });
+
   test("leaves no pod marked to be removed first when it goes, also when a first try fails", async () => {
     putTarget();
     rig.server.put(shopPaths.capabilities, scaler());

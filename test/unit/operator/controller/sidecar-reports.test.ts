@@ -44,6 +44,7 @@ describe("what a sidecar says", () => {
         {
           resource: { uid },
           counts: { ready: 2n, leased: 1n, dead: 5n },
+          blockedItems: 1n,
           connectedProviders: ["p1"],
           oldestReady: durationFromMs(1_500),
         },
@@ -57,6 +58,7 @@ describe("what a sidecar says", () => {
       multicast: { finding: "some", heard: 1, known: 2 },
       part: {
         items: { ready: 2, delayed: 0, leased: 1, done: 0, dead: 5, cancelled: 0, expired: 0 },
+        blockedItems: 1,
         providers: ["p1"],
         deficit: 2,
         hasCopy: false,

@@ -4,13 +4,16 @@ import {
   type ObservedCapability,
   reconcileCapability,
   type ScaleTarget,
+  workOfRoute,
 } from "../../../../operator/reconcile/index.ts";
 import type { MulticastSeen } from "../../../../operator/reconcile/observed.ts";
 import type { CapabilityStatus } from "../../../../resources/index.ts";
 import type { Json } from "../../../support/manifests.ts";
 import {
+  items,
   pod,
   pool,
+  queue,
   report,
   reporting,
   startMs,
@@ -18,7 +21,26 @@ import {
 } from "../../../support/reconcile-rig.ts";
 
 const nowMs = startMs + 60_000;
-const idle = { items: 0, unreported: [], changesAfterMs: Number.POSITIVE_INFINITY };
+
+/** The work of queues with so many ready items. */
+function workOf(...queues: readonly SomeQueue[]) {
+  const pods = queues.map(({ ready, leased = 0, maxProviders = 10, ...rest }, index) => ({
+    ...reporting(`web-${index}`, queue({ items: items({ ready, leased }), ...rest })),
+    maxItems: 10_000,
+    maxProviders,
+  }));
+  return workOfRoute(pods, nowMs);
+}
+
+interface SomeQueue {
+  readonly ready: number;
+  readonly leased?: number;
+  readonly blockedItems?: number;
+  readonly maxProviders?: number;
+  readonly providers?: readonly string[];
+}
+
+const idle = workOf();
 
 function observed(change: Partial<ObservedCapability> = {}): ObservedCapability {
   return {
@@ -135,7 +157,7 @@ describe("the conditions of a Capability", () => {
 describe("the scale target of a Capability", () => {
   test("is raised at once, on the version that was read", () => {
     const { actions, events, status } = scaled({
-      work: { ...idle, items: 25 },
+      work: workOf({ ready: 25 }),
       target: target(1, []),
     });
     expect(actions).toContainEqual({ type: "scale", replicas: 3, resourceVersion: "11" });
@@ -150,9 +172,52 @@ describe("the scale target of a Capability", () => {
     expect(verdicts(status)["Progressing"]).toBe("True/Scaling");
   });
 
+  const large = storedCapability((it) => {
+    withScale(it);
+    it.spec.scale.maxReplicas = 1_000;
+  });
+  const backlog = { ready: 1_000 };
+  const times = (count: number, it: SomeQueue) => Array.from({ length: count }, () => it);
+  const strangers = (count: number) => Array.from({ length: count }, (_, at) => `other-${at}`);
+
+  test.each<[string, number, readonly SomeQueue[]]>([
+    ["a backlog whose queue admits enough providers", 100, [{ ...backlog, maxProviders: 200 }]],
+    ["a backlog whose queue admits 10", 10, [backlog]],
+    ["two queues, which the same workers fill", 10, times(2, backlog)],
+    ["two Demands with different limits", 30, [backlog, { ...backlog, maxProviders: 30 }]],
+    ["three times as many queues as a worker joins", 30, times(24, backlog)],
+    ["one backlog among many empty queues", 10, [backlog, ...times(23, { ready: 0 })]],
+    ["an empty queue with a high limit", 10, [backlog, backlog, { ready: 0, maxProviders: 900 }]],
+    ["a few items in a queue with a high limit", 11, [backlog, { ready: 3, maxProviders: 900 }]],
+    ["one item in each of several queues", 1, times(8, { ready: 1 })],
+    ["a queue that other Capabilities serve too", 4, [{ ...backlog, providers: strangers(6) }]],
+    ["a queue that other Capabilities fill", 0, [{ ...backlog, providers: strangers(10) }]],
+    ["a backlog of three ordering keys", 3, [{ ...backlog, leased: 1, blockedItems: 998 }]],
+    ["a paused queue", 0, [{ ...backlog, blockedItems: 1_000 }]],
+  ])("for %s goes from 0 to %d in one step", (_, replicas, queues) => {
+    const scaling = { work: workOf(...queues), target: target(0, []) };
+    const { actions } = reconcileCapability(large, observed({ scaling }), nowMs);
+    const written = actions.flatMap((it) => (it.type === "scale" ? [it.replicas] : []));
+    expect(written).toEqual(replicas === 0 ? [] : [replicas]);
+  });
+
+  test("grows no further than the queues admit providers, and says so", () => {
+    const names = ["a", "b", "c"];
+    const pods = names.map((name) => reporting(name, pool({ running: 1 })));
+    const providers = pods.map((it) => it.pod.uid);
+    const after = (maxProviders: number) => {
+      const work = workOf({ ...backlog, providers, maxProviders });
+      const scaling = { work, target: target(3, names) };
+      const { status } = reconcileCapability(large, observed({ scaling, pods }), nowMs);
+      return [status.scale?.desiredReplicas, verdicts(status)["Progressing"]];
+    };
+    expect(after(3)).toEqual([3, "False/ScalingLimited"]);
+    expect(after(20)).toEqual([20, "True/Scaling"]);
+  });
+
   test("at zero for lack of work is ready, and not until its first pod comes when there is work", () => {
-    const judged = (items: number, replicas: number) => {
-      const work = { ...idle, items };
+    const judged = (ready: number, replicas: number) => {
+      const work = workOf({ ready });
       return verdicts(scaled({ work, target: target(replicas, []) }).status);
     };
     expect(judged(0, 0)).toMatchObject({

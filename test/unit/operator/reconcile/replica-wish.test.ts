@@ -17,12 +17,13 @@ const scale: ScaleSpec = {
   stabilization: "1m",
 };
 
-type Step = WishInput & { readonly atMs: number };
+/** Every item can have a replica of its own. */
+type Step = Omit<WishInput, "usable"> & { readonly atMs: number };
 
 function wishes(steps: readonly Step[], spec = scale): ReplicaWish[] {
   let memory = firstMemory(steps[0]?.current ?? 0, undefined, 0);
   return steps.map((step) => {
-    const wish = nextWish(spec, step, { memory, nowMs: step.atMs });
+    const wish = nextWish(spec, { ...step, usable: step.items }, { memory, nowMs: step.atMs });
     memory = wish.memory;
     return wish;
   });
@@ -132,7 +133,7 @@ describe("the wish for replicas", () => {
     const memory = firstMemory(1, 0, 290_000);
     const wish = nextWish(
       scale,
-      { current: 1, items: 0, unknown: false },
+      { current: 1, items: 0, usable: 0, unknown: false },
       { memory, nowMs: 350_000 },
     );
     expect(wish.desired).toBe(0);
@@ -160,7 +161,7 @@ describe("the wish for replicas", () => {
           const recent = history.filter(({ atMs }) => atMs > nowMs - 60_000);
           const highest = Math.max(...recent.map((it) => it.replicas));
           const expected = replicas > current ? replicas : Math.min(current, highest);
-          const input = { items, unknown: false, current };
+          const input = { items, usable: items, unknown: false, current };
           const wish = nextWish(scale, input, { memory, nowMs });
           expect(wish.desired).toBe(expected);
           expect(wish.memory.wishes.length).toBeLessThanOrEqual(scale.maxReplicas + 1);

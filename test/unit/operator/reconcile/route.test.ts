@@ -68,26 +68,30 @@ describe("who scales a route", () => {
 });
 
 describe("the work of a route", () => {
-  const maxItems = 100;
+  const limits = { maxItems: 100, maxProviders: 10 };
   const busy: QueuePod = {
     ...reporting("a", queue({ items: items({ ready: 3, leased: 2, delayed: 9, dead: 1 }) })),
-    maxItems,
+    ...limits,
   };
   const nowMs = startMs + 100_000;
 
   test("is what is ready or leased", () => {
     const work = workOfRoute([busy], nowMs);
-    expect(work).toEqual({ items: 5, unreported: [], changesAfterMs: Number.POSITIVE_INFINITY });
+    expect(work).toMatchObject({
+      items: 5,
+      unreported: [],
+      changesAfterMs: Number.POSITIVE_INFINITY,
+    });
   });
 
   test("of a sidecar that went silent is what it said last", () => {
     const away = reporting("a", queue({ items: items({ ready: 3 }) }), { connected: false });
-    expect(workOfRoute([{ ...away, maxItems }], nowMs).items).toBe(3);
+    expect(workOfRoute([{ ...away, ...limits }], nowMs).items).toBe(3);
   });
 
   test("of a pod that claims more than its queue may hold is what the queue may hold", () => {
     const liar = reporting("b", queue({ items: items({ ready: 9_000, leased: 9_000 }) }));
-    expect(workOfRoute([busy, { ...liar, maxItems }], nowMs).items).toBe(105);
+    expect(workOfRoute([busy, { ...liar, ...limits }], nowMs).items).toBe(105);
   });
 
   test("of a pod that is gone after it reported is nothing", () => {
@@ -98,35 +102,35 @@ describe("the work of a route", () => {
   });
 
   const table: { readonly what: string; readonly it: QueuePod; readonly unknown: boolean }[] = [
-    { what: "that never reported", it: { pod: pod("b"), maxItems }, unknown: true },
+    { what: "that never reported", it: { pod: pod("b"), ...limits }, unknown: true },
     {
       what: "that reported, but not of this Demand",
       it: {
         pod: pod("b"),
         report: { receivedAtMs: nowMs, connected: true, quiesced: false },
-        maxItems,
+        ...limits,
       },
       unknown: true,
     },
     {
       what: "that never reported and is gone for 59 s",
-      it: { pod: pod("b"), goneAtMs: nowMs - 59_999, maxItems },
+      it: { pod: pod("b"), goneAtMs: nowMs - 59_999, ...limits },
       unknown: true,
     },
     {
       what: "that never reported and is gone for 60 s",
-      it: { pod: pod("b"), goneAtMs: nowMs - 60_000, maxItems },
+      it: { pod: pod("b"), goneAtMs: nowMs - 60_000, ...limits },
       unknown: false,
     },
-    { what: "that never ran", it: { pod: pod("b", { pending: true }), maxItems }, unknown: false },
-    { what: "that ended", it: { pod: pod("b", { ended: true }), maxItems }, unknown: false },
+    { what: "that never ran", it: { pod: pod("b", { pending: true }), ...limits }, unknown: false },
+    { what: "that ended", it: { pod: pod("b", { ended: true }), ...limits }, unknown: false },
   ];
   test.each(table)("of a pod $what is unknown: $unknown", ({ it, unknown }) => {
     expect(workOfRoute([it, busy], nowMs).unreported).toEqual(unknown ? ["b"] : []);
   });
 
   test("says when a pod that is gone stops being unknown", () => {
-    const gone = { pod: pod("b"), goneAtMs: nowMs - 20_000, maxItems };
+    const gone = { pod: pod("b"), goneAtMs: nowMs - 20_000, ...limits };
     expect(workOfRoute([gone], nowMs).changesAfterMs).toBe(40_000);
   });
 });

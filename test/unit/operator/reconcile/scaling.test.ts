@@ -164,6 +164,7 @@ class SmallCluster {
       (it): QueuePod => ({
         pod: pod(it.name),
         maxItems: 10_000,
+        maxProviders: 10,
         ...(it.reported === undefined ? {} : { report: it.reported }),
       }),
     );

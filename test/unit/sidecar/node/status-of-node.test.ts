@@ -59,6 +59,15 @@ describe("a look at a node", () => {
     });
   });
 
+  it("finds the items that wait for their ordering key", async () => {
+    const { cluster, producer } = await pair();
+    for (const orderingKey of ["a", "a", "a", "b"]) {
+      await cluster.add(producer, "echo", { orderingKey });
+    }
+    const [demand] = nodeStatus(producer.node, facts()).demands;
+    expect(demand).toMatchObject({ counts: { ready: 4 }, blockedItems: 2 });
+  });
+
   it("finds its capabilities: what runs, what may come, where it joined, how long it rests", async () => {
     const { cluster, producer, provider } = await pair();
     await cluster.add(producer, "echo");

@@ -67,6 +67,15 @@ describe("reports", () => {
     expect(told(2n, 1_000)?.demands[0]?.resource?.generation).toBe(2n);
   });
 
+  it("tell at once that blocked items can be leased again", () => {
+    const blocked = (nowMs: number) => {
+      const blockedItems = nowMs < 3_000 ? 5 : 0;
+      return nodeStatus({ demands: [{ ...demandStatus({ ready: 5 }), blockedItems }] });
+    };
+    expect(reportsOf(blocked, 6_000)).toHaveLength(2);
+    expect(reportOf(blocked(0), resourceOf, none).demands[0]?.blockedItems).toBe(5n);
+  });
+
   it("do not tell of counts that only grow before the interval is over", () => {
     const growing = (nowMs: number) =>
       nodeStatus({ demands: [demandStatus({ ready: 1 + nowMs })] });

@@ -319,6 +319,14 @@ describe("views", () => {
   });
 });
 
+test("every ready item of a paused queue counts as blocked", () => {
+  const rig = new DemandRig();
+  rig.add();
+  expect(rig.queue.snapshot(rig.nowMs).blockedItems).toBe(0);
+  rig.handle({ type: "pause" });
+  expect(rig.queue.snapshot(rig.nowMs).blockedItems).toBe(1);
+});
+
 test("extra calls of advance are harmless", () => {
   const rig = new DemandRig();
   rig.provider("worker-0", 1);
