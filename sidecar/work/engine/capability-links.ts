@@ -73,6 +73,7 @@ export function dropLink(state: CapabilityState, link: PoolLink): void {
   state.links.delete(link.link);
   if (target.link === link) target.link = undefined;
   for (const lease of [...target.leases.values()]) {
+    lease.wasDisconnected = true;
     if (lease.phase !== "parked") continue;
     state.unpark(lease);
     state.book.forget(lease);

@@ -17,7 +17,7 @@ import {
   type Target,
   RememberedVerbs,
 } from "./held-lease.ts";
-import { countLapse, type Lapses, staleOf } from "./lapsed-lease.ts";
+import { countLapse, type Lapses, staleOf, wasTooSlow } from "./lapsed-lease.ts";
 import { credit, maxNamed, toDemand } from "./messages.ts";
 import type { CapabilityComponents } from "./ports.ts";
 import { PullLine } from "./pull-line.ts";
@@ -191,7 +191,7 @@ export class CapabilityState {
     this.book.setPhase(lease, "ended");
     lease.endReason = end.reason;
     lease.endDetail = end.detail;
-    if (end.reason === "LEASE_LOST" && !lease.renewed && !lease.resultRefused) {
+    if (end.reason === "LEASE_LOST" && wasTooSlow(lease, this.options.verbTimeoutMs, nowMs)) {
       this.lapses = countLapse(this.lapses, lease.target.leaseDurationMs, nowMs);
     }
     this.book.look(lease, nowMs + lease.target.leaseDurationMs);

@@ -43,6 +43,8 @@ export interface HeldLease {
   endDetail: string;
   /** The application sent a result for it that was refused. */
   resultRefused: boolean;
+  /** The connection to its demand was lost while it was held, so heartbeats may not have arrived. */
+  wasDisconnected?: true;
   /** Next time it needs a look; meaning depends on the phase. */
   dueMs: number;
   timerIndex: number;

@@ -10,6 +10,23 @@ export interface Lapses extends Trouble {
   readonly leaseDurationMs: number;
 }
 
+/** A demand that takes longer to confirm a result counts as unresponsive. */
+const confirmationMs = 1_000;
+
+/**
+ * Whether the application is to blame for a lease that ran out. It is not if the demand could not
+ * be reached: then heartbeats renew nothing, and a program that has pulled several items waits for
+ * the confirmation of one result while the other leases run out.
+ */
+export function wasTooSlow(lease: HeldLease, verbTimeoutMs: number, nowMs: number): boolean {
+  if (lease.renewed || lease.resultRefused || lease.wasDisconnected === true) return false;
+  for (const { phase, dueMs } of lease.target.leases.values()) {
+    const sentAtMs = dueMs - verbTimeoutMs;
+    if (phase === "settling" && nowMs - sentAtMs > confirmationMs) return false;
+  }
+  return true;
+}
+
 /** Counts a lease that ran out without a result. */
 export function countLapse(
   before: Lapses | undefined,

@@ -258,6 +258,26 @@ describe("heartbeat", () => {
     expect(rig.snapshot().lostLeases).toBeUndefined();
   });
 
+  test("that runs out because its Demand cannot be reached is not blamed on the worker", () => {
+    const { rig, lease } = working();
+    rig.handle({ type: "sessionDown", nodeId: "web-0" });
+    rig.pass(10_000);
+    rig.verb(lease, { verb: "heartbeat" });
+    rig.pass(5_000);
+    expect(rig.effects).toContainEqual(expect.objectContaining({ type: "leaseEnded", lease }));
+    expect(rig.snapshot()).not.toHaveProperty("lostLeases");
+  });
+
+  test("that runs out while the worker waits for a confirmation is not blamed on it", () => {
+    const { rig, demand, lease } = working();
+    const call = rig.pull();
+    demand.deliver(2);
+    rig.verb(rig.pulled(call)[0]?.lease ?? "", complete);
+    rig.pass(15_000);
+    expect(rig.effects).toContainEqual(expect.objectContaining({ type: "leaseEnded", lease }));
+    expect(rig.snapshot()).not.toHaveProperty("lostLeases");
+  });
+
   test("that runs out after its result was refused tells the refusal, for 5 minutes", () => {
     const { rig, lease } = working();
     const reason = "No valid Picture: field width: expected number (int32).";
