@@ -17,6 +17,8 @@ export const problemCodes = [
   "DEAD_ITEMS_DROPPED",
   /** A Demand was removed, or its selector changed, before all items had ended. */
   "DEMAND_REMOVED",
+  /** Items have idempotency keys or ordering keys, but each pod of the Demand has its own. */
+  "KEYS_NOT_SHARED",
   /** A Demand is paused: nothing is granted. */
   "DEMAND_PAUSED",
   /** The application of a Capability gets no items. The sentence says why. */

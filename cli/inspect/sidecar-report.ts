@@ -47,6 +47,7 @@ const demand = z.object({
   droppedInSeconds: z.number().optional(),
   copy: z.object({ nodeId: z.string(), items: count }).optional(),
   isEnding: z.boolean().default(false),
+  usesKeys: z.boolean().optional(),
   paused: z.boolean().default(false),
 });
 

@@ -92,6 +92,7 @@ export function workStatus(observed: readonly ObservedSidecar[], target: string)
         );
         return [
           ...demandProblems(demand, queues, hasMisfit(demand.name, reports)),
+          ...keyProblems(demand.name, queues.filter(isInForce)),
           // A removed demand redrives nothing.
           ...deadProblems(demand.name, queues.filter(isInForce), target),
         ];
@@ -203,6 +204,17 @@ function demandProblems(
     problems.push(problem("DEMAND_PAUSED", `The Demand ${name} is paused`));
   }
   return problems;
+}
+
+/** A queue knows only its own keys. One queue with keys is enough: the next request may go elsewhere. */
+function keyProblems(name: string, queues: readonly ReportedDemand[]): Problem[] {
+  if (queues.length < 2 || !queues.some(({ usesKeys }) => usesKeys === true)) return [];
+  const text =
+    `Items of the Demand ${name} have idempotency keys or ordering keys, but it has ` +
+    `${queues.length} queues, and a key holds only within one of them. The same key at another ` +
+    "producer adds a second item, which does not wait for the first. Send each key to the same " +
+    "producer every time, or run one producer";
+  return [problem("KEYS_NOT_SHARED", text)];
 }
 
 function removalProblems(name: string, queues: readonly ReportedDemand[]): Problem[] {

@@ -79,6 +79,7 @@ export function demandViewOf(snapshot: DemandSnapshot, contract: WorkContract): 
     ...(lastDead === undefined ? {} : { lastDead: lastDeadViewOf(lastDead) }),
     deadDropped,
     ...(droppedInMs === undefined ? {} : { droppedInSeconds: droppedInMs / 1_000 }),
+    usesKeys: snapshot.usesKeys,
     paused: snapshot.paused,
   };
 }

@@ -178,6 +178,8 @@ export interface DemandView {
   readonly copy?: CopyStatus;
   /** The pod is ending, and another one is to go on with its queue. */
   readonly isEnding?: boolean;
+  /** Items with an idempotency key or ordering key were added in the last 5 minutes. */
+  readonly usesKeys?: boolean;
   readonly paused: boolean;
 }
 

@@ -6,6 +6,7 @@
 import { randomUUID } from "node:crypto";
 import type { AddOptions } from "../../work/work-service.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
+import { retryKeyPrefix } from "../../../runtime/pure/retry-key.ts";
 import { formatDuration } from "../../../runtime/duration.ts";
 import { systemOutcome, type SystemError } from "../outcome.ts";
 import type { WarningListener } from "../warning.ts";
@@ -146,7 +147,7 @@ export class SidecarDemandLink implements DemandLink {
   #addHeaders(options: AddOptions): Record<string, string> {
     const headers: Record<string, string> = {
       "content-type": "application/x-protobuf",
-      "idempotency-key": options.idempotencyKey ?? randomUUID(),
+      "idempotency-key": options.idempotencyKey ?? `${retryKeyPrefix}${randomUUID()}`,
       "spillway-submitter": this.#submitter,
     };
     const optional: readonly (readonly [string, string | undefined])[] = [

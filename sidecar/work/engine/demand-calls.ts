@@ -2,6 +2,7 @@
  * What the application asks of a queue: add, cancel, redrive, and the line of adds that wait for
  * room.
  */
+import { retryKeyPrefix } from "../../../runtime/pure/retry-key.ts";
 import { AddLine, type WaitingAdd } from "./add-line.ts";
 import type { DeadSelection, DemandInput, DemandReply } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
@@ -165,6 +166,8 @@ export class DemandCalls {
     const item = new Item(facts, add.request);
     this.#state.store.add(item, add.askedAtMs + delayMs, nowMs);
     this.#state.counters.added += 1;
+    const hasOwnKey = options.idempotencyKey?.startsWith(retryKeyPrefix) === false;
+    if (hasOwnKey || options.orderingKey !== undefined) this.#state.lastKeyedMs = nowMs;
     this.#replyAdded(add.call, item, true);
   }
 

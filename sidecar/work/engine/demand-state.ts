@@ -69,6 +69,8 @@ export class DemandState {
     lateCompletes: 0,
     malformed: 0,
   };
+  /** When the program last added an item with an idempotency key or ordering key of its own. */
+  lastKeyedMs = -Infinity;
   contract: WorkContract;
   options: DemandOptions;
   paused: boolean;

@@ -4,6 +4,7 @@ import { creditOf } from "./demand-links.ts";
 import type { DemandState } from "./demand-state.ts";
 import type { DemandProvider } from "./item.ts";
 import { lackOfRoom } from "./lack-of-room.ts";
+import { isTold } from "./past-trouble.ts";
 import { progressAge } from "./progress.ts";
 import type { DemandSnapshot, ItemProgress, ProviderSnapshot } from "./snapshot.ts";
 
@@ -33,6 +34,7 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
     ...(lastDead !== undefined && { lastDead }),
     ...(deadDropped !== undefined && { deadDropped }),
     ...(state.removed && { droppedInMs: Math.max(0, state.removedUntilMs - nowMs) }),
+    ...(isTold(state.lastKeyedMs, nowMs) && { usesKeys: true }),
     paused: state.paused,
     draining: state.draining,
     totals: {

@@ -84,6 +84,8 @@ export interface DemandSnapshot {
   readonly deadDropped?: string;
   /** The configuration no longer has the demand, and its items are dropped after this time. */
   readonly droppedInMs?: number;
+  /** Items with an idempotency key or ordering key were added in the last 5 minutes. */
+  readonly usesKeys?: boolean;
   readonly paused: boolean;
   readonly draining: boolean;
   readonly totals: DemandTotals;

@@ -74,6 +74,11 @@ const demandSchema = {
       type: "boolean",
       description: "The pod is shutting down, and another one will continue the queue.",
     },
+    usesKeys: {
+      type: "boolean",
+      description:
+        "Items with an idempotency key or ordering key were added in the last 5 minutes.",
+    },
     paused: { type: "boolean" },
   },
 } as const;

@@ -70,6 +70,10 @@ async function brokenFolder(): Promise<FolderContent> {
   const mistyped = unused("mistyped", (it) => {
     it.spec.selector.matchLabels.app = "web";
   });
+  const keyed = unused("keyed", (it) => {
+    it.spec.contract.response = "images.v1.Unused";
+    it.spec.selector.matchLabels.app = "unshared";
+  });
   const vanished = demandManifest(named("vanished"));
   const huge = tierManifest((it) => {
     named("huge")(it);
@@ -90,6 +94,7 @@ async function brokenFolder(): Promise<FolderContent> {
       "closed.yaml": stringify(closed),
       "selectless.yaml": stringify(selectless),
       "vanished.yaml": stringify(vanished),
+      "keyed.yaml": stringify(demandManifest(keyed)),
       "dropping.yaml": stringify(demandManifest(dropping)),
       "mistyped.yaml": stringify(capabilityManifest(mistyped)),
       "leaves.yaml": stringify(capabilityManifest(unused("leaves"))),
@@ -149,6 +154,14 @@ async function vanish(): Promise<void> {
   );
 }
 
+/** Adds an item to a queue that no worker serves. */
+async function addTo(program: string, demand: string, more: object = {}): Promise<void> {
+  const { socketPath } = up.program(program).sidecar;
+  const headers = { "content-type": "application/x-protobuf", ...more };
+  const path = `/v1/demands/${demand}/items`;
+  await socketCall(socketPath, { method: "POST", path, headers, body: "" });
+}
+
 /** Its sidecar is started again with a certificate that the others do not trust. */
 async function estrange(name: string): Promise<void> {
   const [state = ""] = readdirSync(places.runtimeFolder);
@@ -173,6 +186,7 @@ beforeAll(async () => {
   const mistaken = "apiVersion: spillway.dev/v1alpha1\nkind: Demandd\n";
   writeFileSync(join(places.folder, "mistaken.yaml"), mistaken);
   await crowd();
+  await addTo("unshared-0", "keyed", { "idempotency-key": "order-1" });
   await estrange("stranger-0");
   const hanging = up.sidecarPidOf("hangs-0");
   process.kill(hanging, "SIGSTOP");

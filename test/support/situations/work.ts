@@ -128,6 +128,13 @@ const attempts: readonly Situation[] = [
     made: "folder",
   },
   {
+    name: "keyed",
+    what: "Items have idempotency keys or ordering keys, and the Demand has several pods. A key holds only within one pod's queue, so work may be done twice or out of order.",
+    says: { status: ["KEYS_NOT_SHARED", "a key holds only within one of them"] },
+    next: "Send each key to the same pod every time, or run one pod. If you already do, ignore the warning.",
+    made: "folder",
+  },
+  {
     name: "overflowing",
     what: "The queue is full. New items are refused with `QUEUE_FULL`, or their callers wait.",
     says: {

@@ -131,6 +131,18 @@ test("a pod that is ending says where its items are, and which ones would be los
   expect(told()).toMatch(facts("Start", "Demand thumbs"));
 });
 
+test("keys are a problem only if a Demand has several queues", () => {
+  const codes = (...usesKeys: readonly boolean[]) => {
+    const pods = usesKeys.map((it, at) =>
+      pod(`web-${at}`, { report: report({ demands: [{ ...busyDemand, usesKeys: it }] }) }),
+    );
+    return clusterStatus(observed({ pods })).problemCodes;
+  };
+  expect(codes(true, false)).toEqual(["KEYS_NOT_SHARED"]);
+  expect(codes(true)).toEqual([]);
+  expect(codes(false, false)).toEqual([]);
+});
+
 test("a tier is told as its sidecars say, else as the operator wrote it", () => {
   const table = { name: "carts", entries: 3, capacity: 10, hits: { front: 5 }, misses: 1 };
   const tier = (status: object) =>
