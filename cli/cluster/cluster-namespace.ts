@@ -15,7 +15,7 @@ import {
 import { askPods, maxAsked } from "./ask-pods.ts";
 import { ClusterAccess } from "./cluster-access.ts";
 import { ClusterError } from "./cluster-error.ts";
-import { clusterStatus, type ClusterStatus } from "./cluster-status.ts";
+import { canRespond, clusterStatus, type ClusterStatus } from "./cluster-status.ts";
 import { refuseMissing } from "./namespace-exists.ts";
 import { placeOfPod } from "./pod-place.ts";
 import { isRunning, type Pod, types } from "./resources.ts";
@@ -85,7 +85,7 @@ export class ClusterNamespace {
     ]);
     const found = [demands, capabilities, tiers, pods];
     if (found.every(({ length }) => length === 0)) await this.#refuseMissing();
-    const running = pods.filter(isRunning).slice(0, maxAsked);
+    const running = pods.filter(canRespond).slice(0, maxAsked);
     const { answers, notAsked } = await askPods(running, (pod) => askSidecar(this.#placeOf(pod)));
     return clusterStatus({
       namespace: this.#namespace,

@@ -16,15 +16,17 @@ import {
   withNames,
   workStatus,
 } from "../inspect/index.ts";
-import type {
-  Condition,
-  ReadStored,
-  StoredCapability,
-  StoredDemand,
-  StoredSessionTier,
+import {
+  type Condition,
+  type ReadStored,
+  type Selector,
+  selects,
+  type StoredCapability,
+  type StoredDemand,
+  type StoredSessionTier,
 } from "../../resources/index.ts";
 import type { ClusterError } from "./cluster-error.ts";
-import { isRunning, type Pod } from "./resources.ts";
+import { hasFinished, isOnLostNode, isRunning, type Pod } from "./resources.ts";
 
 /** A pod with a sidecar, and what its sidecar said. */
 export interface ObservedPod {
@@ -50,6 +52,7 @@ export interface PodStatus {
   readonly name: string;
   /** metadata.uid, which is the id of its node. */
   readonly nodeId: string;
+  /** `status.phase`, or `Terminating`. `Unknown` if its node has stopped reporting. */
   readonly phase: string;
   readonly ready: boolean;
   /** Whether its sidecar answered; null: it was not asked. */
@@ -77,10 +80,13 @@ export interface ClusterStatus extends ToldProblems {
 /** Puts the status together. */
 export function clusterStatus(seen: ObservedNamespace): ClusterStatus {
   const names = seen.pods.map(({ pod }) => ({ name: pod.metadata.name, nodeId: uidOf(pod) }));
+  const finished = finishedResources(seen);
   const work = workStatus(
-    seen.pods.flatMap(({ pod, report }) =>
-      report === undefined ? [] : [{ name: pod.metadata.name, nodeId: uidOf(pod), report }],
-    ),
+    seen.pods.flatMap(({ pod, report }) => {
+      if (report === undefined) return [];
+      const shown = withoutIdleWorkers(report, seen.demands, finished.demands);
+      return [{ name: pod.metadata.name, nodeId: uidOf(pod), report: shown }];
+    }),
     `-n ${seen.namespace}`,
   );
   const demands = seen.demands.map((read) => demandOf(read, work.demands, seen.nowEpochMs));
@@ -95,11 +101,56 @@ export function clusterStatus(seen: ObservedNamespace): ClusterStatus {
       ...seen.pods.flatMap((it) => podProblems(it, seen.namespace)),
       ...notAskedProblems(seen),
       ...work.problems.map(({ code, text }) => ({ code, text: withNames(text, names) })),
-      ...demands.flatMap((demand) => conditionProblems("Demand", demand)),
-      ...capabilities.flatMap((capability) => conditionProblems("Capability", capability)),
-      ...tiers.flatMap((tier) => conditionProblems("SessionTier", tier)),
+      ...demands.flatMap((it) => conditionProblems("Demand", it, finished.demands)),
+      ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),
+      ...tiers.flatMap((it) => conditionProblems("SessionTier", it, finished.tiers)),
     ]),
   };
+}
+
+/** Whether it is worth asking the sidecar of a pod. */
+export function canRespond(pod: Pod): boolean {
+  return isRunning(pod) && !isOnLostNode(pod);
+}
+
+/** Names of the resources whose pods have all finished, as those of a Job do. */
+function finishedResources({ pods, demands, capabilities, tiers }: ObservedNamespace) {
+  const namesOf = <Stored extends StoredDemand | StoredCapability | StoredSessionTier>(
+    all: readonly ReadStored<Stored>[],
+    selectorOf: (resource: Stored) => Selector,
+  ): ReadonlySet<string> => {
+    const found = all.filter((read) => {
+      if (!read.ok) return false;
+      const selector = selectorOf(read.resource);
+      const own = pods.filter(({ pod }) => selects(selector, pod.metadata.labels ?? {}));
+      return own.length > 0 && own.every(({ pod }) => hasFinished(pod));
+    });
+    return new Set(found.map(({ resource }) => resource.metadata.name));
+  };
+  return {
+    demands: namesOf(demands, ({ spec }) => spec.selector),
+    capabilities: namesOf(capabilities, ({ spec }) => spec.selector),
+    tiers: namesOf(tiers, ({ spec }) => spec.front.selector),
+  };
+}
+
+/** It is no problem that a worker gets no items when all its producers have finished. */
+function withoutIdleWorkers(
+  report: SidecarReport,
+  demands: ObservedNamespace["demands"],
+  finished: ReadonlySet<string>,
+): SidecarReport {
+  if (!report.ok || finished.size === 0) return report;
+  const capabilities = report.capabilities.map((capability) => {
+    const served = demands.filter((read) => {
+      const { request, response } = read.ok ? read.resource.spec.contract : {};
+      return request === capability.request && response === capability.response;
+    });
+    const isIdle =
+      served.length > 0 && served.every((it) => finished.has(it.resource.metadata.name));
+    return isIdle ? { ...capability, notDelivering: undefined } : capability;
+  });
+  return { ...report, capabilities };
 }
 
 /** As a person reads it. */
@@ -123,11 +174,18 @@ function podStatus(
   return {
     name: pod.metadata.name,
     nodeId: uidOf(pod),
-    phase: pod.status?.phase ?? "Unknown",
+    phase: phaseOf(pod),
     ready: isReady(pod),
     sidecarAnswers: report?.ok ?? null,
     ...(stopping !== "" && { stopping }),
   };
+}
+
+function phaseOf(pod: Pod): string {
+  if (isOnLostNode(pod)) return "Unknown";
+  return pod.metadata.deletionTimestamp === undefined
+    ? (pod.status?.phase ?? "Unknown")
+    : "Terminating";
 }
 
 /** Where the items of a pod are that is ending; empty: it is not, or has none. */
@@ -212,7 +270,14 @@ function tierOf(
 
 function podProblems({ pod, report }: ObservedPod, namespace: string): Problem[] {
   const { name, deletionTimestamp } = pod.metadata;
-  if (deletionTimestamp !== undefined) return [];
+  if (isOnLostNode(pod)) {
+    const node = pod.spec?.nodeName ?? "";
+    const text =
+      `The pod ${name} cannot be reached, because its node ${node} is not ready. ` +
+      `kubectl describe node ${node} shows since when`;
+    return [problem("POD_NOT_RUNNING", text)];
+  }
+  if (deletionTimestamp !== undefined || hasFinished(pod)) return [];
   if (!isRunning(pod)) {
     const phase = pod.status?.phase ?? "Unknown";
     return [problem("POD_NOT_RUNNING", `The pod ${name} is ${phase}${whyNot(pod, namespace)}`)];
@@ -252,7 +317,7 @@ function notAskedProblems({ pods, notAsked }: ObservedNamespace): Problem[] {
       ),
     ];
   }
-  const running = pods.filter(({ pod }) => isRunning(pod));
+  const running = pods.filter(({ pod }) => canRespond(pod));
   const asked = running.filter(({ report }) => report !== undefined).length;
   if (asked === running.length) return [];
   const found = `Only ${asked} of ${running.length} sidecars were asked, so the numbers cover only those`;
@@ -264,16 +329,20 @@ const toldLive: ReadonlySet<string> = new Set([
   ...["ApplicationNotAccepting", "BelowDesired", "NoProviders"],
 ]);
 
-/** Each reason once: a spec that is refused makes several conditions bad. */
+/**
+ * Each reason once: a spec that is refused makes several conditions bad.
+ * @param finished names of resources whose pods have all finished: they lack no pods.
+ */
 export function conditionProblems(
   kind: string,
   { name, live, conditions }: FromResource & { readonly name: string },
+  finished: ReadonlySet<string> = new Set(),
 ): Problem[] {
   if (conditions.length === 0) {
     const unseen = `The ${kind} ${name} has no status, because no operator has read it`;
     return [problem("NO_STATUS", `${unseen}. spillway check says why`)];
   }
-  const told = new Set<string>();
+  const told = new Set<string>(finished.has(name) ? ["NoPods"] : []);
   return conditions.flatMap((condition) => {
     const { reason, message } = condition;
     const wrong = whatIsWrong(condition);

@@ -14,6 +14,8 @@ export type DatedEvent = Pick<Event, "metadata" | "eventTime" | "series">;
 /** A pod. Source: Kubernetes API, `core/v1` Pod. */
 export interface Pod extends ApiObject {
   readonly spec?: {
+    readonly nodeName?: string;
+    readonly restartPolicy?: string;
     readonly initContainers?: readonly {
       readonly name?: string;
       readonly restartPolicy?: string;
@@ -23,7 +25,11 @@ export interface Pod extends ApiObject {
   };
   readonly status?: {
     readonly phase?: string;
-    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
+    readonly conditions?: readonly {
+      readonly type: string;
+      readonly status: string;
+      readonly reason?: string;
+    }[];
     readonly containerStatuses?: readonly ContainerStatus[];
   };
 }
@@ -33,7 +39,10 @@ export interface ContainerStatus {
   readonly name: string;
   readonly ready?: boolean;
   readonly restartCount?: number;
-  readonly state?: { readonly waiting?: { readonly reason?: string } };
+  readonly state?: {
+    readonly waiting?: { readonly reason?: string };
+    readonly terminated?: { readonly exitCode?: number };
+  };
   readonly lastState?: { readonly terminated?: { readonly exitCode?: number } };
 }
 
@@ -130,4 +139,25 @@ export const types = {
 /** Whether a pod runs and is not on its way out. */
 export function isRunning({ metadata, status }: Pod): boolean {
   return status?.phase === "Running" && metadata.deletionTimestamp === undefined;
+}
+
+/** Whether the programs of a pod have finished without an error. Its sidecar may still run. */
+export function hasFinished({ spec, status }: Pod): boolean {
+  if (status?.phase === "Succeeded") return true;
+  const containers = status?.containerStatuses ?? [];
+  if ((spec?.restartPolicy ?? "Always") === "Always" || containers.length === 0) return false;
+  return containers.every(({ state }) => state?.terminated?.exitCode === 0);
+}
+
+/**
+ * Whether the node of a pod has stopped reporting. The phase then stays `Running`, because only the
+ * kubelet changes it. The node controller sets `Ready` to false and leaves the other conditions as
+ * they were, so this needs no permission to read nodes.
+ */
+export function isOnLostNode({ status }: Pod): boolean {
+  if (status?.phase !== "Running") return false;
+  const find = (wanted: string) => status.conditions?.find(({ type }) => type === wanted);
+  const ready = find("Ready");
+  if (ready?.status !== "False" || ready.reason === "ReadinessGatesNotReady") return false;
+  return find("ContainersReady")?.status === "True";
 }

@@ -39,7 +39,7 @@ export const problemCodes = [
   "SIDECAR_SILENT",
   /** A pod that keeps shared sessions is not ready. The sentence says why. */
   "SIDECAR_NOT_READY",
-  /** A pod with a sidecar does not run. */
+  /** A pod with a sidecar does not run, or its node is not ready. A finished pod is no problem. */
   "POD_NOT_RUNNING",
   /** A pod runs, but is not ready. */
   "POD_NOT_READY",

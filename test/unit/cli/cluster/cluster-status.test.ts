@@ -6,7 +6,7 @@ import {
   type ObservedNamespace,
   type ObservedPod,
 } from "../../../../cli/cluster/cluster-status.ts";
-import type { ContainerStatus } from "../../../../cli/cluster/resources.ts";
+import type { ContainerStatus, Pod } from "../../../../cli/cluster/resources.ts";
 import { statusText } from "../../../../cli/inspect/index.ts";
 import {
   type ReadStored,
@@ -141,6 +141,44 @@ test("keys are a problem only if a Demand has several queues", () => {
   expect(codes(true, false)).toEqual(["KEYS_NOT_SHARED"]);
   expect(codes(true)).toEqual([]);
   expect(codes(false, false)).toEqual([]);
+});
+
+test("a finished Job is no problem, nor are its Demand and its idle workers", () => {
+  const idle = { name: "thumber", running: 0, slots: 1, demands: [], notDelivering: "no Demand" };
+  const { request, response } = demandManifest().spec.contract;
+  const codes = (status: Pod["status"]) => {
+    const metadata = { name: "job-0", labels: { app: "web" } };
+    const job = { pod: { metadata, spec: { restartPolicy: "Never" }, status }, report: undefined };
+    const capabilities = [{ ...idle, request, response }];
+    const pods = [job, pod("worker-0", { report: report({ capabilities }) })];
+    const demands = [demand({ conditions: [condition("Ready", "False", "NoPods", "none")] })];
+    const { problemCodes } = clusterStatus(observed({ pods, demands }));
+    return problemCodes.filter((code) => code !== "NOT_ALL_ASKED");
+  };
+  expect(codes({ phase: "Succeeded" })).toEqual([]);
+  // The program has ended, and the sidecar still waits for the last items.
+  const containerStatuses = [{ name: "app", state: { terminated: { exitCode: 0 } } }];
+  expect(codes({ phase: "Running", containerStatuses })).toEqual([]);
+  expect(codes({ phase: "Failed" })).toEqual(["POD_NOT_RUNNING", "NOT_DELIVERING", "CONDITION"]);
+});
+
+test("a pod on a dead node is not called running, and the node is named", () => {
+  const statusOf = (reason?: string, deletionTimestamp?: string) => {
+    const conditions = [
+      { type: "Ready", status: "False", reason },
+      { type: "ContainersReady", status: "True" },
+    ];
+    const lost = {
+      metadata: { name: "web-0", deletionTimestamp },
+      spec: { nodeName: "node-2" },
+      status: { phase: "Running", conditions },
+    };
+    return clusterStatus(observed({ pods: [{ pod: lost, report: undefined }] }));
+  };
+  const expected = { pods: [{ phase: "Unknown" }], problems: [withFacts("web-0", "node-2")] };
+  expect(statusOf()).toMatchObject(expected);
+  expect(statusOf(undefined, "2026-11-21T11:00:00Z"), "once it is evicted").toMatchObject(expected);
+  expect(statusOf("ReadinessGatesNotReady").pods).toMatchObject([{ phase: "Running" }]);
 });
 
 test("a tier is told as its sidecars say, else as the operator wrote it", () => {
