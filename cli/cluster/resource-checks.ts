@@ -1,9 +1,15 @@
 /** What `spillway check` says of Demands, Capabilities and SessionTiers. Pure. */
-import { namespaceFull } from "../../operator/manifests/index.ts";
+import { annotations, namespaceFull } from "../../operator/manifests/index.ts";
 import { type Condition, selects } from "../../resources/index.ts";
 import { bad, type CheckLine, good } from "./check-line.ts";
 import { conditionProblems } from "./cluster-status.ts";
-import { type DatedEvent, isRunning, type OwnResource, type Pod } from "./resources.ts";
+import {
+  type DatedEvent,
+  type Deployment,
+  isRunning,
+  type OwnResource,
+  type Pod,
+} from "./resources.ts";
 
 /** A resource as it was found. */
 export interface FoundResource {
@@ -106,4 +112,47 @@ export function checkQueues(demands: readonly OwnResource[], pods: readonly Pod[
 
 function isOfJob({ metadata }: Pod): boolean {
   return (metadata.ownerReferences ?? []).some(({ kind }) => kind === "Job");
+}
+
+/**
+ * `strategy: Recreate` ends all pods of a Deployment before it starts new ones, so none of them can
+ * take over a queue. That is harmless if the queue is on a claim, or if the Demand has other pods.
+ * @returns a line if a rollout would lose the items of a Demand; else none.
+ */
+export function checkRollouts(
+  demands: readonly OwnResource[],
+  deployments: readonly Deployment[],
+  pods: readonly Pod[],
+): CheckLine[] {
+  const recreated = deployments.filter(({ spec }) => spec?.strategy?.type === "Recreate");
+  const found = recreated.flatMap((deployment) =>
+    demands
+      .filter((demand) => losesItems(deployment, demand, pods))
+      .map(({ metadata: { namespace = "", name } }) => {
+        return `${namespace}/${deployment.metadata.name} (Demand ${name})`;
+      }),
+  );
+  if (found.length === 0) return [];
+  const text =
+    "lose unfinished items, because strategy: Recreate ends all pods of these Deployments at " +
+    `once: ${found.slice(0, maxTold).join(", ")}. Use RollingUpdate, or put the queue on a ` +
+    "claim. See docs/queues.md.";
+  return [bad("rollouts", text)];
+}
+
+function losesItems(deployment: Deployment, demand: OwnResource, pods: readonly Pod[]): boolean {
+  const { namespace, name } = deployment.metadata;
+  const template = deployment.spec?.template?.metadata;
+  const { selector, queue } = demand.spec ?? {};
+  if (selector === undefined || demand.metadata.namespace !== namespace) return false;
+  if (!selects(selector, template?.labels ?? {})) return false;
+  const hasClaim = template?.annotations?.[annotations.stateVolume] !== undefined;
+  if (queue?.durability === "Disk" && hasClaim) return false;
+  const isSuccessor = (pod: Pod): boolean => {
+    const { labels = {}, ownerReferences = [] } = pod.metadata;
+    const replicaSet = `${name}-${labels["pod-template-hash"] ?? ""}`;
+    const isOwn = ownerReferences.some((owner) => owner.name === replicaSet);
+    return !isOwn && !isOfJob(pod) && isRunning(pod) && selects(selector, labels);
+  };
+  return !pods.some((pod) => pod.metadata.namespace === namespace && isSuccessor(pod));
 }

@@ -46,6 +46,14 @@ export interface ContainerStatus {
   readonly lastState?: { readonly terminated?: { readonly exitCode?: number } };
 }
 
+/** A Deployment, as far as it says how its pods are replaced. */
+export interface Deployment extends ApiObject {
+  readonly spec?: {
+    readonly strategy?: { readonly type?: string };
+    readonly template?: { readonly metadata?: Pick<Pod["metadata"], "labels" | "annotations"> };
+  };
+}
+
 /** A ConfigMap. */
 export interface ConfigMap extends ApiObject {
   readonly data?: Readonly<Record<string, string>>;
@@ -54,7 +62,10 @@ export interface ConfigMap extends ApiObject {
 /** A Demand, Capability or SessionTier, as far as each has the same. */
 export interface OwnResource extends ApiObject {
   /** Of a Demand or Capability. */
-  readonly spec?: { readonly selector?: Selector };
+  readonly spec?: {
+    readonly selector?: Selector;
+    readonly queue?: { readonly durability?: string };
+  };
   readonly status?: { readonly conditions?: readonly Condition[] };
 }
 
@@ -96,6 +107,13 @@ export const types = {
     ...core,
     plural: "configmaps",
     kind: "ConfigMap",
+    namespaced: true,
+  }),
+  deployments: resourceType<Deployment>({
+    group: "apps",
+    version: "v1",
+    plural: "deployments",
+    kind: "Deployment",
     namespaced: true,
   }),
   definitions: resourceType<InstalledDefinition>({

@@ -23,7 +23,7 @@ import {
 import { checkWay, checkWebhook, type FoundInjection, saidOf, wayOf } from "./injection-checks.ts";
 import { checkNamespaces, checkWords } from "./mark-checks.ts";
 import { refuseMissing } from "./namespace-exists.ts";
-import { checkQueues, checkResources, checkRoom } from "./resource-checks.ts";
+import { checkQueues, checkResources, checkRollouts, checkRoom } from "./resource-checks.ts";
 import {
   checkPolicy,
   type ExpectedPolicy,
@@ -196,6 +196,11 @@ async function podChecks(
       checkSidecarVersions({ ...seen, pods: running, operator, command: version }),
       checkWords(pods),
       ...checkQueues(demands ?? [], pods),
+      ...(await allowed("rollouts", async () => {
+        if (demands === undefined || demands.length === 0) return [];
+        const deployments = await access.list(types.deployments, { namespace });
+        return checkRollouts(demands, deployments ?? [], pods);
+      })),
       checkNamespaces(namespaces, saidOf(config).watchNamespaces),
     ];
   });

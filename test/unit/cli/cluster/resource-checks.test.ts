@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import {
   checkQueues,
   checkResources,
+  checkRollouts,
   checkRoom,
   type FoundResource,
 } from "../../../../cli/cluster/resource-checks.ts";
@@ -89,6 +90,40 @@ test("a Demand whose pods all belong to Jobs is told: its queue ends with them",
   ]);
   expect(checkQueues(found, [pod("a", "Job"), pod("b", "ReplicaSet")])).toEqual([]);
   expect(checkQueues(found, [])).toEqual([]);
+});
+
+test("strategy: Recreate is warned of, unless another pod or a claim keeps the queue", () => {
+  const labels = { app: "web" };
+  const pod = (replicaSet: string) => ({
+    metadata: {
+      name: `${replicaSet}-x`,
+      namespace: "shop",
+      labels: { ...labels, "pod-template-hash": "5d" },
+      ownerReferences: [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: replicaSet, uid: "1" }],
+    },
+    status: { phase: "Running" },
+  });
+  const check = ({
+    type = "Recreate",
+    durability = "Memory",
+    pods = [pod("web-5d")],
+    app = "web",
+  }) => {
+    const spec = { selector: { matchLabels: { app } }, queue: { durability } };
+    const template = {
+      metadata: { labels, annotations: { "spillway.dev/state-volume": "queue" } },
+    };
+    const metadata = { namespace: "shop", name: "web" };
+    const deployment = { metadata, spec: { strategy: { type }, template } };
+    return checkRollouts([{ ...demand("thumbs").object, spec }], [deployment], pods);
+  };
+  expect(check({})).toMatchObject([
+    { verdict: "bad", text: withFacts("strategy: Recreate ends all pods", "shop/web", "thumbs") },
+  ]);
+  expect(check({ type: "RollingUpdate" })).toEqual([]);
+  expect(check({ durability: "Disk" })).toEqual([]);
+  expect(check({ app: "other" })).toEqual([]);
+  expect(check({ pods: [pod("web-5d"), pod("web-canary-5d")] })).toEqual([]);
 });
 
 test("a namespace counts as full only while its event is repeated", () => {
