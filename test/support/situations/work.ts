@@ -145,16 +145,6 @@ const attempts: readonly Situation[] = [
     made: "pods",
   },
   {
-    name: "recreated",
-    what: "A Deployment of producers ends all its pods before it starts new ones, so each rollout loses their unfinished items.",
-    says: { check: "strategy: Recreate ends all pods" },
-    next: "Use `strategy: RollingUpdate`, or `durability: Disk` with a claim.",
-    made: {
-      file: "test/unit/cli/cluster/resource-checks.test.ts",
-      test: "strategy: Recreate is warned of",
-    },
-  },
-  {
     name: "not-copied",
     what: "The Demand has `durability: Copy`, but no other pod has a copy of a queue.",
     says: { alert: "SpillwayQueueNotCopied" },

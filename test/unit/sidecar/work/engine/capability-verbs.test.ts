@@ -269,7 +269,7 @@ describe("heartbeat", () => {
   });
 
   test("that runs out while the worker waits for a confirmation is not blamed on it", () => {
-    const { rig, demand, lease } = working();
+    const { rig, demand, lease } = working({ concurrency: 2 });
     const call = rig.pull();
     demand.deliver(2);
     rig.verb(rig.pulled(call)[0]?.lease ?? "", complete);
