@@ -40,19 +40,16 @@ export class QueueOnDisk {
     this.#components = components;
   }
 
-  /** @returns what an earlier start left, in the order in which it was added. */
+  /** @returns what an earlier start left, in any order. */
   restored(): Extract<LastingInput, { readonly type: "restored" }>["items"] {
     const { store, clock, wallClock } = this.#components;
     const agoMs = wallClock.nowEpochMs() - clock.nowMs();
-    const items = [...store.list(this.#queue)].flatMap(({ bytes, writtenAtMs }) => {
+    return [...store.list(this.#queue)].flatMap(({ bytes, writtenAtMs }) => {
       const record = messageOfBytes(ItemSchema, bytes.slice());
       // A clock that was put back does not make items younger.
       const toldAtMs = Math.min(clock.nowMs(), writtenAtMs - agoMs);
       return record === undefined ? [] : { record, toldAtMs, lease: undefined };
     });
-    const addedAtMs = ({ toldAtMs, record }: (typeof items)[number]): number =>
-      toldAtMs - record.createdMsAgo;
-    return items.sort((one, other) => addedAtMs(one) - addedAtMs(other));
   }
 
   /** The queue has an item of an earlier start by this number. */

@@ -24,6 +24,11 @@ export interface GivenItem {
 
 const endStates: readonly EndState[] = ["done", "dead", "cancelled", "expired"];
 
+/** Sorts the items of one queue for adoption: each is put behind those adopted before it. */
+export function inQueueOrder(items: readonly GivenItem[]): GivenItem[] {
+  return items.toSorted((one, other) => one.record.position - other.record.position);
+}
+
 /** @returns the item; undefined when it is here already. */
 export function adoptItem(
   state: DemandState,

@@ -25,6 +25,7 @@ export function recordOf(item: KnownItem, tickets: Tickets, nowMs: number): Item
     state: item.state,
     priority: item.priority,
     run: item.run,
+    position: item.position,
     acquired: item.acquired,
     failed: item.failed,
     digest: item.digest,
@@ -66,7 +67,7 @@ export const deliveriesOfPod = 1_000;
  * What grows here stays far below what pods refuse to hear: else one that gives an item with nearly
  * as much would have all others end their sessions, since they tell each other of it.
  */
-const most = { count: 2 ** 30, ms: 1e12 } as const;
+const most = { count: 2 ** 30, ms: 1e12, position: 1e12 } as const;
 const countOf = (told: number): number => Math.min(told, most.count);
 const msOf = (told: number): number => Math.max(-most.ms, Math.min(told, most.ms));
 
@@ -93,6 +94,7 @@ export function itemOfRecord(record: ItemRecord, sequence: number, nowMs: number
     record.request,
   );
   item.run = countOf(record.run);
+  item.position = Math.min(record.position, most.position);
   item.acquired = countOf(record.acquired);
   item.failed = countOf(record.failed);
   item.delivery = countOf(record.delivery) + deliveriesOfPod;

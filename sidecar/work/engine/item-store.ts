@@ -62,6 +62,7 @@ export class ItemStore {
   #pendingBytes = 0;
   #errorBytes = 0;
   #lastOrder = 0;
+  #lastPosition = 0;
   #lastOutcome = 0;
 
   get pendingItems(): number {
@@ -142,6 +143,7 @@ export class ItemStore {
     if (item.idempotencyKey !== undefined) this.#keys.set(item.idempotencyKey, item);
     this.#countPending(item, 1);
     this.#counts[item.state] += 1;
+    this.#append(item);
     if (readyAtMs > nowMs) this.#delay(item, readyAtMs);
     else this.#makeReady(item, nowMs);
   }
@@ -254,6 +256,7 @@ export class ItemStore {
     item.order = 0;
     item.deadlineAtMs = nowMs + item.lifetimeMs;
     this.#countPending(item, 1);
+    this.#append(item);
     this.#makeReady(item, nowMs);
   }
 
@@ -319,6 +322,16 @@ export class ItemStore {
   #countPending(item: Item, change: 1 | -1): void {
     this.#pendingBytes += change * item.request.length;
     if (item.errors.length > 0) this.#errorBytes += change * errorBytes(item);
+  }
+
+  /**
+   * Puts the item behind all others. An adopted item retains its position if that is high enough.
+   * After a restart it always is, so the records on the disk stay valid without being rewritten.
+   */
+  #append(item: Item): void {
+    this.#lastPosition = Math.max(this.#lastPosition + 1, item.position);
+    item.position = this.#lastPosition;
+    this.ready.joinKey(item);
   }
 
   #makeReady(item: Item, nowMs: number): void {

@@ -185,6 +185,8 @@ export class Item implements ItemFacts {
   delivery = 0;
   /** The latest delivery. Invariant: its end is undefined exactly while state is `leased`. */
   lease: ItemLease | undefined;
+  /** Rank in the queue by when it was added or last redriven. Ordering keys follow it. */
+  position = 0;
   /** Place among items of its priority, given when it first became ready; kept for the run. */
   order = 0;
   readySinceMs = 0;
@@ -195,8 +197,9 @@ export class Item implements ItemFacts {
   errors = noErrors;
   /** Number of the outcome in the queue's log; 0 before the first. */
   outcomeNumber = 0;
-  /** Places in the two heaps; -1 outside. */
+  /** Indexes in the three heaps; -1 outside. */
   readyIndex = -1;
+  keyIndex = -1;
   timerIndex = -1;
   /** When the timer heap looks at it; may be earlier than needed, never later. */
   dueMs = Infinity;
@@ -229,6 +232,7 @@ export class EndedItem {
   readonly sequence: number;
   readonly state: FinalState;
   readonly run: number;
+  readonly position: number;
   readonly acquired: number;
   readonly failed: number;
   readonly priority: number;
@@ -257,6 +261,7 @@ export class EndedItem {
     this.sequence = item.sequence;
     this.state = state;
     this.run = item.run;
+    this.position = item.position;
     this.acquired = item.acquired;
     this.failed = item.failed;
     this.priority = item.priority;

@@ -6,7 +6,7 @@ import type {
   Records,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { GivenItem } from "./adoption.ts";
+import { type GivenItem, inQueueOrder } from "./adoption.ts";
 import type { WorkPeer } from "./demand-events.ts";
 
 /** A pod that nobody says has ended, and that does not come back, is forgotten after this, ms. */
@@ -110,19 +110,20 @@ export class KeptQueues {
     }
   }
 
-  /** The queue goes on here. @returns its items, in the order in which they were added. */
+  /** The queue goes on here. @returns its items, in the order of their positions. */
   take(owner: WorkPeer, give?: Give): GivenItem[] | undefined {
     const items = this.get(owner)?.items;
     if (items === undefined) return undefined;
     this.#queues.delete(keyOf(owner));
     const running = new Map(give?.leases.map((lease) => [Number(lease.sequence), lease]));
-    return [...items]
+    const given = [...items]
       .filter(([, { copy }]) => give === undefined || copy === give.copy)
-      .sort(([one], [other]) => one - other)
       .map(([sequence, { record, toldAtMs }]) => ({
-        ...{ record, toldAtMs },
+        record,
+        toldAtMs,
         lease: running.get(sequence),
       }));
+    return inQueueOrder(given);
   }
 }
 

@@ -5,6 +5,7 @@
  * could be lost.
  */
 import type { NodeId, Random } from "../../../runtime/pure/ports.ts";
+import { inQueueOrder } from "./adoption.ts";
 import { Claim } from "./claim.ts";
 import type { DemandInput, WorkPeer } from "./demand-events.ts";
 import type { DemandQueue } from "./demand-queue.ts";
@@ -163,7 +164,7 @@ export class LastingQueue {
   take(input: LastingInput, nowMs: number): void {
     switch (input.type) {
       case "restored":
-        this.queue.adopt(input.items, nowMs);
+        this.queue.adopt(inQueueOrder(input.items), nowMs);
         this.#disk.restored();
         return;
       case "written":

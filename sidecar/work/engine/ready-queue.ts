@@ -1,7 +1,10 @@
 /**
  * The ready items of a queue in the order of granting: most urgent first, a point of priority for
  * each 30 s waited, original order inside a priority.
- * Items of an ordering key that is busy stand behind it, outside the order.
+ *
+ * An ordering key lists all its open items by position, whether they are ready, delayed or leased.
+ * Only the first, its head, can be granted, and it stays the head until it ends. So the order
+ * depends on positions alone, which move with the items to another pod and through a restart.
  */
 import { IndexedHeap, type HeapAccess } from "../../../runtime/pure/indexed-heap.ts";
 import type { Item } from "./item.ts";
@@ -19,16 +22,19 @@ const byOrder: HeapAccess<Item> = {
   },
 };
 
-/** A key with at most one item that may be granted or is in flight: its head. */
-interface OrderingKey {
-  head: Item;
-  readonly waiting: IndexedHeap<Item>;
-}
+const byPosition: HeapAccess<Item> = {
+  before: (left, right) => left.position < right.position,
+  indexOf: (item) => item.keyIndex,
+  place: (item, index) => {
+    item.keyIndex = index;
+  },
+};
 
 /** Ready items. Cost: O(log n) for each change. */
 export class ReadyQueue {
   readonly #levels: readonly IndexedHeap<Item>[];
-  readonly #keys = new Map<string, OrderingKey>();
+  /** The open items of each ordering key. No heap is empty. */
+  readonly #keys = new Map<string, IndexedHeap<Item>>();
   #grantable = 0;
 
   constructor() {
@@ -40,18 +46,18 @@ export class ReadyQueue {
     return this.#grantable;
   }
 
+  /** Lists a new or redriven item under its ordering key. Its position is the highest so far. */
+  joinKey(item: Item): void {
+    const name = item.orderingKey;
+    if (name === undefined) return;
+    const key = this.#keys.get(name) ?? new IndexedHeap<Item>(byPosition);
+    this.#keys.set(name, key);
+    key.put(item);
+  }
+
   /** Takes in an item that became ready. */
   add(item: Item): void {
-    const name = item.orderingKey;
-    if (name !== undefined) {
-      const key = this.#keys.get(name);
-      if (key === undefined) {
-        this.#keys.set(name, { head: item, waiting: new IndexedHeap<Item>(byOrder) });
-      } else if (key.head !== item) {
-        key.waiting.put(item);
-        return;
-      }
-    }
+    if (this.blockedBy(item) !== undefined) return;
     this.#level(item).put(item);
     this.#grantable += 1;
   }
@@ -61,17 +67,11 @@ export class ReadyQueue {
    * @param over true when the item will not come back in this run: its key goes on to the next.
    */
   remove(item: Item, over: boolean): void {
-    const name = item.orderingKey;
-    const key = name === undefined ? undefined : this.#keys.get(name);
-    if (key !== undefined && key.head !== item) {
-      key.waiting.remove(item);
-      return;
-    }
     if (item.readyIndex >= 0) {
       this.#level(item).remove(item);
       this.#grantable -= 1;
     }
-    if (key !== undefined && name !== undefined && over) this.#advanceKey(name, key);
+    if (over) this.#leaveKey(item);
   }
 
   /**
@@ -113,19 +113,19 @@ export class ReadyQueue {
   /** The item that an ordering key waits for; undefined when the item is not held up by its key. */
   blockedBy(item: Item): Item | undefined {
     const name = item.orderingKey;
-    const head = name === undefined ? undefined : this.#keys.get(name)?.head;
+    const head = name === undefined ? undefined : this.#keys.get(name)?.peek();
     return head === item ? undefined : head;
   }
 
-  #advanceKey(name: string, key: OrderingKey): void {
-    const next = key.waiting.pop();
-    if (next === undefined) {
-      this.#keys.delete(name);
-      return;
-    }
-    key.head = next;
-    this.#level(next).put(next);
-    this.#grantable += 1;
+  #leaveKey(item: Item): void {
+    const name = item.orderingKey;
+    const key = name === undefined ? undefined : this.#keys.get(name);
+    if (name === undefined || key === undefined) return;
+    const wasHead = key.peek() === item;
+    key.remove(item);
+    const head = key.peek();
+    if (head === undefined) this.#keys.delete(name);
+    else if (wasHead && head.state === "ready") this.add(head);
   }
 
   #level(item: Item): IndexedHeap<Item> {

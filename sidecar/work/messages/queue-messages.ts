@@ -94,7 +94,11 @@ function isSaneItem(item: Item): boolean {
   const saidMsAgo = item.progress?.saidMsAgo ?? 0;
   const times = [createdMsAgo, readyInMs, readyMsAgo, deadlineInMs, lifetimeMs, saidMsAgo];
   const counts = [item.delivery, item.acquired, item.failed, item.run];
-  return times.every(isTime) && counts.every((it) => it < mostCounted) && canBeTold(item);
+  const areNumbersSane =
+    times.every(isTime) &&
+    counts.every((it) => it < mostCounted) &&
+    Number.isSafeInteger(item.position);
+  return areNumbersSane && canBeTold(item);
 }
 
 /** @returns undefined when the bytes are no answer, or name impossible numbers. */

@@ -42,6 +42,7 @@ const itemTag = {
   digest: 0xa2,
   traceparent: 0xaa,
   readyMsAgo: 0xb1,
+  position: 0xb9,
 } as const;
 
 type Fields = Omit<FieldWriter, "bytes">;
@@ -153,6 +154,7 @@ function writeItem(to: Fields, item: Item): void {
   to.ascii(itemTag.digest, item.digest);
   to.ascii(itemTag.traceparent, item.traceparent);
   to.double(itemTag.readyMsAgo, item.readyMsAgo);
+  to.double(itemTag.position, item.position);
 }
 
 function writeResult(to: Fields, run: number, result: Uint8Array): void {
@@ -227,6 +229,7 @@ function readItem(reader: FieldReader): Item {
     digest: reader.ascii(itemTag.digest),
     traceparent: reader.ascii(itemTag.traceparent),
     readyMsAgo: reader.double(itemTag.readyMsAgo),
+    position: reader.double(itemTag.position),
   };
 }
 

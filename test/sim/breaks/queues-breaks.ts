@@ -51,6 +51,20 @@ export const queuesBreaks: readonly SourceBreak[] = [
     to: "if (end !== undefined && outcome?.run === 0)",
   },
   {
+    name: "delayed-item-leaves-its-key",
+    checker: "key-order",
+    file: `${room}adoption.ts`,
+    from: "  // Waiting makes it more urgent, wherever it waited.\n",
+    to: '  if (item.state === "delayed") store.ready.remove(item, true);\n',
+  },
+  {
+    name: "position-not-recorded",
+    checker: "key-order",
+    file: `${room}item-record.ts`,
+    from: "    position: item.position,\n",
+    to: "    position: 0,\n",
+  },
+  {
     name: "not-on-the-disk",
     checker: "liveness",
     file: `${room}disk-changes.ts`,

@@ -8,6 +8,7 @@ import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
 import { EveryTicket, type Promised } from "./every-ticket.ts";
 import { GoodCopy } from "./good-copy.ts";
+import { KeyOrder } from "./key-order.ts";
 
 /**
  * What happens to pods: they are replaced, and cut off from each other too; their sidecars crash,
@@ -52,7 +53,7 @@ export function runQueuesSimulation(seed: number): SimResult<QueuesFacts> {
   const tickets = new EveryTicket(promised[fate]);
   const cluster = new Cluster({
     ...{ world, random: random.fork(), log: tickets },
-    watchers: [tickets, new GoodCopy(world, maxNoticeMs)],
+    watchers: [tickets, new GoodCopy(world, maxNoticeMs), new KeyOrder()],
     turns: { gatherMs: random.pick([0, 3, 20]), asDriven: random.chance(0.5) },
     weather: { minDelayMs: 0.2, maxDelayMs: random.pick([2, 10, 60]), maxNoticeMs },
   });

@@ -40,18 +40,14 @@ export class Disks {
       const name = `${demand} ${String(sequence)}`;
       const ticket = record?.ticket ?? names.get(name) ?? "";
       names.set(name, ticket);
-      if (record === undefined) disk.delete(ticket);
-      else disk.set(ticket, { record, toldAtMs: nowMs, lease: undefined });
+      disk.delete(ticket);
+      if (record !== undefined) disk.set(ticket, { record, toldAtMs: nowMs, lease: undefined });
     }
   }
 
-  /** Gives a queue what an earlier start left, in the order in which it was added. */
+  /** Gives a queue what an earlier start left. Like the log, it does not list items as they were added. */
   restore(node: SimNode, demand: string): void {
-    const addedAtMs = ({ record, toldAtMs }: RestoredItem): number =>
-      toldAtMs - record.createdMsAgo;
-    const items = [...this.#diskOf(node, demand).values()].sort(
-      (one, other) => addedAtMs(one) - addedAtMs(other),
-    );
+    const items = [...this.#diskOf(node, demand).values()];
     const { pump, observed } = node.demands.get(demand) ?? {};
     if (items.length > 0) pump?.handle({ type: "restored", items });
     const names = items.map(({ record: { ticket } }) => {

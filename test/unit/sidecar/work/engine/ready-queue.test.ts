@@ -40,7 +40,7 @@ describe("priority", () => {
 });
 
 describe("ordering key", () => {
-  test("at most one in flight per key, in the order of becoming ready, priority ignored inside", () => {
+  test("at most one in flight per key, in the order of adding, priority ignored inside", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 9);
     const first = rig.add({ orderingKey: "a" });
@@ -70,6 +70,16 @@ describe("ordering key", () => {
     rig.pass(1_000);
     worker.fail();
     expect([first, second].map((sequence) => rig.item(sequence).state)).toEqual(["dead", "leased"]);
+  });
+
+  test("an item with a start time is not overtaken by a later one of its key", () => {
+    const rig = new DemandRig();
+    const worker = rig.provider("worker-0", 9);
+    const first = rig.add({ orderingKey: "a", delayMs: 1_000 });
+    rig.add({ orderingKey: "a" });
+    expect(worker.deliveries()).toEqual([]);
+    rig.pass(1_000);
+    expect(worker.deliveries().map(({ lease }) => Number(lease?.sequence))).toEqual([first]);
   });
 
   test("an item that ends while it stands behind another leaves its key in order", () => {
