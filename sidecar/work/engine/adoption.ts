@@ -39,7 +39,7 @@ export function adoptItem(
   if (store.adoptedAs(record.ticket) !== undefined) return undefined;
   const item = itemOfRecord(record, tickets.next(), toldAtMs);
   const readyInMs = Math.min(record.readyInMs, maxDurationMs);
-  // Grants are not told: it can have been delayed then, and be at a provider since.
+  // Only the disk records grants: a replica may have it as delayed, though it is leased by now.
   store.add(item, lease === undefined ? toldAtMs + readyInMs : nowMs, nowMs);
   // Waiting makes it more urgent, wherever it waited.
   if (item.state === "ready") item.readySinceMs = readySinceOf(record, toldAtMs);
@@ -51,6 +51,8 @@ export function adoptItem(
     if (record.state === "leased") item.acquired = Math.max(0, item.acquired - 1);
     resume(state, item, lease, nowMs);
   }
+  const wasInFlight = record.state === "leased" || lease !== undefined;
+  if (wasInFlight && item.state === "ready") item.interrupted += 1;
   return item;
 }
 

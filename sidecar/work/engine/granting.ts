@@ -59,13 +59,15 @@ function grant(
     isMoved: false,
     previous: undefined,
   });
+  // The delivery then waits for the write-ahead log, so a restart knows that work may have begun.
+  if (state.options.queue.durability === "disk") state.store.markChanged(item);
   state.counters.granted += 1;
   const delivery: Delivery = {
     $typeName: "spillway.work.v1.Delivery",
     lease: wire,
     ticket: item.ticket,
     request: item.request,
-    attempt: item.failed + 1,
+    attempt: item.failed + item.interrupted + 1,
     traceparent: item.traceparent,
   };
   if (item.deadlineAtMs !== Infinity) {

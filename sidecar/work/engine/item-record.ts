@@ -36,6 +36,7 @@ export function recordOf(item: KnownItem, tickets: Tickets, nowMs: number): Item
     request: pending?.request ?? noBytes,
     traceparent: pending?.traceparent ?? "",
     delivery: pending?.delivery ?? 0,
+    interrupted: pending?.interrupted ?? 0,
     errors: (pending?.errors ?? []).map(({ code, message }) => {
       return { $typeName: "spillway.queues.v1.AttemptError", code, message };
     }),
@@ -97,6 +98,7 @@ export function itemOfRecord(record: ItemRecord, sequence: number, nowMs: number
   item.position = Math.min(record.position, most.position);
   item.acquired = countOf(record.acquired);
   item.failed = countOf(record.failed);
+  item.interrupted = countOf(record.interrupted);
   item.delivery = countOf(record.delivery) + deliveriesOfPod;
   item.errors = shortErrors(record.errors.map(({ code, message }) => ({ code, message })));
   return item;

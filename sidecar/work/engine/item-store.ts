@@ -123,6 +123,11 @@ export class ItemStore {
     this.#changed = wanted ? (this.#changed ?? new Set()) : undefined;
   }
 
+  /** Has the item's record written again, after a change that is not recorded otherwise. */
+  markChanged(item: Item): void {
+    this.#changed?.add(item.sequence);
+  }
+
   /** Sequences of items that changed since the last call; some may not be kept any more. */
   takeChanges(): ReadonlySet<number> {
     const changed = this.#changed ?? noChanges;
@@ -253,6 +258,7 @@ export class ItemStore {
     item.run += 1;
     item.acquired = 0;
     item.failed = 0;
+    item.interrupted = 0;
     item.order = 0;
     item.deadlineAtMs = nowMs + item.lifetimeMs;
     this.#countPending(item, 1);

@@ -180,6 +180,11 @@ export class Item implements ItemFacts {
   state: ItemState = "ready";
   acquired = 0;
   failed = 0;
+  /**
+   * Deliveries of this run that were in flight when their queue was lost or restarted. Each raises
+   * the attempt number, but does not count towards `maxAttempts`: the item was not at fault.
+   */
+  interrupted = 0;
   run = 1;
   /** Deliveries so far. */
   delivery = 0;

@@ -93,7 +93,7 @@ function isSaneItem(item: Item): boolean {
   const { createdMsAgo, readyInMs, readyMsAgo, deadlineInMs = 0, lifetimeMs = 0 } = item;
   const saidMsAgo = item.progress?.saidMsAgo ?? 0;
   const times = [createdMsAgo, readyInMs, readyMsAgo, deadlineInMs, lifetimeMs, saidMsAgo];
-  const counts = [item.delivery, item.acquired, item.failed, item.run];
+  const counts = [item.delivery, item.acquired, item.failed, item.interrupted, item.run];
   const areNumbersSane =
     times.every(isTime) &&
     counts.every((it) => it < mostCounted) &&

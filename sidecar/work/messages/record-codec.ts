@@ -43,6 +43,7 @@ const itemTag = {
   traceparent: 0xaa,
   readyMsAgo: 0xb1,
   position: 0xb9,
+  interrupted: 0xc0,
 } as const;
 
 type Fields = Omit<FieldWriter, "bytes">;
@@ -155,6 +156,7 @@ function writeItem(to: Fields, item: Item): void {
   to.ascii(itemTag.traceparent, item.traceparent);
   to.double(itemTag.readyMsAgo, item.readyMsAgo);
   to.double(itemTag.position, item.position);
+  to.number(itemTag.interrupted, item.interrupted);
 }
 
 function writeResult(to: Fields, run: number, result: Uint8Array): void {
@@ -230,6 +232,7 @@ function readItem(reader: FieldReader): Item {
     traceparent: reader.ascii(itemTag.traceparent),
     readyMsAgo: reader.double(itemTag.readyMsAgo),
     position: reader.double(itemTag.position),
+    interrupted: reader.number(itemTag.interrupted),
   };
 }
 

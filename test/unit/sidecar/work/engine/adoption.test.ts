@@ -105,3 +105,44 @@ test("a running item still blocks its key in a queue that has items with the sam
   addKeyed(to, 9);
   expect(drain(handOver(from, to))).toEqual([9]);
 });
+
+describe("the attempt number", () => {
+  const attemptsOf = (rig: DemandRig): number[] =>
+    rig
+      .provider("next worker", 9)
+      .deliveries()
+      .map(({ attempt }) => attempt);
+
+  test("rises with each restart for work that was in flight, and only for that", () => {
+    const first = new DemandRig();
+    first.add();
+    first.add();
+    first.provider("worker", 1);
+    const second = restart(first);
+    expect(attemptsOf(second)).toEqual([2, 1]);
+    expect(attemptsOf(restart(second))).toEqual([3, 2]);
+  });
+
+  test("rises without using up an attempt, and begins at 1 after a redrive", () => {
+    const before = new DemandRig();
+    before.add();
+    before.provider("worker", 1);
+    const after = restart(before);
+    const [sequence = 0] = after.queue.sequences();
+    expect(after.item(sequence)).toMatchObject({ acquired: 1, failed: 0 });
+    const worker = after.provider("worker", 2);
+    worker.reject();
+    after.redrive(sequence);
+    expect(worker.deliveries().map(({ attempt }) => attempt)).toEqual([2, 1]);
+  });
+
+  test("stays the same for work that continues through a hand-over", () => {
+    const before = new DemandRig();
+    before.add();
+    before.provider("worker", 1);
+    const after = handOver(before);
+    // The worker never starts it, so the lease ends without a failed attempt.
+    after.pass(60_000);
+    expect(attemptsOf(after)).toEqual([1]);
+  });
+});

@@ -31,7 +31,8 @@ function lasting(
   { queue: bounds, ...options }: PartialDemandOptions = {},
   isStateKept = false,
 ) {
-  const { queue } = new DemandRig({ ...options, queue: { ...bounds, durability } });
+  const rig = new DemandRig({ ...options, queue: { ...bounds, durability } });
+  const { queue } = rig;
   const self = { nodeId: "web-0", incarnation: 7 };
   const whole = new LastingQueue(queue, { self, isStateKept, random: { next: () => 0.5 } });
   const turn = (nowMs: number, ...inputs: readonly LastingInput[]): readonly LastingEffect[] => {
@@ -39,7 +40,7 @@ function lasting(
     for (const input of inputs) whole.take(input, nowMs);
     return whole.finish(nowMs);
   };
-  return { queue, whole, turn };
+  return { rig, queue, whole, turn };
 }
 
 const add = (call: number): LastingInput => ({
@@ -79,6 +80,17 @@ describe("a queue on a disk", () => {
     expect([whole.expectsItems(2), whole.expectsItems(600_001)]).toEqual([true, false]);
     turn(3, { type: "pods", pods: [{ nodeId: "new web-1" }] });
     expect(whole.expectsItems(4)).toBe(false);
+  });
+
+  test("has a delivery there before the worker gets it", () => {
+    const { rig, turn } = lasting();
+    rig.provider("worker", 1);
+    turn(1_000, add(1));
+    turn(1_001, { type: "written", write: 1, isGood: true });
+    const granted = turn(2_000).filter(({ type }) => type === "keep" || type === "send");
+    expect(granted).toMatchObject([{ type: "keep", records: [{ item: { state: "leased" } }] }]);
+    const sent = turn(2_001, { type: "written", write: 2, isGood: true });
+    expect(sent.some((it) => it.type === "send" && it.message.kind.case === "deliver")).toBe(true);
   });
 
   test("that fails holds up nobody", () => {

@@ -22,7 +22,7 @@ const ordinary = {
   ...{ ticket: text, state: text, digest: text, traceparent: text },
   ...{ submitter: text, orderingKey: text, idempotencyKey: text },
   ...{ priority: count, acquired: count, failed: count, run: count, delivery: count },
-  ...{ createdMsAgo: time, readyInMs: time, readyMsAgo: time, position: time },
+  ...{ createdMsAgo: time, readyInMs: time, readyMsAgo: time, position: time, interrupted: count },
   ...{ request: bytes, outcome: fc.record({ run: count, kind: result }) },
 };
 const ordinaryItem = fc.record(ordinary, { requiredKeys: ["ticket"] });
