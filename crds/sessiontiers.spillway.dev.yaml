@@ -54,7 +54,7 @@ spec:
               properties:
                 table:
                   type: object
-                  description: The table of sessions in each pod. If you change it, a new, empty table replaces it.
+                  description: The table of sessions in each pod. If you change it, the sessions move to a new table.
                   default:
                     entryCount: 10000
                     entrySizeBytes: 1024

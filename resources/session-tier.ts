@@ -34,7 +34,7 @@ const table = z
   })
   .meta({
     description:
-      "The table of sessions in each pod. If you change it, a new, empty table replaces it.",
+      "The table of sessions in each pod. If you change it, the sessions move to a new table.",
   });
 
 const life = notAbove({ low: "idle", high: "absolute", otherwise: "24h" }, "duration");

@@ -186,7 +186,8 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   TABLE_BUSY: {
     title: "Table busy",
-    meaning: "Another process holds a lock and is paused. The session may exist.",
+    meaning:
+      "Another process holds a lock and is paused, or is resizing the table. The session may exist.",
     remedy: "Try again after `Retry-After`.",
   },
   TABLE_UNUSABLE: {

@@ -16,7 +16,9 @@ export type SdkErrorCode =
   | "NODE_FAILED"
   /** The table of sessions cannot be opened, or is gone. The message says why. */
   | "TABLE_UNUSABLE"
-  /** Another process holds a lock and is paused. The session may exist: try again. */
+  /**
+   * Another process is paused with a lock, or resizes the table. The session may exist: try again.
+   */
   | "TABLE_BUSY"
   /** The pods that keep the shared sessions do not answer. A write may have been saved. */
   | "SESSIONS_AWAY"

@@ -125,6 +125,7 @@ export class TierHost {
       return await shm.whenFree(
         () => (this.#table === undefined ? busy : call(this.#table, this.#life)),
         () => this.#table?.refusal,
+        () => this.#table?.isMigrating === true,
       );
     } catch (error) {
       const refused = refusalOf(error, shm);

@@ -111,7 +111,7 @@ describe("a session tier", () => {
     expect((await sidecar.call("/sessions/ann")).status).toBe(404);
   });
 
-  test("outlives its sidecar, killed or ended; another size begins anew", async () => {
+  test("outlives its sidecar, killed or ended; another size keeps the sessions", async () => {
     const sidecar = await started();
     await sidecar.call("/sessions/ann", { method: "PUT", body: "kept" });
     await sidecar.end("SIGKILL");
@@ -125,7 +125,7 @@ describe("a session tier", () => {
       const { capacity } = JSON.parse((await sidecar.call("")).text);
       return capacity >= 2_000;
     });
-    expect((await sidecar.call("/sessions/ann")).status).toBe(404);
+    expect((await sidecar.call("/sessions/ann")).text).toBe("kept");
     expect(readdirSync(sidecar.memory)).toContain("web.2");
   });
 

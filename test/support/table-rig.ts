@@ -10,6 +10,12 @@ export class Killed extends Error {}
 /** Bytes that are stored at once. */
 const pieceBytes = 8;
 
+/**
+ * The header's `frozen`, which a writer loads right after it locks. Only the first access after a
+ * store is interrupted, so this load would hide the more telling moment after the key's lookup.
+ */
+const frozenWord = 12;
+
 /** Memory whose user is killed before a store. A long store is many. */
 export class DeadlyMemory extends TableMemory {
   storesLeft = Number.POSITIVE_INFINITY;
@@ -25,7 +31,7 @@ export class DeadlyMemory extends TableMemory {
 
   // Releases come in `finally`: a killed process releases nothing.
   override load(word: number): number {
-    if (this.storesLeft <= 0) this.atLast();
+    if (this.storesLeft <= 0 && word !== frozenWord) this.atLast();
     return super.load(word);
   }
 

@@ -184,7 +184,7 @@ export const capabilitySettings: Settings<CapabilitySettings> = {
 
 /** Which pods use the sessions, how many there may be, and how long they last. */
 export interface SessionTierSettings {
-  /** The table of sessions in each pod. If you change it, a new, empty table replaces it. */
+  /** The table of sessions in each pod. If you change it, the sessions move to a new table. */
   readonly table: {
     /** Number of sessions for which each pod has room. 1 to 67,108,864. @default 10,000 */
     readonly entryCount: number;

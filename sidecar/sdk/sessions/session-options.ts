@@ -25,7 +25,8 @@ export interface SessionCacheOptions {
   readonly sidecar?: TierPlace;
   /**
    * Create the table if it does not exist. At least one process must do this. If the table exists
-   * with other sizes or another seed, an empty one replaces it for all programs. @default false
+   * with other sizes or another seed, a new one replaces it for all programs, and the sessions move
+   * there. @default false
    */
   readonly create?: boolean;
   /**
@@ -38,7 +39,10 @@ export interface SessionCacheOptions {
    * @default as the existing table, or 1,024
    */
   readonly entrySizeBytes?: number;
-  /** Secret number for the table's hash function, 16 hex digits. @default random for each table */
+  /**
+   * Secret number for the table's hash function, 16 hex digits.
+   * @default as the existing table, or random
+   */
   readonly hashSeed?: string;
   /** A session ends after this time without use, in ms. Not with a sidecar. @default 30 min */
   readonly ttlMs?: number;

@@ -157,6 +157,7 @@ export class TableSessions implements ManagedSessions {
         // The life of a tier's sessions may have been changed.
         () => attempt(table, this.#opened.life),
         () => table.refusal,
+        () => table.isMigrating,
       );
     } catch (error) {
       throw sessionError(error);

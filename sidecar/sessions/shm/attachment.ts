@@ -3,12 +3,14 @@ import { closeSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { markAsUntransferable } from "node:worker_threads";
 import {
+  isFrozen,
   isReady,
   type Layout,
   layoutOf,
   markCorrupt,
   readHeader,
   SessionTable,
+  setFrozen,
   type TableHeader,
   TableKey,
   TableMemory,
@@ -72,6 +74,21 @@ export class Attachment {
   /** Whether it is the table still, as far as its state says. */
   get isReady(): boolean {
     return isReady(this.#memory);
+  }
+
+  /** Whether writes wait for a migration. */
+  get isFrozen(): boolean {
+    return this.isReady && isFrozen(this.#memory);
+  }
+
+  /** Stops all writes. Only with the table's file lock. */
+  freeze(): void {
+    setFrozen(this.#memory, true);
+  }
+
+  /** Allows writes again, unless the table was retired. Only with the table's file lock. */
+  thaw(): void {
+    if (this.isReady) setFrozen(this.#memory, false);
   }
 
   /**

@@ -71,6 +71,7 @@ export class SharedTable {
       this.#nowMs = Date.now();
       this.#monotonicMs = monotonicMs();
       this.#attachment.check();
+      if (this.isMigrating && !opener.isReader) void opener.thawIfAbandoned(this.#attachment);
       if (options.isMaker === true) this.#sweep();
       if (!this.#attachment.isReady) this.#reopenSoon();
     }, tickMs);
@@ -109,6 +110,11 @@ export class SharedTable {
   /** Why there is no table any more, while calls answer `busy`; undefined: there is one. */
   get refusal(): Error | undefined {
     return this.#opener.refusal;
+  }
+
+  /** Whether its sessions are moving to a table with other sizes. Writes are `busy` meanwhile. */
+  get isMigrating(): boolean {
+    return this.#attachment.isFrozen;
   }
 
   /** What all processes did to it since it was made. */

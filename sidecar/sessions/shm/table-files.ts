@@ -124,9 +124,10 @@ export class TableFiles {
   /**
    * Makes the next generation and retires those before it.
    * Only with the lock of `locked`.
+   * @param fill gets the new generation before anybody else can see it, and closes its descriptor.
    * @throws {ShmError} `VOLUME_TOO_SMALL`, `MEMORY_LIMIT_TOO_SMALL`: everything is as it was.
    */
-  async make(header: TableHeader): Promise<void> {
+  async make(header: TableHeader, fill?: (made: OpenGeneration) => Promise<void>): Promise<void> {
     const number = (this.#generations()[0] ?? 0) + 1;
     if (number > lastNumber) {
       throw new ShmError(
@@ -145,8 +146,10 @@ export class TableFiles {
       await mapping.useLargePages();
       writeHeader(new TableMemory(mapping.buffer), header);
       mapping.close();
-      renameSync(unfinished, this.#pathOf(number));
+      await fill?.({ descriptor: openAsItIs(unfinished, true), number, header });
+      // In this order, nobody reads an old generation after the new one was written to.
       this.retireBefore(number);
+      renameSync(unfinished, this.#pathOf(number));
     } catch (error) {
       rmSync(unfinished, { force: true });
       throw error;

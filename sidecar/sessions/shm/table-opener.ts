@@ -13,6 +13,7 @@ import {
   type TableRequest,
 } from "../table/index.ts";
 import { Attachment } from "./attachment.ts";
+import { migrateSessions } from "./migrate-sessions.ts";
 import { ProcessSlot } from "./process-slots.ts";
 import { fileRefused } from "./open-shared.ts";
 import { NoRoomError, ShmError } from "./shm-error.ts";
@@ -24,7 +25,7 @@ export interface SharedTableOptions {
   readonly file: string;
   /** What the table holds. @default for each part: as it is there; `newTable` where none is */
   readonly request?: { readonly [Part in keyof TableRequest]?: TableRequest[Part] | undefined };
-  /** Key of the hash. @default random for each table */
+  /** Key of the hash. @default as the existing table, or random */
   readonly hashSeed?: HashSeed;
   /**
    * Makes the table where it is not there, is corrupt or is another than was asked for.
@@ -118,6 +119,18 @@ export class TableOpener {
     }
   }
 
+  /** Thaws a frozen table if the process that migrated it has died, and so lost the file lock. */
+  async thawIfAbandoned(attachment: Attachment): Promise<void> {
+    try {
+      await this.#files.locked(0, async () => {
+        attachment.thaw();
+      });
+    } catch (error) {
+      // The migration is still running, or the file system refuses. The next tick asks again.
+      if (!(fileRefused(error) instanceof ShmError)) throw error;
+    }
+  }
+
   /** Gives the process's slot back. */
   close(): void {
     this.#slot?.release();
@@ -187,7 +200,7 @@ export class TableOpener {
       return before;
     }
     try {
-      await this.#files.make(this.#newHeader(before?.header.geometry ?? this.#lastGeometry));
+      await this.#makeSuccessor(before?.header);
     } catch (error) {
       const isKept = before !== undefined && difference !== undefined;
       if (!isKept || !(error instanceof NoRoomError)) throw error;
@@ -205,10 +218,30 @@ export class TableOpener {
     return made;
   }
 
-  /** @param before of the table whose place the new one takes. */
-  #newHeader(before: Geometry | undefined): TableHeader {
-    const seed = this.#options.hashSeed ?? randomWords();
-    return { geometry: geometryOf(this.#wantedAfter(before)), seed, id: randomWords() };
+  /** Creates the next generation, with the sessions of the current one if there is one. */
+  async #makeSuccessor(before: TableHeader | undefined): Promise<void> {
+    const header = {
+      geometry: geometryOf(this.#wantedAfter(before?.geometry ?? this.#lastGeometry)),
+      // Tags are stored as hashes, which are only valid with the same seed.
+      seed: this.#options.hashSeed ?? before?.seed ?? randomWords(),
+      id: randomWords(),
+    };
+    const current = this.#files.current(true);
+    if (current === undefined) return this.#files.make(header);
+    const source = this.#map(current);
+    try {
+      await this.#files.make(header, async (made) => {
+        const target = this.#map(made);
+        try {
+          await migrateSessions(source, target);
+        } finally {
+          target.close();
+        }
+      });
+    } finally {
+      source.thaw();
+      source.close();
+    }
   }
 
   /** What was asked for; the rest is right as it is in a table that is there. */
@@ -222,14 +255,20 @@ export class TableOpener {
   }
 
   #attach(generation: OpenGeneration): Attachment {
+    const attachment = this.#map(generation);
+    this.#lastNumber = generation.number;
+    this.#lastGeometry = generation.header.geometry;
+    return attachment;
+  }
+
+  /** Closes the generation's descriptor. */
+  #map(generation: OpenGeneration): Attachment {
     try {
       if (!this.isReader) this.#slot ??= ProcessSlot.take(this.#files.live);
     } catch (error) {
       closeSync(generation.descriptor);
       throw error;
     }
-    this.#lastNumber = generation.number;
-    this.#lastGeometry = generation.header.geometry;
     return new Attachment(generation, this.#slot);
   }
 

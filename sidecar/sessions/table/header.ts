@@ -1,6 +1,6 @@
 /**
  * The header of a table's file: what it is, so that nobody maps what they don't understand. Written
- * once, before anybody else sees the file; only its state changes later.
+ * once, before anybody else sees the file; only its state and `frozen` change later.
  */
 import { type Geometry, geometryOf, layoutOf, requestOf, type TableRequest } from "./geometry.ts";
 import { headerBytes } from "./sizes.ts";
@@ -29,6 +29,7 @@ const word = {
   idHigh: 9,
   seedLow: 10,
   seedHigh: 11,
+  frozen: 12,
 } as const;
 /** Double of the header: the file's length. */
 const fileBytesDouble = 8;
@@ -80,6 +81,16 @@ export function retire(memory: TableMemory): void {
 /** Something stands in it that no process writes: it is given up, and the next one made. */
 export function markCorrupt(memory: TableMemory): void {
   memory.store(word.state, tableState.corrupt);
+}
+
+/** Stops or allows writes. A table is frozen while its sessions move: see `migration.ts`. */
+export function setFrozen(memory: TableMemory, isFrozen: boolean): void {
+  memory.store(word.frozen, Number(isFrozen));
+}
+
+/** Whether writes are stopped. A writer must ask after it has taken its lock. */
+export function isFrozen(memory: TableMemory): boolean {
+  return memory.load(word.frozen) !== 0;
 }
 
 /** Whether a table is to be used: one load of a line that hardly ever changes. */

@@ -19,12 +19,14 @@ export {
 export { headerBytes, processSlots } from "./sizes.ts";
 export type { HashSeed } from "./half-sip-hash.ts";
 export {
+  isFrozen,
   isReady,
   markCorrupt,
   mismatch,
   type ReadHeader,
   readHeader,
   retire,
+  setFrozen,
   type TableHeader,
   writeHeader,
 } from "./header.ts";

@@ -8,6 +8,7 @@ import { Departures } from "./departures.ts";
 import { EntrySearch } from "./entry-search.ts";
 import { KeptCopies } from "./kept-copies.ts";
 import { KeyPlaces, maxReads } from "./key-places.ts";
+import { Migration } from "./migration.ts";
 import { Revocations, type TagHash } from "./revocations.ts";
 import { isLocked, SetLocks, type SetLocksOptions } from "./set-locks.ts";
 import { SetWays } from "./set-ways.ts";
@@ -28,7 +29,7 @@ import type { TableKey } from "./table-key.ts";
 import { tableLimits } from "./table-limits.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** Somebody who lives, and does not run just now, holds a set that is needed. Not a miss. */
+/** A paused process holds a set that is needed, or a write met a frozen table. Not a miss. */
 export const busy = Symbol("busy");
 /** What stands there has another version than was expected. */
 export const conflict = Symbol("conflict");
@@ -88,6 +89,8 @@ export class SessionTable<Value extends Uint8Array> {
   readonly copies: KeptCopies;
   /** Revoked tags. */
   readonly revocations: Revocations;
+  /** Moves the entries to a table with other sizes. */
+  readonly migration: Migration;
   readonly #locks: SetLocks;
   readonly #slots: Slots;
   readonly #ways: SetWays;
@@ -123,6 +126,13 @@ export class SessionTable<Value extends Uint8Array> {
     this.#places = new KeyPlaces(locks, this.#ways);
     this.sweep = new Sweep({ ...parts, ways: this.#ways });
     this.copies = new KeptCopies({ ...parts, ways: this.#ways, places: this.#places });
+    this.migration = new Migration({
+      ...parts,
+      ways: this.#ways,
+      places: this.#places,
+      counters,
+      revocations: this.revocations,
+    });
     this.counters = counters;
     this.departures = departures;
     this.#locks = locks;

@@ -5,6 +5,7 @@
  */
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type Layout } from "./geometry.ts";
+import { isFrozen } from "./header.ts";
 import { controlBytes, processSlots } from "./sizes.ts";
 import { ways } from "./table-limits.ts";
 import type { TableMemory } from "./table-memory.ts";
@@ -65,8 +66,18 @@ export class SetLocks {
     return this.lineOf(this.#options.layout.sets);
   }
 
-  /** @returns whether it is held now; false: by somebody who lives. Never of one that is held. */
+  /**
+   * Must not be called for a lock that this process holds.
+   * @returns whether it is held now; false: a live process holds it, or the table is frozen.
+   */
   acquire(line: number): boolean {
+    if (!this.#lock(line)) return false;
+    if (!isFrozen(this.#memory)) return true;
+    this.release(line);
+    return false;
+  }
+
+  #lock(line: number): boolean {
     // The exchange tells whether what was read is true still.
     let word = this.#memory.words[line] ?? 0;
     for (;;) {
@@ -76,7 +87,7 @@ export class SetLocks {
     }
   }
 
-  /** The same without any wait; the dead are not looked for. */
+  /** Takes the second lock of a write, without any wait; the dead are not looked for. */
   tryAcquire(line: number): boolean {
     const word = this.#memory.load(line);
     return !isLocked(word) && this.#memory.exchange(line, word, word | this.#owned);

@@ -248,6 +248,27 @@ export class Slots {
     return length;
   }
 
+  /** A view of its key, valid while the slot does not change. */
+  keyOf(at: number): Uint8Array {
+    return this.#memory.bytes.subarray(this.#keyAt(at), this.valueAt(at));
+  }
+
+  /** What `write` needs to make the same entry. The value is a view, as with `keyOf`. */
+  contentOf(at: number): SlotContent {
+    const isRevoked = ((this.#memory.words[at / 4] ?? 0) & flag.revoked) !== 0;
+    const valueAt = this.valueAt(at);
+    return {
+      value: this.#memory.bytes.subarray(valueAt, this.valueEnd(at, valueAt)),
+      tags: this.tagsOf(at),
+      expiresAtMs: this.expiresAtMs(at),
+      hardExpiresAtMs: this.hardExpiresAtMs(at),
+      ownTtlMs: this.ownTtlMs(at),
+      beganAtMs: this.beganAtMs(at),
+      version: this.versionOf(at),
+      tombstone: isRevoked ? "revoked" : this.isTombstone(at) ? "deleted" : undefined,
+    };
+  }
+
   /** Copies of its tags. */
   tagsOf(at: number): TagHash[] {
     const { words } = this.#memory;

@@ -41,6 +41,15 @@ export class TableKey {
     this.#place();
   }
 
+  /** Takes a key as another table has stored it. */
+  takeBytes(bytes: Uint8Array): void {
+    this.words[bytes.length >>> 2] = 0;
+    this.#bytes.set(bytes);
+    this.byteLength = bytes.length;
+    this.#hash.hash(this.words, this.byteLength);
+    this.#place();
+  }
+
   /** Its hash, which another table of the same seed has too. */
   get hash(): HashSeed {
     const { low, high } = this.#hash;

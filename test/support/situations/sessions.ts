@@ -32,7 +32,7 @@ export const sessionSituations: readonly Situation[] = [
       status: ["SESSIONS_EVICTED", "sessions removed early"],
       alert: "SpillwaySessionsEvicted",
     },
-    next: "Lower `spec.ttl.idle`, or raise `spec.table.entryCount`. The new table is empty at first.",
+    next: "Lower `spec.ttl.idle`, or raise `spec.table.entryCount`.",
     made: "folder",
   },
   {

@@ -31,12 +31,12 @@ describe("the table of a tier", () => {
   });
 
   test.each([{ entryCount: 200 }, { entrySizeBytes: 512 }, { hashSeed: "0123456789abcdef" }])(
-    "is made anew for %j, and begins empty",
+    "is made anew for %j, and keeps its sessions",
     async (changed) => {
       const { tiers, configure, write, read, folder } = await tierRig();
       await write("ann", "a");
       await configure(changed);
-      expect(await read("ann")).toBe("UNKNOWN_SESSION");
+      expect(await read("ann")).toBe("a");
       expect(readdirSync(folder)).toContain("web.2");
       expect(readdirSync(folder)).not.toContain("web.1");
       expect(tiers.states()).toEqual([expect.not.objectContaining({ refused: expect.anything() })]);
@@ -169,8 +169,8 @@ skipUnless(isRoot(), "needs root: it mounts a volume")("in a volume of 8 MiB", (
       }
       await time.elapse(10_000);
       await eventually(() => tiers.states()[0]?.refused === undefined);
-      await eventually(async () => (await read("ann")) === "UNKNOWN_SESSION");
-      expect(tiers.states()).toMatchObject([{ capacity: 4_006 }]);
+      await eventually(() => tiers.states()[0]?.capacity === 4_006);
+      expect(await read("ann")).toBe("a");
       expect(health.readiness().ready).toBe(true);
     },
   );

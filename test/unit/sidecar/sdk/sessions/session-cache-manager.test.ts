@@ -35,14 +35,14 @@ describe("sessions", () => {
     expect(await one.get("ann")).toBeUndefined();
   });
 
-  test("stay when a program without sizes may make the table, and end with other sizes", async () => {
+  test("stay when a program without sizes may make the table, and with other sizes", async () => {
     const table = shmTable();
     const one = opened({ table });
     await one.set("ann", "signed in");
     const next = new SessionCacheManager({ table, create: true });
     onTestFinished(() => next.close());
     expect(String(await next.get("ann"))).toBe("signed in");
-    expect(await opened({ table, entryCount: 500 }).get("ann")).toBeUndefined();
+    expect(String(await opened({ table, entryCount: 500 }).get("ann"))).toBe("signed in");
   });
 
   test("are busy until the table is open, which is no miss", async () => {
