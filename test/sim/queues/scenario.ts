@@ -51,9 +51,11 @@ export function runQueuesSimulation(seed: number): SimResult<QueuesFacts> {
   const world = new World();
   const fate = random.pick<Fate>(fates);
   const tickets = new EveryTicket(promised[fate]);
+  // A pod that is wrongly taken for lost shares the items of one key with its successor.
+  const order = fate === "taken for lost" ? [] : [new KeyOrder()];
   const cluster = new Cluster({
     ...{ world, random: random.fork(), log: tickets },
-    watchers: [tickets, new GoodCopy(world, maxNoticeMs), new KeyOrder()],
+    watchers: [tickets, new GoodCopy(world, maxNoticeMs), ...order],
     turns: { gatherMs: random.pick([0, 3, 20]), asDriven: random.chance(0.5) },
     weather: { minDelayMs: 0.2, maxDelayMs: random.pick([2, 10, 60]), maxNoticeMs },
   });
