@@ -12,7 +12,6 @@ import type { Item } from "./item.ts";
 import { itemSnapshot } from "./item-snapshot.ts";
 import { ItemStore } from "./item-store.ts";
 import { KnownContracts } from "./known-contracts.ts";
-import { NodeTurns } from "./node-turns.ts";
 import { maxNamed, settled, toProvider } from "./messages.ts";
 import { Mismatches } from "./mismatches.ts";
 import type { DemandComponents } from "./ports.ts";
@@ -41,9 +40,6 @@ interface SettledList {
   readonly leases: Lease[];
 }
 
-/** Hellos of one node: each looks at all providers of the queue. A node has a few, once. */
-const hellosOfNode = { perSecond: 50, burst: 1_000 } as const;
-
 /** The shared part of a DemandQueue. */
 export class DemandState {
   readonly name: string;
@@ -53,7 +49,6 @@ export class DemandState {
   /** Who was refused because of its contract, for explanations. */
   readonly mismatches = new Mismatches();
   readonly knownContracts: KnownContracts;
-  readonly hellos = new NodeTurns(hellosOfNode);
   readonly settlement: Settlement;
   readonly tickets: Tickets;
   readonly counters: DemandCounters = {

@@ -2,20 +2,12 @@
  * Contracts of capabilities, as the demand judged them. Hello names a contract by its hash only; a
  * capability with an unknown one is asked to describe it, once: the verdict is remembered.
  */
-import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
-import { NodeTurns } from "./node-turns.ts";
 import type { ContractJudge } from "./ports.ts";
 
 /** Verdicts remembered at most; the one that was made first goes first, and is made again. */
 const maxVerdicts = 100;
-
-/**
- * Descriptions that are judged of one node. Each may take 50 ms in which this process does nothing
- * else; a capability that is not judged now asks again after 30 s.
- */
-const judgedOfNode = { perSecond: 0.1, burst: 5 } as const;
 
 /** What is known of a capability's contract. */
 export type Compatibility =
@@ -30,26 +22,20 @@ export class KnownContracts {
   readonly #judge: ContractJudge;
   /** What differs, by hash; undefined: nothing that matters. */
   readonly #differences = new RecentMap<string, string | undefined>(maxVerdicts);
-  readonly #turns = new NodeTurns(judgedOfNode);
 
   constructor(judge: ContractJudge) {
     this.#judge = judge;
   }
 
   /** Judges the contract that a capability names in its Hello. */
-  compare(
-    own: WorkContract,
-    theirs: WorkContract,
-    asked: { readonly nodeId: NodeId; readonly nowMs: number },
-  ): Compatibility {
+  compare(own: WorkContract, theirs: WorkContract): Compatibility {
     const isSameRoute = own.request === theirs.request && own.response === theirs.response;
     const hash = hashText(theirs);
     if (!isSameRoute) return { kind: "differs", reason: bothNamed(own, theirs) };
     if (hashText(own) === hash) return { kind: "fits" };
     if (this.#differences.has(hash)) return compatibility(this.#differences.get(hash));
-    if (theirs.descriptorSet.length === 0 || !this.#turns.take(asked.nodeId, asked.nowMs)) {
+    if (theirs.descriptorSet.length === 0)
       return { kind: "unknown", reason: bothNamed(own, theirs) };
-    }
     const { difference, isProved } = this.#judge(own, theirs);
     if (isProved) this.#differences.set(hash, difference);
     return compatibility(difference);

@@ -39,11 +39,6 @@ export function takeHello(state: DemandState, link: DemandLink, hello: Hello, no
     breakLink(state, link, "a Hello that does not fit the link", nowMs);
     return;
   }
-  if (!state.hellos.take(link.peer.nodeId, nowMs)) {
-    state.closeLink(link.link, "LIMIT_EXCEEDED: the node introduces itself too often");
-    loseLink(state, link, false, nowMs);
-    return;
-  }
   if (!endOlder(state, link, nowMs)) return;
   const provider = state.links.provider(link.peer, hello.capability);
   const kept = keepHeld(state, provider, hello, nowMs);
@@ -51,8 +46,7 @@ export function takeHello(state: DemandState, link: DemandLink, hello: Hello, no
   state.links.attach(link, provider);
   provider.slots = hello.capacity;
   provider.obstacle = undefined;
-  const asked = { nodeId: provider.nodeId, nowMs };
-  const compared = state.knownContracts.compare(state.contract, hello, asked);
+  const compared = state.knownContracts.compare(state.contract, hello);
   if (compared.kind === "fits") state.mismatches.forget(provider);
   if (compared.kind !== "fits") {
     const { nodeId, capability } = provider;

@@ -56,17 +56,6 @@ describe("the four answers to Hello", () => {
   });
 });
 
-test("a node that introduces itself thousands of times a second is not heard for a while", () => {
-  const rig = new DemandRig();
-  const answers = Array.from({ length: 1_200 }, (_, index) =>
-    rig.open("worker-0").hello({ capability: `c${index}` }),
-  );
-  expect(answers.filter((it) => it === undefined).length).toBeGreaterThanOrEqual(200);
-  expect(rig.open("worker-1").hello()).toBeDefined();
-  rig.nowMs += 1_000;
-  expect(rig.open("worker-0").hello()).toBeDefined();
-});
-
 describe("maxProviders", () => {
   test("two capabilities of one node have two places, one of which others may get", () => {
     const rig = new DemandRig();
@@ -334,17 +323,6 @@ describe("a contract with another hash", () => {
       value: { describe: true },
     });
     expect(asked()).toBe(1);
-  });
-
-  test("is judged five times of one node that describes others without end, and of others", () => {
-    const { rig, asked } = judgedRig({ difference: "a lie", isProved: false });
-    for (let index = 0; index < 100; index++) {
-      const contract = { ...described, contractHash: new Uint8Array(32).fill(100 + index) };
-      rig.open("worker-0").hello({ contract });
-    }
-    expect(asked()).toBe(5);
-    rig.open("worker-1").hello({ contract: described });
-    expect(asked()).toBe(6);
   });
 
   test("is judged anew when the demand's own contract changes", () => {
