@@ -11,7 +11,6 @@ import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { WorkPeer } from "./demand-events.ts";
 import type { DemandProvider } from "./item.ts";
-import { LinksByNode } from "./links-by-node.ts";
 
 /** Links of one queue at most, admitted or not. */
 export const maxLinks = 4_096;
@@ -49,10 +48,6 @@ export interface DemandLink {
 
 /** Links and providers of one queue. */
 export class DemandLinks {
-  /** All links. */
-  readonly byNode = new LinksByNode();
-  /** Admitted links. */
-  readonly places = new LinksByNode();
   readonly #links = new Map<number, DemandLink>();
   readonly #providers = new Map<string, DemandProvider>();
   /** Links that may get an item now; the cursor goes round. */
@@ -104,7 +99,6 @@ export class DemandLinks {
       ringIndex: -1,
     };
     this.#links.set(link, opened);
-    this.byNode.add(opened);
     return opened;
   }
 
@@ -144,7 +138,6 @@ export class DemandLinks {
     link.phase = "admitted";
     link.provider.admitted = true;
     this.#admitted += 1;
-    this.places.add(link);
     this.#untold.add(link);
   }
 
@@ -154,7 +147,6 @@ export class DemandLinks {
     link.phase = "guest";
     link.provider.admitted = false;
     this.#admitted -= 1;
-    this.places.remove(link);
     this.#leaveRing(link);
     this.#withEnough.delete(link);
     this.#untold.delete(link);
@@ -164,7 +156,6 @@ export class DemandLinks {
   detach(link: DemandLink): DemandProvider | undefined {
     this.demote(link);
     this.#links.delete(link.link);
-    this.byNode.remove(link);
     const provider = link.provider;
     if (provider?.link === link.link) provider.link = undefined;
     return provider;

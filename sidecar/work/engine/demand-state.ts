@@ -176,15 +176,12 @@ export class DemandState {
     );
   }
 
-  /**
-   * Wanted, admitted at most and connected providers. Several of one node count as one: a node that
-   * has none yet gets one of their places.
-   */
+  /** How many providers the queue wants, admits at most, and has admitted. */
   providers(): { readonly desired: number; readonly max: number; readonly connected: number } {
     return {
       desired: this.options.desiredProviders,
       max: this.options.maxProviders,
-      connected: this.links.places.nodeCount,
+      connected: this.links.admittedCount,
     };
   }
 

@@ -15,10 +15,7 @@ const maxHeld = 1_000;
 /** A refused provider asks again after this and up to as much more, ms. */
 const retryAfterMs = 1_000;
 
-/**
- * Begins a link. Beyond the bound the node that has most links loses its newest one; that is the
- * link itself when no other node has more.
- */
+/** Opens a link, and closes it again if the queue has too many. */
 export function openLink(
   state: DemandState,
   { link, peer }: { readonly link: number; readonly peer: WorkPeer },
@@ -26,11 +23,8 @@ export function openLink(
 ): void {
   const opened = state.links.open(link, peer);
   if (state.links.size <= maxLinks) return;
-  const most = state.links.byNode.most();
-  const other = most.length > state.links.byNode.countOf(peer.nodeId) ? most.at(-1) : undefined;
-  const closed = other ?? opened;
-  state.closeLink(closed.link, `LIMIT_EXCEEDED: the demand has ${String(maxLinks)} links`);
-  loseLink(state, closed, false, nowMs);
+  state.closeLink(link, `LIMIT_EXCEEDED: the demand has ${String(maxLinks)} links`);
+  loseLink(state, opened, false, nowMs);
 }
 
 /** Takes the first message of a link. */
@@ -58,29 +52,12 @@ export function takeHello(state: DemandState, link: DemandLink, hello: Hello, no
     sendIncompatible(state, link, { reason, describe: compared.kind === "unknown" });
   } else if (state.draining || state.closed) {
     sendDraining(state, link);
-  } else if (state.links.admittedCount >= state.options.maxProviders && !makePlace(state, link)) {
+  } else if (state.links.admittedCount >= state.options.maxProviders) {
     sendFull(state, link);
   } else {
     admit(state, link, kept);
     state.providersChanged = true;
   }
-}
-
-/**
- * Takes a place from the node that has most, for one that has at least two fewer: no node keeps
- * others out, and none gets back by the same rule what it gave up. What the provider holds it may
- * still settle.
- * @returns false when the places are spread already.
- */
-function makePlace(state: DemandState, link: DemandLink): boolean {
-  const { places } = state.links;
-  const most = places.most();
-  if (most.length < places.countOf(link.peer.nodeId) + 2) return false;
-  const held = ({ provider }: DemandLink): number => provider?.leased.size ?? 0;
-  const given = most.reduce((least, other) => (held(other) < held(least) ? other : least));
-  state.links.demote(given);
-  sendFull(state, given);
-  return true;
 }
 
 /**

@@ -1,7 +1,4 @@
-/**
- * A queue's places are for all nodes, and so are a worker's. Providers ask as real ones do: by what
- * a queue announces.
- */
+/** Which workers serve which queues. Workers choose as real ones do: by what a queue announces. */
 import { create } from "@bufbuild/protobuf";
 import { expect, test, vi } from "vitest";
 import { DemandSummarySchema } from "../../../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
@@ -19,29 +16,6 @@ function placesOf({ node }: ClusterNode): number {
   const demand = node.demands.demand("echo");
   if (!demand.ok) throw new Error(demand.refusal.detail);
   return demand.value.providers.length;
-}
-
-test("a node that took them all gives one to the next that wants to serve", async () => {
-  const cluster = new NodeCluster();
-  const producer = await cluster.start("producer", { demands: [{ name: "echo" }] });
-  const capabilities = Array.from({ length: 10 }, (_, index) => capabilityOf(index));
-  await cluster.start("greedy", { capabilities, peers: ["producer"] });
-  // Until the queue has announced that they are taken.
-  await cluster.time.elapse(5_000);
-  expect(placesOf(producer)).toBe(10);
-  const honest = await cluster.start("honest", {
-    capabilities: [{ name: "echo" }],
-    peers: ["producer"],
-  });
-  const ticket = await cluster.add(producer, "echo");
-  expect(await cluster.pull(honest, "echo")).toMatchObject({ ticket });
-  expect(placesOf(producer)).toBe(10);
-});
-
-/** Of no contract: what the queue keeps of such a link is its place among the links. */
-function helloOf(capability: string): Uint8Array {
-  const value = { demand: "echo", capability };
-  return encodeToDemand(create(ToDemandSchema, { kind: { case: "hello", value } }));
 }
 
 async function greedyLane(cluster: NodeCluster) {
@@ -85,23 +59,6 @@ test("a node that asks for a large item on many links and reads nothing causes f
   const copies = send.mock.calls.filter(([, message]) => message.length > request.length).length;
   expect(copies).toBeGreaterThan(10);
   expect(copies).toBeLessThan(40);
-});
-
-test("a node that opens as many links as it can keeps no other out", async () => {
-  const cluster = new NodeCluster();
-  const producer = await cluster.start("producer", { demands: [{ name: "echo" }] });
-  const lane = await greedyLane(cluster);
-  lane.onMessage(() => undefined);
-  for (let index = 0; index < 1_024; index++) {
-    lane.send(lane.openChannel(workService), helloOf(`c${String(index)}`));
-  }
-  await cluster.time.elapse(50);
-  const honest = await cluster.start("honest", {
-    capabilities: [{ name: "echo" }],
-    peers: ["producer"],
-  });
-  const ticket = await cluster.add(producer, "echo");
-  expect(await cluster.pull(honest, "echo")).toMatchObject({ ticket });
 });
 
 test("a capability that was removed gives its place back", async () => {

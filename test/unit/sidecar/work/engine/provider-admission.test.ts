@@ -57,12 +57,12 @@ describe("the four answers to Hello", () => {
 });
 
 describe("maxProviders", () => {
-  test("two capabilities of one node have two places, one of which others may get", () => {
+  test("two capabilities of one node count as two providers", () => {
     const rig = new DemandRig();
     rig.open("worker-0").hello({ capability: "resize" });
     rig.open("worker-0").hello({ capability: "crop" });
     expect(rig.queue.snapshot(rig.nowMs).providers).toHaveLength(2);
-    expect(rig.queue.providers().connected).toBe(1);
+    expect(rig.queue.providers().connected).toBe(2);
   });
 
   test("a provider that comes back over a new link keeps its place; the old link is closed", () => {
@@ -115,31 +115,6 @@ describe("maxProviders", () => {
     expect(back.deliveries()).toHaveLength(0);
     back.complete(lease);
     expect(rig.item(sequence).state).toBe("done");
-  });
-
-  test("a node that took every place leaves one to each node that asks", () => {
-    const rig = new DemandRig({ desiredProviders: 3, maxProviders: 5 });
-    const greedy = [0, 1, 2, 3, 4].map((index) => {
-      const link = rig.open("greedy");
-      expect(link.hello({ capability: `c${String(index)}` })).toMatchObject({ case: "admit" });
-      return link;
-    });
-    greedy[0]?.credit(1);
-    const held = rig.add();
-    const lease = greedy[0]?.lease();
-    for (const [index, name] of ["a", "b", "c", "d"].entries()) {
-      // Nobody asks a queue that says that it is full.
-      expect(rig.queue.providers()).toMatchObject({ connected: index + 1, max: 5 });
-      expect(rig.open(name).hello()).toMatchObject({ case: "admit" });
-      expect(rig.queue.snapshot(rig.nowMs).providers).toHaveLength(5);
-    }
-    expect(rig.open("e").hello()).toMatchObject({ case: "full" });
-    expect(rig.open("greedy").hello({ capability: "c5" })).toMatchObject({ case: "full" });
-    // The place with work is the last that it would lose.
-    const told = greedy.map((link) => link.received().some(({ case: name }) => name === "full"));
-    expect(told).toEqual([false, true, true, true, true]);
-    greedy[0]?.complete(lease);
-    expect(rig.item(held).state).toBe("done");
   });
 
   test("an older incarnation is turned away", () => {
@@ -267,16 +242,6 @@ describe("a peer that breaks the protocol loses its link and nothing else", () =
     for (let index = 0; index < 4_096; index++) rig.open(`node-${String(index)}`);
     rig.open("one-more");
     expect(rig.effects).toEqual([expect.objectContaining({ type: "closeLink", link: 4_097 })]);
-  });
-
-  test("a node that opened every link loses its newest to another node, and gets none back", () => {
-    const rig = new DemandRig();
-    for (let index = 0; index < 4_096; index++) rig.open("greedy");
-    const honest = rig.open("honest");
-    rig.open("greedy");
-    const closed = rig.effects.flatMap((it) => (it.type === "closeLink" ? [it.link] : []));
-    expect(closed).toEqual([4_096, 4_098]);
-    expect(honest.hello()).toMatchObject({ case: "admit" });
   });
 });
 
