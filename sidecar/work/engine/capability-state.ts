@@ -43,8 +43,6 @@ export class CapabilityState {
   readonly tokens: LeaseTokenWriter;
   /** Something changed that `place` should look at. */
   placementDirty = true;
-  /** When a node without a place may ask for one of another's again. */
-  spreadAtMs = Infinity;
   /** Parked leases, oldest first. */
   parked: HeldLease[] = [];
   contract: WorkContract;

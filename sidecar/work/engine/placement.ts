@@ -5,7 +5,7 @@
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Candidate } from "./capability-events.ts";
-import { abandonLink, closeLink, openLink } from "./capability-links.ts";
+import { closeLink, openLink } from "./capability-links.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import type { Target } from "./held-lease.ts";
 import { activeCount, countTry, forgetIfGone, newTarget, owes, targetKey } from "./target.ts";
@@ -52,10 +52,7 @@ export function place(state: CapabilityState, nowMs: number): void {
       countTry(state, target, true, nowMs);
     }
   }
-  if (!state.draining) {
-    chooseMore(state, nowMs);
-    spreadPlaces(state, nowMs);
-  }
+  if (!state.draining) chooseMore(state, nowMs);
   for (const target of state.targets.values()) {
     if (target.link !== undefined || !state.sessions.has(target.nodeId)) continue;
     const due = target.chosen && nowMs >= target.joinAtMs;
@@ -67,7 +64,7 @@ export function place(state: CapabilityState, nowMs: number): void {
 
 /** When `place` has something to do by itself. */
 export function placementDeadlineMs(state: CapabilityState): number {
-  let deadlineMs = state.draining ? Infinity : state.spreadAtMs;
+  let deadlineMs = Infinity;
   const full = activeCount(state) >= state.options.maxDemands;
   for (const target of state.targets.values()) {
     if (target.link !== undefined) {
@@ -155,50 +152,6 @@ function choose(state: CapabilityState, target: Target, nowMs: number): void {
   target.chosenAtMs = nowMs;
   const { random } = state.components;
   target.joinAtMs = nowMs + Math.round(random.next() * state.options.joinJitterMs);
-}
-
-/**
- * Takes places from the node that has most, for queues of nodes that have at least two fewer: no
- * node keeps others out by announcing many queues. Queues do the same with their places.
- */
-function spreadPlaces(state: CapabilityState, nowMs: number): void {
-  state.spreadAtMs = Infinity;
-  if (activeCount(state) < state.options.maxDemands) return;
-  const places = new Map<NodeId, Target[]>();
-  for (const target of state.targets.values()) {
-    if (target.chosen) places.set(target.nodeId, [...(places.get(target.nodeId) ?? []), target]);
-  }
-  const largest = (): Target[] =>
-    [...places.values()].reduce((most, it) => (it.length > most.length ? it : most), []);
-  let most = largest();
-  for (const target of state.targets.values()) {
-    if (most.length < 2) return;
-    const own = places.get(target.nodeId) ?? [];
-    if (target.isHearsay || target.refusal === "incompatible") continue;
-    if (most.length < own.length + 2 || joinable(state, target, Infinity) === undefined) continue;
-    if (nowMs < target.retryAtMs) {
-      state.spreadAtMs = Math.min(state.spreadAtMs, target.retryAtMs);
-      continue;
-    }
-    const given = most.reduce((least, it) => (it.leases.size < least.leases.size ? it : least));
-    giveUp(state, given);
-    places.set(
-      given.nodeId,
-      most.filter((it) => it !== given),
-    );
-    choose(state, target, nowMs);
-    places.set(target.nodeId, [...own, target]);
-    most = largest();
-  }
-}
-
-/** What is held of it is still renewed and settled. */
-function giveUp(state: CapabilityState, target: Target): void {
-  const reason = "its node has many places, another has none";
-  target.chosen = false;
-  if (target.link === undefined) return;
-  if (target.leases.size === 0) closeLink(state, target.link, reason);
-  else abandonLink(state, target.link, reason);
 }
 
 function joinable(state: CapabilityState, target: Target, nowMs: number): RankGroup | undefined {

@@ -74,19 +74,6 @@ test("a capability that was removed gives its place back", async () => {
   expect(placesOf(producer)).toBe(1);
 });
 
-test("a node with many queues leaves places of a worker to queues of others", async () => {
-  const cluster = new NodeCluster();
-  const demands = Array.from({ length: 50 }, (_, index) => ({ name: `g${String(index)}` }));
-  await cluster.start("greedy", { demands });
-  const spec = (...peers: string[]) => ({ capabilities: [{ name: "echo" }], peers });
-  const worker = await cluster.start("worker", spec("greedy"));
-  await cluster.time.elapse(5_000);
-  const producer = await cluster.start("producer", { demands: [{ name: "echo" }] });
-  worker.configure(spec("greedy", "producer"));
-  const ticket = await cluster.add(producer, "echo");
-  expect(await cluster.pull(worker, "echo")).toMatchObject({ ticket });
-});
-
 /** Queues of a node that only an announcement names. */
 function announce({ node }: ClusterNode, nodeId: string, count: number): void {
   const demands = Array.from({ length: count }, (_, index) =>
