@@ -18,10 +18,6 @@ import { withTlsConnect } from "./tls-connect.ts";
 import { WebTransportCarrier } from "./webtransport-carrier.ts";
 import { errorText } from "../../../../runtime/error-text.ts";
 import { endAtError } from "../../../../runtime/end-at-error.ts";
-import { DialTurns } from "../../../../runtime/dial-turns.ts";
-
-/** For all dials of the process. */
-const turns = new DialTurns();
 
 /** What a dial needs. */
 export interface DialComponents {
@@ -120,7 +116,6 @@ class DialAttempt {
       checkServerIdentity: (_host, certificate) => this.#checkPeer(certificate),
     });
     endAtError(socket);
-    turns.add(socket);
     socket.setNoDelay(true);
     socket.on("error", (cause: Error) => {
       this.#fail("DIAL_FAILED", `${this.#where()}: ${cause.message}`, cause);
