@@ -98,10 +98,7 @@ export class AnnouncementIntake {
       sender.heardAtMs = -Infinity;
       return { type: "goodbye", nodeId: announcement.nodeId, incarnation };
     }
-    // Each may come from one who invents nodes: so the more there are, the less is kept of one.
-    const { sharedDemands, leastDemandsPerNode, demandsPerNode } = discoveryLimits;
-    const share = Math.max(leastDemandsPerNode, Math.floor(sharedDemands / this.#senders.size));
-    mergeRound(sender, announcement, Math.min(demandsPerNode, share));
+    mergeRound(sender, announcement);
     return { type: "heard", isNew, sighting: sightingOf(received, incarnation, sender) };
   }
 
@@ -147,7 +144,7 @@ function refused(reason: AnnouncementRefusal): IntakeResult {
  * Demands of a packet count at once. A demand that is gone is dropped when a round has come in
  * whole: until then it could stand in the packet that is missing.
  */
-function mergeRound(sender: Sender, announcement: Announcement, maxDemands: number): void {
+function mergeRound(sender: Sender, announcement: Announcement): void {
   const first = Number(announcement.sequence) - announcement.packetIndex;
   // A late packet of an older round would bring back counts, or demands, that have changed since.
   if (first < sender.roundFirst) return;
@@ -158,7 +155,7 @@ function mergeRound(sender: Sender, announcement: Announcement, maxDemands: numb
   }
   for (const demand of announcement.demands) {
     const key = demandKey(demand);
-    if (sender.demands.size >= maxDemands && !sender.demands.has(key)) continue;
+    if (sender.demands.size >= discoveryLimits.demandsPerNode && !sender.demands.has(key)) continue;
     sender.demands.set(key, demand);
     sender.roundDemands.add(key);
   }

@@ -6,12 +6,6 @@ export const discoveryLimits = {
   packetsPerRound: 256,
   /** Demands believed of one node. */
   demandsPerNode: 1_000,
-  /**
-   * Nodes share these: of the nth one that is heard, an nth part is believed, and 10 at least. Over
-   * all nodes that there may be it comes to 80,000.
-   */
-  sharedDemands: 7_000,
-  leastDemandsPerNode: 10,
   /** Addresses announced or believed of one node. */
   addressesPerNode: 8,
   /** Characters of an address: an IPv6 address with its zone, or a host name. */

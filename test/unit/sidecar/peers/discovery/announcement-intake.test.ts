@@ -217,14 +217,9 @@ describe("a round of several packets", () => {
   });
 });
 
-test("thousands of invented nodes with 1,000 demands each are not all kept", () => {
+test("all Demands of a node are known, however many other nodes were heard before it", () => {
   const take = intake();
-  const demands = Array.from({ length: 1_000 }, (_, index) => demand(`d${index}`));
-  let kept = 0;
-  for (let node = 0; node < 4_000; node++) {
-    kept += demandsOf(take({ nodeId: `n${node}`, demands }))?.length ?? 0;
-  }
-  // Some 200 bytes each, in a sidecar's heap of 290 MB.
-  expect(kept).toBeLessThan(85_000);
-  expect(demandsOf(take({ nodeId: "n3999", sequence: 2n, demands }))).toHaveLength(10);
+  for (let node = 0; node < 1_000; node++) take({ nodeId: `n${node}` });
+  const demands = Array.from({ length: 50 }, (_, index) => demand(`d${index}`));
+  expect(demandsOf(take({ nodeId: "last", demands }))).toHaveLength(50);
 });
