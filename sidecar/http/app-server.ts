@@ -38,6 +38,8 @@ export class AppServer {
   private constructor(components: AppServerComponents, { token }: AppServerOptions) {
     const answers = new WaitingAnswers();
     this.app = createServer(components, { max: apiLimits.connections }, answers);
+    // A body may wait for the budget. The client's own time is limited where the body is read.
+    this.app.server.requestTimeout = apiLimits.waitMs;
     this.#components = components;
     this.#streams = new StreamBook({ ...components, answers });
     this.#token = token;

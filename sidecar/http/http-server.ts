@@ -26,7 +26,7 @@ export function createServer(
   bounds: OpenConnectionsOptions,
   answers = new WaitingAnswers(),
 ): FastifyInstance {
-  const app = fastify({
+  const app: FastifyInstance = fastify({
     bodyLimit: apiLimits.verbBodyBytes,
     requestTimeout: apiLimits.requestTimeoutMs,
     keepAliveTimeout: apiLimits.keepAliveMs,
@@ -40,7 +40,8 @@ export function createServer(
     routerOptions: { maxParamLength: apiLimits.tokenLength * 3 },
     schemaController: withoutDefaultCompilers,
     clientErrorHandler: (error, socket) => {
-      answerClientError(error.code, socket);
+      if (error.code === "ECONNRESET" || !socket.writable) socket.destroy();
+      else answerClientError(clientErrorRefusal(error.code, app.server.requestTimeout), socket);
     },
     frameworkErrors: (error, request, reply) => {
       void sendProblem(reply, refusalOfError(error, request));
@@ -119,12 +120,8 @@ function cutSlowReaders(
 }
 
 /** What Node refuses before there is a request: answered by hand, then the connection ends. */
-function answerClientError(code: string, socket: Socket): void {
-  if (code === "ECONNRESET" || !socket.writable) {
-    socket.destroy();
-    return;
-  }
-  const body = problemBody(clientErrorRefusal(code));
+function answerClientError(refusal: Refusal, socket: Socket): void {
+  const body = problemBody(refusal);
   const text = JSON.stringify(body);
   const head = [
     `HTTP/1.1 ${String(body.status)} ${body.title}`,
@@ -137,11 +134,11 @@ function answerClientError(code: string, socket: Socket): void {
   });
 }
 
-function clientErrorRefusal(code: string): Refusal {
+function clientErrorRefusal(code: string, timeoutMs: number): Refusal {
   switch (code) {
     case "ERR_HTTP_REQUEST_TIMEOUT": {
-      const detail = "The request was not complete in time. Send it at once.";
-      return { code: "REQUEST_TIMEOUT", detail, bound: apiLimits.requestTimeoutMs };
+      const detail = "The request was not complete in time. Send it again, all at once.";
+      return { code: "REQUEST_TIMEOUT", detail, bound: timeoutMs };
     }
     case "HPE_HEADER_OVERFLOW":
       return { code: "HEADERS_TOO_LARGE", detail: "The headers are over 16 KiB. Send less." };

@@ -16,19 +16,24 @@ export const apiLimits = {
   sessionTextBytes: 255,
   /** Tags of a session. */
   sessionTags: 4,
-  /** Request bodies of payloads that are being received or worked on, over all clients. */
-  bodiesInFlightBytes: 128 * 1024 * 1024,
+  /** Bodies that are arriving, and responses and events that are unread, of all programs. */
+  programBudgetBytes: 64 * 1024 * 1024,
+  /**
+   * A body or response up to this size never waits for a budget, so heartbeats and sessions pass a
+   * burst of uploads. Node buffers as much for each connection anyway.
+   */
+  uncountedBytes: 64 * 1024,
   batchItems: 1_000,
   pullItems: 100,
   /** Bytes of JSON after which a pull takes no further item. */
   pullJsonLength: 16 * 1024 * 1024,
   /** Dead items that one call redrives or discards. */
   deadItems: 1_000,
-  /** `Prefer: wait`, `?wait=`, the wait of a pull, and the time an add waits for room. */
+  /** `Prefer: wait`, `?wait=`, the wait of a pull, and how long a call waits for capacity. */
   waitMs: 300_000,
   /** The head of a request must be there. */
   headersTimeoutMs: 10_000,
-  /** The whole request must be there. */
+  /** A body must be there, from when the sidecar is ready to read it. */
   requestTimeoutMs: 30_000,
   /** How often both are looked at. */
   timeoutCheckMs: 5_000,

@@ -1,7 +1,7 @@
 /** Every route of the application interface. */
 import type { AppRoutes } from "../http/app-server.ts";
 import { batchRoute } from "../work/http/batch-route.ts";
-import { boundBodies, takeBytes, takeJson, takePayloads } from "../http/body-parsers.ts";
+import { takeBytes, takeJson, takePayloads } from "../http/body-parsers.ts";
 import { capabilityRoutes } from "../work/http/capability-routes.ts";
 import { contractRoutes } from "../work/http/contract-routes.ts";
 import { discardItemsRoute, redriveItemsRoute } from "../work/http/dead-item-routes.ts";
@@ -15,34 +15,31 @@ import type { SessionContext } from "../sessions/session-service.ts";
 import { tierRoutes } from "../sessions/http/tier-routes.ts";
 import type { WorkContext } from "../work/http/work-context.ts";
 
-/** @returns the routes; those that take large bodies are in scopes of their own, with one bound. */
+/** @returns the routes, in one scope for each way of parsing a body. */
 export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
   return async (app, streams) => {
     const context = { ...components, streams };
     const presences = new PresenceBook(context.node);
-    await app.register(async (bounded) => {
-      boundBodies(bounded);
-      await bounded.register(async (payloads) => {
-        takePayloads(payloads);
-        addRoute(payloads, context);
-        completeRoute(payloads, context, presences);
-      });
-      await bounded.register(async (batches) => {
-        takeJson(batches);
-        batchRoute(batches, context);
-      });
-      await bounded.register(async (sessions) => {
-        takeBytes(sessions);
-        writeSessionRoute(sessions, context);
-      });
+    await app.register(async (payloads) => {
+      takePayloads(payloads, context);
+      addRoute(payloads, context);
+      completeRoute(payloads, context, presences);
+    });
+    await app.register(async (batches) => {
+      takeJson(batches, context);
+      batchRoute(batches, context);
+    });
+    await app.register(async (sessions) => {
+      takeBytes(sessions, context);
+      writeSessionRoute(sessions, context);
     });
     await app.register(async (sessions) => {
       // They have no body. Clients name a type all the same, and a sign-out must not fail by that.
-      takeBytes(sessions);
+      takeBytes(sessions, context);
       sessionRoutes(sessions, context);
     });
     await app.register(async (others) => {
-      takeJson(others);
+      takeJson(others, context);
       itemRoutes(others, context);
       demandRoutes(others, context);
       redriveItemsRoute(others, context);

@@ -4,6 +4,7 @@ import type { ApiMetrics } from "../http/metrics.ts";
 import { AppServer } from "../http/app-server.ts";
 import { appRoutes } from "./app-routes.ts";
 import { AdminServer } from "../http/admin-server.ts";
+import { createProgramBudget } from "../http/program-budget.ts";
 import type { NodeService } from "../node/ports.ts";
 import {
   type Health,
@@ -43,7 +44,13 @@ export class Listeners {
   constructor(components: ListenerComponents) {
     this.#components = components;
     const { node, logger, apiMetrics } = components;
-    this.#server = { node, logger, metrics: apiMetrics, timers: realTimers };
+    this.#server = {
+      node,
+      logger,
+      metrics: apiMetrics,
+      timers: realTimers,
+      budget: createProgramBudget(),
+    };
   }
 
   /** @returns the bound address. @throws {ApiError} `LISTEN_FAILED`. */
@@ -97,9 +104,7 @@ export class Listeners {
   }
 
   #appComponents(): Parameters<typeof AppServer.create>[0] {
-    const { node, logger, apiMetrics: metrics } = this.#components;
-    const shared = { node, logger, timers: realTimers };
-    return { ...shared, metrics, clock: realClock, routes: appRoutes(shared) };
+    return { ...this.#server, clock: realClock, routes: appRoutes(this.#server) };
   }
 
   #endLater(name: string, end: () => Promise<void>): void {

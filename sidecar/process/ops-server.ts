@@ -7,13 +7,14 @@
  * sessions, cancels, discards or settles: that is for the application's listener.
  */
 import type { FastifyInstance } from "fastify";
-import { boundBodies, takeJson, takePayloads } from "../http/body-parsers.ts";
+import { takeJson, takePayloads } from "../http/body-parsers.ts";
 import { listCapabilitiesRoute } from "../work/http/capability-routes.ts";
 import { redriveItemsRoute } from "../work/http/dead-item-routes.ts";
 import { listDemandsRoute } from "../work/http/demand-routes.ts";
 import { closeServer, createServer, listenOn, type ServerComponents } from "../http/http-server.ts";
 import { addRoute, explainRoute } from "../work/http/item-routes.ts";
 import { refuseUnconfigured, sendProblem } from "../http/problem.ts";
+import type { BudgetContext } from "../http/program-budget.ts";
 import { apiLimits } from "../http/limits.ts";
 import { pageOf, type PageQuery } from "../http/page.ts";
 import type { NodeService } from "../node/ports.ts";
@@ -25,7 +26,7 @@ import { listenOnSocket } from "../http/unix-socket.ts";
 import { refuseWebPages } from "../http/web-pages.ts";
 
 /** What the ops listener works with. */
-export interface OpsComponents extends ServerComponents {
+export interface OpsComponents extends ServerComponents, BudgetContext {
   readonly node: NodeService;
   /** Of the program. */
   readonly version: string;
@@ -40,6 +41,7 @@ export class OpsServer {
   constructor(components: OpsComponents) {
     this.#components = components;
     this.app = createServer(components, { max: apiLimits.opsConnections });
+    this.app.server.requestTimeout = apiLimits.waitMs;
     refuseWebPages(this.app);
     this.#peers();
     this.app.get("/v1/version", async () => ({ version: components.version }));
@@ -58,15 +60,14 @@ export class OpsServer {
       listDemandsRoute(items, components);
       listCapabilitiesRoute(items, components);
       listSessionsRoute(items, components, false);
-      takeJson(items);
+      takeJson(items, components);
       redriveItemsRoute(items, components);
       tierRoutes(items, components);
       explainSessionRoute(items, components);
     });
     void this.app.register(async (payloads) => {
       refuseUnconfigured(payloads, components.node);
-      takePayloads(payloads);
-      boundBodies(payloads);
+      takePayloads(payloads, components);
       refuseIdempotencyKeys(payloads);
       addRoute(payloads, components);
     });

@@ -4,12 +4,15 @@ import {
   type AppServerOptions,
   type AppServerComponents,
 } from "../../sidecar/http/app-server.ts";
+import { type BudgetContext, createProgramBudget } from "../../sidecar/http/program-budget.ts";
 import { appRoutes } from "../../sidecar/process/app-routes.ts";
 import type { NodeService } from "../../sidecar/node/ports.ts";
 import { createMetrics, realClock, realTimers, silentLogger } from "../../runtime/index.ts";
 
 /** What a test replaces of the server's surroundings. */
-export type ServerSurroundings = Partial<Omit<AppServerComponents, "node" | "routes">>;
+export type ServerSurroundings = Partial<
+  Omit<AppServerComponents, "node" | "routes"> & BudgetContext
+>;
 
 /** The application interface in front of a node; nothing listens yet. */
 export function appServerOf(
@@ -23,6 +26,7 @@ export function appServerOf(
     metrics: createMetrics().register(apiMetrics),
     clock: realClock,
     timers: realTimers,
+    budget: createProgramBudget(),
     ...over,
   };
   return AppServer.create({ ...components, routes: appRoutes(components) }, options);

@@ -85,7 +85,6 @@ export function writeSessionRoute(app: FastifyInstance, context: SessionContext)
           "VERSION_CONFLICT",
           "SESSION_TOO_LARGE",
           "LEVEL_NOT_AVAILABLE",
-          "TOO_MANY_WAITERS",
           "STORAGE_FULL",
         ),
       },

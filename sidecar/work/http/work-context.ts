@@ -1,14 +1,14 @@
-import type { Logger, Timers } from "../../../runtime/index.ts";
+import type { BudgetContext } from "../../http/program-budget.ts";
+import type { Logger } from "../../../runtime/index.ts";
 import type { StreamBook } from "../../http/event-stream.ts";
 import type { WorkService } from "../work-service.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
 import type { Result } from "../../http/refusal.ts";
 
 /** What the routes of work need. */
-export interface WorkContext {
+export interface WorkContext extends BudgetContext {
   /** `work` is another one once the sidecar has its configuration: ask for it at each call. */
   readonly node: { readonly work: WorkService };
-  readonly timers: Timers;
   readonly logger: Logger;
 }
 

@@ -3,8 +3,7 @@ import { once } from "node:events";
 import { statSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { text } from "node:stream/consumers";
-import { onTestFinished, describe, expect, test, vi } from "vitest";
-import { processMemory } from "../../../../runtime/process-memory.ts";
+import { onTestFinished, describe, expect, test } from "vitest";
 import { silentLogger } from "../../../../runtime/index.ts";
 import { apiLimits } from "../../../../sidecar/http/limits.ts";
 import { apiFixture, type ApiFixture } from "../../../support/api-fixture.ts";
@@ -153,7 +152,7 @@ describe("clients that misbehave", () => {
     const { socketPath, app } = await listening();
     expect(app.server).toMatchObject({
       headersTimeout: apiLimits.headersTimeoutMs,
-      requestTimeout: apiLimits.requestTimeoutMs,
+      requestTimeout: apiLimits.waitMs,
     });
     // Node's own clock runs these. What it says then is said here at once.
     const late = Object.assign(new Error("late"), { code: "ERR_HTTP_REQUEST_TIMEOUT" });
@@ -189,37 +188,6 @@ describe("clients that misbehave", () => {
     socket.destroy();
     expect((await socketCall(socketPath, { path: "/v1/demands" })).status).toBe(200);
   });
-
-  test.each([
-    { spareBytes: Infinity, length: 6 },
-    { spareBytes: 0, length: 2 },
-  ])(
-    "of $length large bodies a slow one gives way, with $spareBytes bytes to spare",
-    async (it) => {
-      const spare = vi.spyOn(processMemory, "spareBytes", "get").mockReturnValue(it.spareBytes);
-      onTestFinished(() => spare.mockRestore());
-      const { socketPath } = await listening();
-      const head =
-        "POST /v1/demands/pictures/items HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n";
-      const sockets = Array.from({ length: it.length }, () => {
-        const socket = connect(socketPath);
-        socket.on("error", () => undefined);
-        socket.write(`${head}transfer-encoding: chunked\r\n\r\n1\r\n{\r\n`);
-        onTestFinished(() => void socket.destroy());
-        return text(socket);
-      });
-      const call = {
-        method: "POST",
-        path: "/v1/demands/pictures/items",
-        headers: { "content-type": "application/json" },
-        body: JSON.stringify({ url: "x".repeat(12 * 1024 * 1024) }),
-      };
-      expect(await Promise.race(sockets)).toMatch(/^HTTP\/1.1 429 .*TOO_MANY_WAITERS/s);
-      for (let times = 0; times < 3; times += 1) {
-        expect((await socketCall(socketPath, call)).status).toBe(202);
-      }
-    },
-  );
 });
 
 describe("closing", () => {

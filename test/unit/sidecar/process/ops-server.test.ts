@@ -1,5 +1,6 @@
 import { statSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { createProgramBudget } from "../../../../sidecar/http/program-budget.ts";
 import { OpsServer } from "../../../../sidecar/process/ops-server.ts";
 import { apiMetrics } from "../../../../sidecar/http/metrics.ts";
 import { createMetrics, realTimers, silentLogger } from "../../../../runtime/index.ts";
@@ -12,7 +13,12 @@ function opsServer() {
   const node = memoryNode();
   const metrics = createMetrics().register(apiMetrics);
   const shared = { metrics, logger: silentLogger, timers: realTimers };
-  const server = new OpsServer({ ...shared, node, version: "1.2.3" });
+  const server = new OpsServer({
+    ...shared,
+    node,
+    budget: createProgramBudget(),
+    version: "1.2.3",
+  });
   onTestFinished(() => server.close());
   const { app } = server;
   const call = (url: string, headers = {}, method: "GET" | "POST" = "GET", payload?: object) =>

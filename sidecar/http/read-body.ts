@@ -1,0 +1,118 @@
+/**
+ * Reads the bodies that programs send: their requests, and their responses to push deliveries.
+ *
+ * Bytes count against a `ByteBudget` when they arrive, whatever `Content-Length` announces. When
+ * the budget is used up, the sidecar stops reading, and the sender waits because its socket is
+ * full. Nobody is refused or evicted for that. The oldest body may always be read to its end, so a
+ * burst of large uploads is worked off one after the other.
+ */
+import type { Readable } from "node:stream";
+import type { FastifyRequest } from "fastify";
+import type { ByteHolder } from "../../runtime/byte-budget.ts";
+import { ApiError } from "./api-error.ts";
+import { apiLimits } from "./limits.ts";
+import type { BudgetContext } from "./program-budget.ts";
+import type { Refusal } from "./refusal.ts";
+
+/** How a body is read. */
+export interface ReadOptions {
+  /** Counts its bytes. The caller closes it. Undefined where the limit is small. */
+  readonly holder: ByteHolder | undefined;
+  readonly limitBytes: number;
+  /** Called when reading stops for the budget, and when it goes on. */
+  readonly onPaused?: (isPaused: boolean) => void;
+}
+
+/**
+ * Reads a stream to its end.
+ * @returns undefined if it has more than `limitBytes`. The rest is then discarded as it arrives.
+ * @throws the stream's error, also if it is closed before its end.
+ */
+export function readBody(source: Readable, options: ReadOptions): Promise<Buffer | undefined> {
+  const { holder, limitBytes, onPaused } = options;
+  const { promise, resolve, reject } = Promise.withResolvers<Buffer | undefined>();
+  const chunks: Buffer[] = [];
+  let sizeBytes = 0;
+  const resume = (isGranted: boolean): void => {
+    if (isGranted) onPaused?.(false);
+    source.resume();
+  };
+  const take = (chunk: Buffer): void => {
+    sizeBytes += chunk.length;
+    if (sizeBytes > limitBytes) {
+      resolve(undefined);
+      stop();
+      return;
+    }
+    chunks.push(chunk);
+    if (holder === undefined || sizeBytes <= apiLimits.uncountedBytes) return;
+    if (holder.tryReserve(chunk.length)) return;
+    source.pause();
+    onPaused?.(true);
+    void holder.reserve(chunk.length).then(resume);
+  };
+  const end = (): void => {
+    resolve(Buffer.concat(chunks));
+    stop();
+  };
+  const fail = (error?: unknown): void => {
+    const code = "ERR_STREAM_PREMATURE_CLOSE";
+    reject(error ?? Object.assign(new Error("the body was cut off"), { code }));
+    stop();
+  };
+  // The request may wait for minutes, and no listener may keep its body in memory for that long.
+  const stop = (): void => {
+    source.off("data", take).off("end", end).off("error", fail).off("close", fail);
+  };
+  source.on("data", take).on("end", end).on("error", fail).on("close", fail).on("error", ignore);
+  return promise;
+}
+
+/** An error after the end of reading concerns nobody, and must not end the process. */
+function ignore(): void {}
+
+/**
+ * Reads the body of a request, up to the limit of its route.
+ * @throws {ApiError} with the refusal `PAYLOAD_TOO_LARGE` or `REQUEST_TIMEOUT`.
+ */
+export async function readRequestBody(
+  request: FastifyRequest,
+  { budget, timers }: BudgetContext,
+): Promise<Buffer> {
+  const limitBytes = request.routeOptions.bodyLimit;
+  if (Number(request.headers["content-length"]) > limitBytes) throw tooLarge(limitBytes);
+  const source: Readable = request.raw;
+  const holder = budget.open(limitBytes);
+  const late = Promise.withResolvers<never>();
+  const startTimer = () => timers.after(apiLimits.requestTimeoutMs, () => late.reject(tooLate()));
+  let cancelTimer = startTimer();
+  // The time that a client waits for the budget is not its fault.
+  const onPaused = (isPaused: boolean): void => {
+    cancelTimer();
+    if (!isPaused) cancelTimer = startTimer();
+  };
+  try {
+    const reading = readBody(source, { holder, limitBytes, onPaused });
+    const body = await Promise.race([reading, late.promise]);
+    if (body === undefined) throw tooLarge(limitBytes);
+    return body;
+  } finally {
+    cancelTimer();
+    holder.close();
+  }
+}
+
+function tooLarge(bound: number): ApiError {
+  const detail = `The body has more than the ${String(bound)} bytes that this route takes. Send less.`;
+  return refused({ code: "PAYLOAD_TOO_LARGE", detail, bound });
+}
+
+function tooLate(): ApiError {
+  const bound = apiLimits.requestTimeoutMs;
+  const detail = `The body was not complete after ${String(bound / 1_000)} s. Send it at once.`;
+  return refused({ code: "REQUEST_TIMEOUT", detail, bound });
+}
+
+function refused(refusal: Refusal): ApiError {
+  return new ApiError("REFUSED", refusal.detail, { refusal });
+}
