@@ -35,6 +35,8 @@ export class AdminServer {
     // Everybody reaches it: who sends without a pause would leave the kubelet no turn.
     const bounds = { max: apiLimits.opsConnections, maxUnanswered: 1, isPublic: true };
     this.app = createServer(components, bounds);
+    // No route has a body. Fastify would buffer one for its 404, a stranger's tiny chunks one by one.
+    this.app.removeAllContentTypeParsers();
     this.app.addHook("onRequest", async (_request, reply) => {
       void reply.header("connection", "close");
     });
@@ -48,8 +50,12 @@ export class AdminServer {
       return reply.code(isReady ? 200 : 503).send({ ready: isReady, reasons });
     });
     const metrics = new MetricsText([components.exposition]);
+    // All unread responses share one buffer. Node would copy a string for each of them.
+    let latest = { text: "", bytes: Buffer.alloc(0) };
     this.app.get("/metrics", async (_request, reply) => {
-      return reply.type(metrics.contentType).send(await metrics.expose());
+      const text = await metrics.expose();
+      if (text !== latest.text) latest = { text, bytes: Buffer.from(text) };
+      return reply.type(metrics.contentType).send(latest.bytes);
     });
   }
 

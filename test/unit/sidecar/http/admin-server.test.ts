@@ -31,6 +31,17 @@ describe("the admin listener", () => {
     await eventually(() => crowd.openCount <= apiLimits.opsConnections, { timeoutMs: 5_000 });
   });
 
+  test("buffers no body: a stranger's upload gets its 404 before it is complete", async () => {
+    const { host, port } = await adminServer().listen({ host: "127.0.0.1", port: 0 });
+    const socket = connect(port, host).on("error", () => undefined);
+    onTestFinished(() => void socket.destroy());
+    let response = "";
+    socket.setEncoding("utf8").on("data", (chunk: string) => (response += chunk));
+    const headers = `host: ${host}\r\ncontent-type: text/plain\r\ntransfer-encoding: chunked`;
+    socket.write(`POST /healthz HTTP/1.1\r\n${headers}\r\n\r\n1\r\nx\r\n`);
+    await eventually(() => response.startsWith("HTTP/1.1 404"));
+  });
+
   test("is healthy while it answers, ready when nobody has a reason", async () => {
     const health = new Health();
     const { app } = adminServer(health);
