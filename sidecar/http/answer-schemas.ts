@@ -1,5 +1,5 @@
 /** How answers are described: OpenAPI's response entries of the routes. */
-import { jsonMediaType, protobufMediaType } from "./media-type.ts";
+import { jsonMediaType, protobufMediaType, registeredProtobufMediaType } from "./media-type.ts";
 import { problemMediaType } from "./problem.ts";
 import { problemStatus, type ProblemCode } from "./refusal.ts";
 
@@ -24,6 +24,7 @@ export type ContentSchema = Readonly<Record<string, { readonly schema: object }>
 /** A payload: a message of the contract in either form. */
 export const payloadContent: ContentSchema = {
   [jsonMediaType]: { schema: { description: "The message as JSON." } },
+  [registeredProtobufMediaType]: { schema: { description: "The encoded message." } },
   [protobufMediaType]: { schema: { description: "The encoded message." } },
 };
 

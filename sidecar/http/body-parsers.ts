@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { jsonExcess } from "../../runtime/pure/json-depth.ts";
 import { parseExactJson } from "../contract/exact-json.ts";
 import { ApiError } from "./api-error.ts";
-import { jsonMediaType, protobufMediaType } from "./media-type.ts";
+import { jsonMediaType, protobufMediaType, registeredProtobufMediaType } from "./media-type.ts";
 import type { BudgetContext } from "./program-budget.ts";
 import { readRequestBody } from "./read-body.ts";
 import { errorText } from "../../runtime/error-text.ts";
@@ -14,8 +14,9 @@ const maxBodyDepth = 110;
 /** Payload routes: the handler gets the bytes and converts them by the contract. */
 export function takePayloads(app: FastifyInstance, context: BudgetContext): void {
   app.removeAllContentTypeParsers();
-  app.addContentTypeParser([jsonMediaType, protobufMediaType], (request: FastifyRequest) =>
-    readRequestBody(request, context),
+  app.addContentTypeParser(
+    [jsonMediaType, protobufMediaType, registeredProtobufMediaType],
+    (request: FastifyRequest) => readRequestBody(request, context),
   );
 }
 

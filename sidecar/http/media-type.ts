@@ -3,6 +3,8 @@ import type { FastifyRequest } from "fastify";
 
 /** Media type of a binary payload. */
 export const protobufMediaType = "application/x-protobuf";
+/** The registered name of the same. */
+export const registeredProtobufMediaType = "application/protobuf";
 /** Media type of a payload in the protobuf JSON mapping. */
 export const jsonMediaType = "application/json";
 
@@ -14,10 +16,13 @@ export function mediaTypeOf(contentType: string): string {
   return (contentType.split(";", 1)[0] ?? "").trim().toLowerCase();
 }
 
-/** True when the client prefers a binary payload: it names it in `Accept`, and not after JSON. */
-export function prefersProtobuf(request: FastifyRequest): boolean {
+/**
+ * A client prefers a binary payload if it names one in `Accept`, and not after JSON.
+ * @returns the name that it used; undefined if it prefers JSON.
+ */
+export function preferredProtobufType(request: FastifyRequest): string | undefined {
+  const known = [jsonMediaType, protobufMediaType, registeredProtobufMediaType];
   const wanted = (request.headers.accept ?? "").split(",").map(mediaTypeOf);
-  const protobuf = wanted.indexOf(protobufMediaType);
-  const json = wanted.indexOf(jsonMediaType);
-  return protobuf >= 0 && (json < 0 || protobuf < json);
+  const first = wanted.find((type) => known.includes(type));
+  return first === jsonMediaType ? undefined : first;
 }

@@ -3,7 +3,12 @@ import { setImmediate as turnOver } from "node:timers/promises";
 import type { FastifyRequest } from "fastify";
 import type { PayloadCodec, PayloadFailure } from "../contract/contract.ts";
 import { apiLimits } from "./limits.ts";
-import { jsonMediaType, mediaTypeOf, protobufMediaType } from "./media-type.ts";
+import {
+  jsonMediaType,
+  mediaTypeOf,
+  protobufMediaType,
+  registeredProtobufMediaType,
+} from "./media-type.ts";
 import type { Refusal, Result } from "./refusal.ts";
 
 /**
@@ -60,6 +65,7 @@ export function payloadOfBytes(
   contentType: string,
 ): Result<Uint8Array> {
   switch (mediaTypeOf(contentType)) {
+    case registeredProtobufMediaType:
     case protobufMediaType: {
       const bounded = withinBound(bytes, "");
       if (!bounded.ok) return bounded;

@@ -101,8 +101,10 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   UNSUPPORTED_MEDIA_TYPE: {
     title: "Unsupported media type",
-    meaning: "The `Content-Type` of the body is missing, or the route does not accept it.",
-    remedy: "Send `application/json`. For payloads, `application/x-protobuf` also works.",
+    meaning:
+      "The `Content-Type` of the body is missing, or the route does not accept it or the `Content-Encoding`.",
+    remedy:
+      "Send `application/json`. For payloads, `application/protobuf` and `application/x-protobuf` also work. The only `Content-Encoding` is `gzip`.",
   },
   INVALID_PAYLOAD: {
     title: "Invalid payload",

@@ -7,6 +7,7 @@
  * burst of large uploads is worked off one after the other.
  */
 import type { Readable } from "node:stream";
+import { createGunzip, type Gunzip } from "node:zlib";
 import type { FastifyRequest } from "fastify";
 import type { ByteHolder } from "../../runtime/byte-budget.ts";
 import { ApiError } from "./api-error.ts";
@@ -72,8 +73,10 @@ export function readBody(source: Readable, options: ReadOptions): Promise<Buffer
 function ignore(): void {}
 
 /**
- * Reads the body of a request, up to the limit of its route.
- * @throws {ApiError} with the refusal `PAYLOAD_TOO_LARGE` or `REQUEST_TIMEOUT`.
+ * Reads the body of a request, up to the limit of its route. A gzip body is inflated while it is
+ * read, so the limit and the budget apply to its inflated size, and a gzip bomb stops at the limit.
+ * @throws {ApiError} with the refusal `PAYLOAD_TOO_LARGE`, `REQUEST_TIMEOUT`,
+ *   `UNSUPPORTED_MEDIA_TYPE` or `INVALID_ARGUMENT`.
  */
 export async function readRequestBody(
   request: FastifyRequest,
@@ -81,7 +84,8 @@ export async function readRequestBody(
 ): Promise<Buffer> {
   const limitBytes = request.routeOptions.bodyLimit;
   if (Number(request.headers["content-length"]) > limitBytes) throw tooLarge(limitBytes);
-  const source: Readable = request.raw;
+  const { raw } = request;
+  const gunzip = isGzip(request) ? inflating(raw) : undefined;
   const holder = budget.open(limitBytes);
   const late = Promise.withResolvers<never>();
   const startTimer = () => timers.after(apiLimits.requestTimeoutMs, () => late.reject(tooLate()));
@@ -92,18 +96,44 @@ export async function readRequestBody(
     if (!isPaused) cancelTimer = startTimer();
   };
   try {
-    const reading = readBody(source, { holder, limitBytes, onPaused });
+    const reading = readBody(gunzip ?? raw, { holder, limitBytes, onPaused });
     const body = await Promise.race([reading, late.promise]);
-    if (body === undefined) throw tooLarge(limitBytes);
+    if (body === undefined) throw tooLarge(limitBytes, gunzip === undefined ? "" : "inflated ");
     return body;
+  } catch (error) {
+    if (!(error instanceof Error && "code" in error && String(error.code).startsWith("Z_")))
+      throw error;
+    const detail = `The body is not valid gzip: ${error.message}. Compress it, or leave out Content-Encoding.`;
+    throw refused({ code: "INVALID_ARGUMENT", detail });
   } finally {
+    if (gunzip !== undefined) {
+      // What still arrives is discarded without being inflated.
+      raw.unpipe(gunzip).resume();
+      gunzip.destroy();
+    }
     cancelTimer();
     holder.close();
   }
 }
 
-function tooLarge(bound: number): ApiError {
-  const detail = `The body has more than the ${String(bound)} bytes that this route takes. Send less.`;
+/** @throws {ApiError} for any other encoding than gzip. */
+function isGzip({ headers }: FastifyRequest): boolean {
+  const encoding = (headers["content-encoding"] ?? "").toLowerCase();
+  if (encoding === "" || encoding === "identity" || headers["content-length"] === "0") return false;
+  // Source: RFC 9110 §8.4.1.3.
+  if (encoding === "gzip" || encoding === "x-gzip") return true;
+  const detail = `The body has Content-Encoding ${encoding.slice(0, 100)}; send gzip, or no encoding.`;
+  throw refused({ code: "UNSUPPORTED_MEDIA_TYPE", detail, fieldPath: "headers.Content-Encoding" });
+}
+
+function inflating(raw: Readable): Gunzip {
+  const gunzip = createGunzip({ chunkSize: apiLimits.uncountedBytes });
+  raw.once("error", (error) => gunzip.destroy(error));
+  return raw.pipe(gunzip);
+}
+
+function tooLarge(bound: number, kind = ""): ApiError {
+  const detail = `The ${kind}body has more than the ${String(bound)} bytes that this route takes. Send less.`;
   return refused({ code: "PAYLOAD_TOO_LARGE", detail, bound });
 }
 

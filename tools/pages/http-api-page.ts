@@ -243,6 +243,8 @@ Programs in any language can use this API. It is HTTP/1.1 on the unix socket who
 
 - Requests and responses of your contract are JSON, or binary protobuf. Numbers with 64 bits are strings in answers. You may send them
   as numbers or strings.
+- Binary protobuf is \`application/protobuf\` or \`application/x-protobuf\`. Any request body may have \`Content-Encoding: gzip\`.
+  [Limits](limits.md#http) apply to its inflated size.
 - Errors are JSON too. [errors.md](errors.md) lists the codes.
 - Durations look like \`250ms\`, \`5s\` or \`1h30m\`. Times in answers look like \`2026-01-31T12:00:00Z\`.
 

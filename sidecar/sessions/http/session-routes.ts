@@ -54,7 +54,9 @@ function refuseTooLarge(error: Error, request: FastifyRequest, reply: FastifyRep
   const refusal = refusalOfError(error, request);
   if (refusal.code !== "PAYLOAD_TOO_LARGE") throw error;
   const bound = apiLimits.sessionBytes;
-  const announced = request.headers["content-length"];
+  // The length of a compressed body is not the size of the session.
+  const { "content-length": length, "content-encoding": encoding } = request.headers;
+  const announced = encoding === undefined ? length : undefined;
   const size = announced === undefined ? `more than ${String(bound)}` : announced;
   const detail = `The session has ${size} bytes, but at most ${String(bound)} are allowed. Store less.`;
   const value = announced === undefined ? {} : { value: Number(announced) };

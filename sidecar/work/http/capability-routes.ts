@@ -9,7 +9,7 @@ import { versionOf } from "./contract-routes.ts";
 import { jsonBytes } from "../../http/json-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { pageOf, type PageQuery } from "../../http/page.ts";
-import { jsonMediaType, prefersProtobuf, protobufMediaType } from "../../http/media-type.ts";
+import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
 import { invalidPayload, turnAfter } from "../../http/payload.ts";
 import type { PulledItem } from "../work-service.ts";
 import type { PresenceBook } from "./presence-book.ts";
@@ -187,7 +187,7 @@ function pullRoute(app: FastifyInstance, context: WorkContext, presences: Presen
       const wait = waitOf(request.body.wait, "wait");
       if (!wait.ok) return sendProblem(reply, wait.refusal);
       const { max = 1 } = request.body;
-      if (max > 1 && prefersProtobuf(request)) {
+      if (max > 1 && preferredProtobufType(request) !== undefined) {
         const detail =
           "A pull with `Accept: application/x-protobuf` takes one item only. Set `max` to 1.";
         return sendProblem(reply, { code: "INVALID_ARGUMENT", detail, fieldPath: "max", bound: 1 });
@@ -248,7 +248,8 @@ async function sendPulled(
   { request, reply, contract, presences }: Exchange,
   items: readonly PulledItem[],
 ): Promise<FastifyReply> {
-  if (!prefersProtobuf(request)) {
+  const protobufType = preferredProtobufType(request);
+  if (protobufType === undefined) {
     // As texts, which take a tenth of the memory of values.
     const texts: Buffer[] = [];
     for (const item of items) {
@@ -276,7 +277,7 @@ async function sendPulled(
       ...(deadlineMs === undefined ? {} : { "spillway-deadline": formatDuration(deadlineMs) }),
       ...(traceparent === undefined ? {} : { traceparent }),
     })
-    .type(protobufMediaType)
+    .type(protobufType)
     .send(item.request);
 }
 

@@ -12,7 +12,7 @@ import {
 import { clientGone } from "../../http/client-gone.ts";
 import { itemJsonText } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { jsonMediaType, prefersProtobuf, protobufMediaType } from "../../http/media-type.ts";
+import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
 import { payloadOfBody } from "../../http/payload.ts";
 import type { ItemState, ItemView } from "../work-service.ts";
 import { sendProblem } from "../../http/problem.ts";
@@ -45,10 +45,11 @@ function sendItem(
   reply: FastifyReply,
   item: ItemView,
 ): FastifyReply {
-  if (item.outcome?.kind === "result" && prefersProtobuf(request)) {
+  const protobufType = preferredProtobufType(request);
+  if (item.outcome?.kind === "result" && protobufType !== undefined) {
     return reply
       .headers({ "spillway-ticket": item.ticket, "spillway-state": item.state })
-      .type(protobufMediaType)
+      .type(protobufType)
       .send(item.outcome.result);
   }
   return reply.type(jsonMediaType).send(itemJsonText(item, context.node.work));

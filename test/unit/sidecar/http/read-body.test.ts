@@ -1,6 +1,7 @@
 /** Bodies that programs send, over a real socket. */
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
+import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { ByteBudget } from "../../../../runtime/byte-budget.ts";
 import { apiLimits } from "../../../../sidecar/http/limits.ts";
@@ -70,4 +71,61 @@ test("a client that goes away in the middle of its body frees the budget", async
   await eventually(() => budget.usedBytes > 0);
   socket.destroy();
   await eventually(() => budget.usedBytes === 0);
+});
+
+const gzip = { "content-encoding": "gzip" };
+
+test("gzip is inflated for an item, a batch, a pull and a session", async () => {
+  const { add, socketPath } = await sidecar();
+  const headers = { ...gzip, "content-type": "application/json" };
+  const send = (method: string, to: string, body: string) =>
+    socketCall(socketPath, { method, path: to, headers, body: gzipSync(body) });
+  expect((await add(gzipSync(jobOf(2 * mebibyte)), gzip)).status).toBe(202);
+  await send("POST", `${path}/batch`, `{"items":[{"request":${jobOf(2)}}]}`);
+  const pulled = await send("POST", "/v1/capabilities/resizer/pull", '{"max":2}');
+  const { items } = JSON.parse(pulled.text) as { items: { request: { url: string } }[] };
+  expect(items.map(({ request }) => request.url.length)).toEqual([2 * mebibyte, 2]);
+  const session = "/v1/tiers/web/sessions/ann";
+  await send("PUT", session, "signed in");
+  expect((await socketCall(socketPath, { path: session })).text).toBe("signed in");
+});
+
+test("a gzip bomb is refused at the limit, and the next call works", async () => {
+  const { add, budget } = await sidecar();
+  const bomb = Buffer.concat(Array(2).fill(gzipSync(Buffer.alloc(32 * mebibyte))));
+  const refusal = { code: "PAYLOAD_TOO_LARGE", bound: apiLimits.jsonBodyBytes };
+  expect(JSON.parse((await add(bomb, gzip)).text)).toMatchObject(refusal);
+  expect(budget.usedBytes).toBe(0);
+  expect((await add(jobOf(1))).status).toBe(202);
+});
+
+test.each([
+  ["not compressed", Buffer.from("{}"), "gzip", "INVALID_ARGUMENT"],
+  ["cut off", gzipSync(jobOf(100)).subarray(0, -9), "gzip", "INVALID_ARGUMENT"],
+  ["in another encoding", Buffer.from("{}"), "br", "UNSUPPORTED_MEDIA_TYPE"],
+])("a body that is %s is refused with the reason", async (_, body, encoding, code) => {
+  const { add } = await sidecar();
+  const response = await add(body, { "content-encoding": encoding });
+  expect(JSON.parse(response.text)).toMatchObject({
+    code,
+    detail: expect.stringContaining("gzip"),
+  });
+});
+
+test("application/protobuf works for requests and results, in both directions", async () => {
+  const { add, socketPath } = await sidecar();
+  const type = "application/protobuf";
+  const body = Buffer.from([0x0a, 1, 0x61]);
+  const expected = { text: body.toString(), headers: { "content-type": type } };
+  await add(body, { "content-type": type });
+  const [method, headers] = ["POST", { accept: type }];
+  const pulled = await socketCall(socketPath, {
+    method,
+    path: "/v1/capabilities/resizer/pull",
+    headers,
+  });
+  expect(pulled).toMatchObject(expected);
+  const complete = `/v1/leases/${String(pulled.headers["spillway-lease"])}/complete`;
+  await socketCall(socketPath, { method, path: complete, headers: { "content-type": type }, body });
+  expect(await socketCall(socketPath, { path: "/v1/items/t1", headers })).toMatchObject(expected);
 });
