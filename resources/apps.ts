@@ -68,6 +68,10 @@ const app = z
 /** The file `apps.yaml`. */
 export const appsFile = z
   .strictObject({
+    name: z.string().min(1).max(40).regex(resourceNamePattern).optional().meta({
+      description:
+        "Name of the project: a to z, 0 to 9 and hyphens. It fixes where queues and sessions are stored. Without it, that depends on the real path of the folder.",
+    }),
     apps: z
       .array(app)
       .min(1)

@@ -2,15 +2,12 @@
  * State folders of folders that are gone: their `up` was killed, and no later `up` of the same
  * folder will ever clear them. One is removed only when it is ours by owner, mode, name and record.
  */
-import { createHash } from "node:crypto";
-import { existsSync, readdirSync } from "node:fs";
-import { basename, join } from "node:path";
+import { existsSync } from "node:fs";
+import { basename } from "node:path";
+import { projectHash } from "./folder-name.ts";
 import { bootId, endLeftovers, isAlive } from "./leftovers.ts";
 import { readRunRecord, type RunRecord } from "./run-record.ts";
-import { removeStateFolder, stateFolderPattern } from "./state-folder.ts";
-
-/** Folders that are looked at in one go: a bound for a very full parent. */
-const maxFolders = 1_000;
+import { removeStateFolder, stateFoldersIn } from "./state-folder.ts";
 
 /**
  * Removes them, with what their runs left running.
@@ -33,22 +30,9 @@ export async function removeAbandoned(parent: string): Promise<readonly string[]
   return removed;
 }
 
-function stateFoldersIn(parent: string): string[] {
-  let names: string[];
-  try {
-    names = readdirSync(parent);
-  } catch {
-    return [];
-  }
-  return names
-    .filter((name) => stateFolderPattern.test(name))
-    .slice(0, maxFolders)
-    .map((name) => join(parent, name));
-}
-
-function isAbandoned(path: string, { folder, up, bootId: boot }: RunRecord): boolean {
+function isAbandoned(path: string, { folder, name, up, bootId: boot }: RunRecord): boolean {
   // A copy of a record in another folder speaks of another run.
-  const hash8 = createHash("sha256").update(folder).digest("hex").slice(0, 8);
+  const hash8 = projectHash({ path: folder, name });
   if (!basename(path).endsWith(`-${hash8}`) || existsSync(folder)) return false;
   return boot !== bootId() || !isAlive(up);
 }

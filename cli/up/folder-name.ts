@@ -1,21 +1,30 @@
-/** What a folder is called: the same folder gives the same names on every start. */
+/**
+ * The identity of a project, from which its state folders, cluster id and node ids follow. It is the
+ * `name` in apps.yaml, or else the folder's real path. With a name, each release may have a folder
+ * of its own and still finds the state of the one before.
+ */
 import { createHash } from "node:crypto";
-import { realpathSync, statSync } from "node:fs";
-import { basename } from "node:path";
+import { readFileSync, realpathSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
+import { parse } from "yaml";
+import { z } from "zod";
+import { appsFileName } from "./apps-file.ts";
 import { LocalError } from "./local-error.ts";
 import { errorText } from "../../runtime/error-text.ts";
 
-/** Names that come from a folder's real path. */
+/** A folder and the names that follow from its identity. */
 export interface FolderName {
   /** Real path. */
   readonly path: string;
   /** As it was given, for messages and commands. */
   readonly shown: string;
-  /** 8 hex digits of the SHA-256 of the real path. */
+  /** `name` of apps.yaml. */
+  readonly name?: string | undefined;
+  /** See `projectHash`. */
   readonly hash8: string;
   /** `local-HASH8`: other folders of the machine are other clusters. */
   readonly clusterId: string;
-  /** The folder's own name as a DNS label. */
+  /** The project's name, or else the folder's, as a DNS label. */
   readonly namespace: string;
 }
 
@@ -38,8 +47,28 @@ export function nameFolder(shown: string): FolderName {
     const remedy = "Write the name of the folder with apps.yaml.";
     throw new LocalError("FOLDER_UNREADABLE", [{ text: `${shown} is not a folder`, remedy }]);
   }
-  const hash8 = createHash("sha256").update(path).digest("hex").slice(0, 8);
-  return { path, shown, hash8, clusterId: `local-${hash8}`, namespace: dnsLabel(basename(path)) };
+  const name = projectName(path);
+  const hash8 = projectHash({ path, name });
+  const namespace = dnsLabel(name ?? basename(path));
+  return { path, shown, name, hash8, clusterId: `local-${hash8}`, namespace };
+}
+
+/** 8 hex digits of the SHA-256 of the project's name, or else of its real path. */
+export function projectHash({ path, name }: Pick<FolderName, "path" | "name">): string {
+  return createHash("sha256")
+    .update(name ?? path)
+    .digest("hex")
+    .slice(0, 8);
+}
+
+/** Not validated here: `up` refuses a bad apps.yaml, and other commands do not need a good one. */
+function projectName(path: string): string | undefined {
+  try {
+    const text = readFileSync(join(path, appsFileName), "utf8");
+    return z.object({ name: z.string() }).parse(parse(text, { logLevel: "error" })).name;
+  } catch {
+    return undefined;
+  }
 }
 
 /** A DNS label that resembles a text; `folder` when nothing of it is left. */

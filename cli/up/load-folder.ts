@@ -32,13 +32,14 @@ export interface LoadedFolder extends LoadedManifests {
 
 /**
  * Reads manifests and protos.
+ * @param from a path; or a folder that was named before, whatever links and apps.yaml say by now.
  * @throws {LocalError} `FOLDER_UNREADABLE`, `MANIFEST_INVALID`, `PROTO_INVALID`.
  */
 export async function loadManifests(
-  shown: string,
+  from: string | FolderName,
   environment: CompilerEnvironment,
 ): Promise<LoadedManifests> {
-  const folder = nameFolder(shown);
+  const folder = typeof from === "string" ? nameFolder(from) : from;
   const files = listFolder(folder);
   const read = files.manifests.map((name) => readDocuments(folder, name));
   const manifests = readManifests(read.flatMap(({ documents }) => documents));
@@ -101,7 +102,7 @@ export async function loadFolder(
     throw new LocalError("APPS_INVALID", [{ file, text: "is missing", remedy }]);
   }
   const apps = loadApps(folder);
-  const manifests = await loadManifests(shown, environment);
+  const manifests = await loadManifests(folder, environment);
   return {
     ...manifests,
     apps,

@@ -173,7 +173,8 @@ function atPort(capability: Capability, port: number | undefined): Capability {
   return { ...capability, spec: { ...capability.spec, deliver: { ...deliver, port } } };
 }
 
-function isOnDisk({ resource }: Resolved<Demand>): boolean {
+/** Whether the queue of a Demand is stored on the disk. */
+export function isOnDisk({ resource }: Resolved<Demand>): boolean {
   return resource.spec.queue.durability === "Disk";
 }
 

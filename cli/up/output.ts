@@ -29,6 +29,8 @@ export interface ReadySummary {
     /** What is not yet as it should be, a clause. */
     readonly waitsFor?: string;
   }[];
+  /** Where queues and sessions outlive the run, and whether `name` of apps.yaml fixes that. */
+  readonly state?: { readonly path: string; readonly isNamed: boolean };
   readonly notes: readonly string[];
   /** What to try, the best first: a page to open, commands. */
   readonly commands: readonly string[];
@@ -118,9 +120,13 @@ function readyText(summary: ReadySummary, strong: (text: string) => string): str
     const late = waitsFor === undefined ? "" : `  (${waitsFor})`;
     return `  ${strong(name.padEnd(width))}  ${(url ?? "-").padEnd(urlWidth)}  ${socketPath}${late}`;
   });
+  const { state } = summary;
+  const hint =
+    state?.isNamed === false ? "  (set `name` in apps.yaml before the folder moves)" : "";
   return [
     strong("ready"),
     ...rows,
+    ...(state === undefined ? [] : [`  state: ${state.path}${hint}`]),
     ...summary.notes.map((note) => `  note: ${note}`),
     "",
     "try:",

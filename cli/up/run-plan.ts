@@ -42,7 +42,7 @@ export function recordOf(
   { runId, folder, up }: RunContext,
   told: Pick<RunRecord, "programs" | "warnings" | "notInEffect">,
 ): RunRecord {
-  return { runId, bootId: bootId(), folder: folder.path, up, ...told };
+  return { runId, bootId: bootId(), folder: folder.path, name: folder.name, up, ...told };
 }
 
 /** PATH of the programs: `node` is the one that runs `up`, whatever the machine has. */

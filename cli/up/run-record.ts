@@ -52,6 +52,8 @@ const recordSchema = z.object({
   /** Start times count from the boot. */
   bootId: z.string(),
   folder: z.string(),
+  /** `name` of apps.yaml. */
+  name: z.string().optional(),
   up: processSchema,
   programs: z.array(programSchema),
   /** What works but is most likely not meant, a sentence each. */

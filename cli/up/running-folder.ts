@@ -7,6 +7,7 @@
  * memory are removed.
  */
 import { isDeepStrictEqual } from "node:util";
+import { nameFolder } from "./folder-name.ts";
 import { FolderWatch, type FolderChange } from "./folder-watch.ts";
 import {
   checkAgainstApps,
@@ -16,9 +17,10 @@ import {
   type LoadedManifests,
   loadManifests,
   needsRelief,
+  outlivesRun,
 } from "./load-folder.ts";
 import { LocalError } from "./local-error.ts";
-import { drainGraceMs, nodeConfigOf, nodeConfigYaml } from "./node-config.ts";
+import { drainGraceMs, isOnDisk, nodeConfigOf, nodeConfigYaml } from "./node-config.ts";
 import type { Output, ReadySummary } from "./output.ts";
 import { isPortFree } from "./port-plan.ts";
 import type { Replica } from "./replica.ts";
@@ -118,12 +120,21 @@ export class RunningFolder {
     const page = rows[0]?.url;
     return {
       programs: rows,
+      ...this.#storedState(),
       notes: [...this.#manifests.notes, ...this.#warnings],
       commands: [
         ...(page === undefined ? [] : [`open ${page} in a browser`]),
         `${ownCommand} status ${shown}`,
       ],
     };
+  }
+
+  /** Where state outlives the run. Nothing is shown for a project that has none and no name. */
+  #storedState(): Pick<ReadySummary, "state"> {
+    const { folder, keptFolder: path } = this.#context;
+    const hasState = this.#manifests.demands.some(isOnDisk) || outlivesRun(this.#manifests);
+    const isNamed = folder.name !== undefined;
+    return path !== undefined && (hasState || isNamed) ? { state: { path, isNamed } } : {};
   }
 
   /** Ends everything in order and leaves nothing behind. Extra calls wait for the same end. */
@@ -170,9 +181,10 @@ export class RunningFolder {
   /** Programs are started as apps.yaml was at the start. */
   #compareApps(): void {
     try {
-      const lists = [loadApps(this.#context.folder), this.#loaded.apps];
+      const { folder } = this.#context;
+      const lists = [loadApps(folder), this.#loaded.apps];
       const [now, atStart] = lists.map((list) => list.map(({ app }) => app));
-      if (isDeepStrictEqual(now, atStart)) {
+      if (isDeepStrictEqual(now, atStart) && nameFolder(folder.path).name === folder.name) {
         this.#notInEffect.delete("apps");
         this.record();
       } else {
@@ -202,7 +214,7 @@ export class RunningFolder {
     if (this.#ending !== undefined) return;
     const { folder, environment } = this.#context;
     try {
-      const manifests = await loadManifests(folder.shown, environment);
+      const manifests = await loadManifests(folder, environment);
       const relief = this.#changedRelief(manifests);
       if (relief !== undefined) {
         const text = `a SessionTier now has ${relief}. Restart spillway up to use it.`;

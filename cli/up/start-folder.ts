@@ -67,7 +67,8 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
   const loaded = await loadFolder(options.folder, options.environment);
   const [stateFolder = ""] = stateFolderCandidates(loaded.folder, options.stateRoots);
   const { keptFolder: keptRoot } = options.stateRoots;
-  const keptFolder = keptRoot && join(keptRoot, "spillway", loaded.folder.hash8);
+  const { name, hash8 } = loaded.folder;
+  const keptFolder = keptRoot && join(keptRoot, "spillway", name ?? hash8);
   const runId = randomUUID();
   const planned: RunContext = {
     folder: loaded.folder,
@@ -147,7 +148,10 @@ async function takeFolder(path: string, context: RunContext, output: Output): Pr
   makeOwnFolder(path);
   const earlier = readRunRecord(path);
   if (earlier !== undefined && earlier.bootId === bootId() && isAlive(earlier.up)) {
-    const text = `${context.folder.shown} is already running (process ${earlier.up.pid})`;
+    const { shown, path: own, name } = context.folder;
+    const what =
+      earlier.folder === own ? shown : `the project ${name ?? shown} in ${earlier.folder}`;
+    const text = `${what} is already running (process ${earlier.up.pid})`;
     const remedy = "Stop it with Ctrl-C in its terminal. To see what runs, use spillway status.";
     throw new LocalError("ALREADY_RUNNING", [{ text, remedy }]);
   }

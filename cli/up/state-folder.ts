@@ -1,6 +1,6 @@
 /**
  * The folder that a running `up` keeps its sockets, keys and record in: mode 0700, found again by
- * the real path of the folder it runs, removed at a clean end.
+ * the project's identity (`folder-name.ts`), removed at a clean end.
  *
  * Its name is spillway-HASH8 under $XDG_RUNTIME_DIR, else spillway-UID-HASH8 under the temporary
  * folder.
@@ -11,13 +11,14 @@
  *     PROGRAM-REPLICA.ops      operations: status, send, drain
  *     PROGRAM-REPLICA/         config.yaml certificate.pem private-key.pem ready.json state/
  *
- * What outlives the run lies in spillway/HASH8/ of $XDG_STATE_HOME: PROGRAM-REPLICA/ for queues
- * with durability Disk, relief.REPLICA/ for sessions of tiers with `aging`.
+ * What outlives the run lies in spillway/NAME/ or spillway/HASH8/ of $XDG_STATE_HOME:
+ * PROGRAM-REPLICA/ for queues with durability Disk, relief.REPLICA/ for sessions of tiers with
+ * `aging`.
  *
  * Tables of sessions lie in a folder of the same kind in memory, PROGRAM-REPLICA/ each, with a
  * run.json that says whose they are. If that cannot be had, they lie in memory/ of this one.
  */
-import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { FolderName } from "./folder-name.ts";
 import { LocalError } from "./local-error.ts";
@@ -40,7 +41,24 @@ export interface StateRoots {
 export const maxSocketPathBytes = process.platform === "darwin" ? 103 : 107;
 
 /** Names of state folders, in either place. */
-export const stateFolderPattern = /^spillway-(\d+-)?[0-9a-f]{8}$/;
+const stateFolderPattern = /^spillway-(\d+-)?[0-9a-f]{8}$/;
+
+/** Folders that are looked at in one go: a limit for a very full parent. */
+const maxFolders = 1_000;
+
+/** Lists what is named like a state folder, whoever owns it. */
+export function stateFoldersIn(parent: string): string[] {
+  let names: string[];
+  try {
+    names = readdirSync(parent);
+  } catch {
+    return [];
+  }
+  return names
+    .filter((name) => stateFolderPattern.test(name))
+    .slice(0, maxFolders)
+    .map((name) => join(parent, name));
+}
 
 /** The state folders a folder may have, the one that `up` uses first. */
 export function stateFolderCandidates(folder: FolderName, roots: StateRoots): readonly string[] {

@@ -1,4 +1,5 @@
 /** Finds a running folder and asks it for its state. */
+import { dirname } from "node:path";
 import { askSidecar, type Place } from "../inspect/index.ts";
 import { type FolderStatus, folderStatus } from "./folder-status.ts";
 import { nameFolder } from "./folder-name.ts";
@@ -7,7 +8,7 @@ import { endsRepeatedly } from "./restart-policy.ts";
 import { readRunRecord, type RunRecord } from "./run-record.ts";
 import { LocalError } from "./local-error.ts";
 import { placeOf, unreadyReasons } from "./sidecar-client.ts";
-import { stateFolderCandidates, type StateRoots } from "./state-folder.ts";
+import { stateFolderCandidates, stateFoldersIn, type StateRoots } from "./state-folder.ts";
 
 /**
  * The record of the `up` that runs a folder.
@@ -16,15 +17,21 @@ import { stateFolderCandidates, type StateRoots } from "./state-folder.ts";
  */
 export function findRun(shownFolder: string, roots: StateRoots): RunRecord | undefined {
   const folder = nameFolder(shownFolder);
-  return stateFolderCandidates(folder, roots)
-    .map(readRunRecord)
-    .find(
-      (record) =>
-        record !== undefined &&
-        record.folder === folder.path &&
-        record.bootId === bootId() &&
-        isAlive(record.up),
-    );
+  const candidates = stateFolderCandidates(folder, roots);
+  const isOfFolder = (record: RunRecord): boolean => record.folder === folder.path;
+  const isOfProject = (record: RunRecord): boolean =>
+    folder.name === undefined ? isOfFolder(record) : record.name === folder.name;
+  return (
+    liveRunsIn(candidates).find(isOfProject) ??
+    // The name in apps.yaml may have been edited since the start.
+    liveRunsIn(candidates.map(dirname).flatMap(stateFoldersIn)).find(isOfFolder)
+  );
+}
+
+function liveRunsIn(stateFolders: readonly string[]): RunRecord[] {
+  return stateFolders
+    .flatMap((path) => readRunRecord(path) ?? [])
+    .filter((record) => record.bootId === bootId() && isAlive(record.up));
 }
 
 /**

@@ -70,8 +70,18 @@ has run for 10 s. With \`restart: on-failure\`, the default, a program that ends
 tells which programs end again and again, with their last error line. After you change \`apps.yaml\`, restart
 \`spillway up\`. Start Python with \`-u\`, or you see its output only when it ends.
 
+## Where the state is
+
+Queues with \`durability: Disk\` and sessions with \`aging\` are stored below \`$XDG_STATE_HOME/spillway\`, by default
+\`~/.local/state/spillway\`. \`up\` prints the directory as \`state:\`. Without a \`name\` in \`apps.yaml\`, the directory depends on the real
+path of the folder, so a folder that has moved starts with nothing.
+
+Write \`name: shop\` above \`apps:\` before the first start if each release has its own folder, as with a link \`current\`. All folders with
+this name are one project: they have the same state and sockets, only one runs at a time, and \`spillway status\` finds it from any of
+them. A new or changed name starts with nothing.
+
 ## Fields
 
-${table(fieldHead, fieldRows(app, "apps[]", "").slice(1))}
+${table(fieldHead, [...fieldRows(document.properties.name, "name", ""), ...fieldRows(app, "apps[]", "").slice(1)])}
 `;
 }

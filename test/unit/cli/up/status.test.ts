@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { chmodSync, mkdirSync, renameSync, symlinkSync } from "node:fs";
+import { chmodSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -34,6 +34,13 @@ test("a run is found by the record in its state folder", () => {
   const { folder, roots } = runOf();
   expect(findRun(folder, roots)?.runId).toBe("r");
   expect(placesOf(folder, { stateRoots: roots, ownCommand: "npx spillway" })).toEqual([]);
+});
+
+test("a run is still found after a name was written into its apps.yaml", () => {
+  const { folder, roots } = runOf();
+  writeFileSync(join(folder, "apps.yaml"), "name: shop\n");
+  expect(findRun(folder, roots)?.runId).toBe("r");
+  expect(findRun(temporaryFolder(), roots)).toBeUndefined();
 });
 
 test("a process that keeps sessions, and still copies them from others, is told of", async () => {
