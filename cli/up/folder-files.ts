@@ -1,25 +1,24 @@
 /** Finds and reads the files of a folder: manifests on its top level, .proto files at any depth. */
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { type Dirent, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
+import { apiGroup, definedKinds } from "../../resources/index.ts";
 import { appsFileName } from "./apps-file.ts";
 import type { FolderName } from "./folder-name.ts";
 import { LocalError, type Problem } from "./local-error.ts";
 import { type LocatedDocument, parseLocatedDocuments } from "./located-document.ts";
+import type { ProtoFile } from "./proto-selection.ts";
 import { errorText } from "../../runtime/error-text.ts";
 
 /** Bounds of a folder. */
-export const folderLimits = { fileBytes: 2 * 1024 * 1024, manifestFiles: 500, folders: 1_000 };
+export const folderLimits = { fileBytes: 2 * 1024 * 1024, manifestFiles: 500, folders: 20_000 };
 
 /** What lies in a folder. */
 export interface FolderFiles {
   /** Names of the manifest files, sorted. */
   readonly manifests: readonly string[];
   readonly hasApps: boolean;
-  /** Folders (absolute) that hold .proto files; a change in one is a change of the contracts. */
-  readonly protoFolders: readonly string[];
-  /** Folders below that are not the folder's own, relative. */
-  readonly foreignFolders: readonly string[];
-  readonly hasBufConfig: boolean;
+  /** Paths of the .proto files, relative to the folder, the shallowest first. */
+  readonly protos: readonly string[];
 }
 
 /** @returns whether a file of the folder's top level is a manifest by its name. */
@@ -32,7 +31,8 @@ export function isManifestName(name: string): boolean {
  * @throws {LocalError} `FOLDER_UNREADABLE`.
  */
 export function listFolder(folder: FolderName): FolderFiles {
-  const names = entriesOf(folder.path).map(({ name }) => name);
+  const files = entriesOf(folder.path).filter((entry) => !entry.isDirectory());
+  const names = files.map(({ name }) => name);
   const manifests = names.filter(isManifestName).sort();
   if (manifests.length > folderLimits.manifestFiles) {
     const text = `${folder.shown} has ${manifests.length} manifests`;
@@ -42,33 +42,55 @@ export function listFolder(folder: FolderName): FolderFiles {
   return {
     manifests,
     hasApps: names.includes(appsFileName),
-    ...listProtoFolders(folder),
-    hasBufConfig: existsSync(join(folder.path, "buf.yaml")),
+    protos: listProtos(folder),
   };
 }
 
-/** Walks the folder, leaving out what tools and package managers put there. */
-function listProtoFolders(folder: FolderName): {
-  readonly protoFolders: string[];
-  readonly foreignFolders: string[];
-} {
-  const protoFolders: string[] = [];
-  const foreignFolders: string[] = [];
-  const waiting = [""];
-  for (let walked = 0; waiting.length > 0 && walked < folderLimits.folders; walked++) {
-    const relative = waiting.shift() ?? "";
-    const absolute = join(folder.path, relative);
-    const entries = entriesOf(absolute);
-    if (entries.some((it) => it.isFile() && it.name.endsWith(".proto")))
-      protoFolders.push(absolute);
+/** Walks the folder and its links, but not what package managers and hidden tools put there. */
+function listProtos(folder: FolderName): string[] {
+  const protos: string[] = [];
+  const seen = new Set<string>();
+  const folders = [""];
+  for (const relative of folders) {
+    if (seen.size >= folderLimits.folders) break;
+    const entries = unseenEntriesOf(join(folder.path, relative), seen);
+    const isEnvironment = entries.some(({ name }) => environmentMarkers.includes(name));
+    if (isEnvironment && relative !== "") continue;
     for (const entry of entries) {
-      if (!entry.isDirectory()) continue;
-      const below = join(relative, entry.name);
-      if (entry.name === "node_modules" || entry.name.startsWith(".")) foreignFolders.push(below);
-      else waiting.push(below);
+      const path = join(relative, entry.name);
+      if (entry.name.startsWith(".") || packageFolders.includes(entry.name)) continue;
+      if (entry.name.endsWith(".proto") && !entry.isDirectory()) protos.push(path);
+      else if (entry.isDirectory() || entry.isSymbolicLink()) folders.push(path);
     }
   }
-  return { protoFolders, foreignFolders };
+  return protos;
+}
+
+const packageFolders = ["node_modules", "site-packages"];
+/** A folder with one of these is a Python environment, or a cache such as Cargo's `target`. */
+const environmentMarkers = ["pyvenv.cfg", "conda-meta", "CACHEDIR.TAG"];
+
+/** None if it is no folder, or is closed to us, as the data of a database in a container is. */
+function unseenEntriesOf(path: string, seen: Set<string>): Dirent[] {
+  try {
+    const real = realpathSync(path);
+    if (seen.has(real)) return [];
+    seen.add(real);
+    return entriesOf(path).sort((one, other) => (one.name < other.name ? -1 : 1));
+  } catch {
+    return [];
+  }
+}
+
+/** Reads .proto files. One that cannot be read is left out: no contract may need it. */
+export function readProtos(folder: FolderName, paths: readonly string[]): ProtoFile[] {
+  return paths.flatMap((path) => {
+    try {
+      return { path, text: readFileSync(join(folder.path, path), "utf8") };
+    } catch {
+      return [];
+    }
+  });
 }
 
 function entriesOf(path: string) {
@@ -79,8 +101,12 @@ function entriesOf(path: string) {
   }
 }
 
+/** Text without any of these words cannot be meant as one of our manifests. */
+const ownWords = new RegExp(`\\b(${[apiGroup, ...definedKinds].join("|")})\\b`);
+
 /**
- * Reads the documents of one YAML file.
+ * Reads the documents of one YAML file. A file of another tool may be a template, or very large, so
+ * it has no problems: it has no documents then.
  * @returns its documents, or the first problem of a file that is no YAML.
  * @throws {LocalError} `FOLDER_UNREADABLE`.
  */
@@ -88,23 +114,24 @@ export function readDocuments(
   folder: FolderName,
   name: string,
 ): { readonly documents: readonly LocatedDocument[]; readonly problems: readonly Problem[] } {
-  const path = join(folder.path, name);
   const file = join(folder.shown, name);
-  let text: string;
+  let bytes: Buffer;
   try {
-    const sizeBytes = statSync(path).size;
-    if (sizeBytes > folderLimits.fileBytes) {
-      const problem = `is too large (${sizeBytes} bytes; allowed: ${folderLimits.fileBytes})`;
-      return { documents: [], problems: [{ file, text: problem, remedy: "Split the file." }] };
-    }
-    text = readFileSync(path, "utf8");
+    bytes = readFileSync(join(folder.path, name));
   } catch (error) {
     throw unreadable(file, error);
   }
+  const text = bytes.toString("utf8");
+  const refused = (problem: Problem) => ({
+    documents: [],
+    problems: name === appsFileName || ownWords.test(text) ? [problem] : [],
+  });
+  if (bytes.length > folderLimits.fileBytes) {
+    const problem = `is too large (${bytes.length} bytes; allowed: ${folderLimits.fileBytes})`;
+    return refused({ file, text: problem, remedy: "Split the file." });
+  }
   const parsed = parseLocatedDocuments(file, text);
-  return parsed.ok
-    ? { documents: parsed.documents, problems: [] }
-    : { documents: [], problems: [parsed.problem] };
+  return parsed.ok ? { documents: parsed.documents, problems: [] } : refused(parsed.problem);
 }
 
 function unreadable(path: string, error: unknown): LocalError {

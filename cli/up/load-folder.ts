@@ -1,9 +1,9 @@
 /** Reads a folder whole and checks what only the whole shows. Starts nothing, writes nothing. */
-import { join, relative } from "node:path";
+import { dirname, join } from "node:path";
 import { type Capability, type Demand, selects, type SessionTier } from "../../resources/index.ts";
 import { appsFileName, type LocatedApp, readApps } from "./apps-file.ts";
 import { type DescriptorConfigMap, type Resolved, resolveContracts } from "./contracts.ts";
-import { listFolder, readDocuments } from "./folder-files.ts";
+import { listFolder, readDocuments, readProtos } from "./folder-files.ts";
 import { type FolderName, nameFolder } from "./folder-name.ts";
 import { LocalError, type Problem } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
@@ -44,15 +44,15 @@ export async function loadManifests(
   const read = files.manifests.map((name) => readDocuments(folder, name));
   const manifests = readManifests(read.flatMap(({ documents }) => documents));
   refuse([...read.flatMap(({ problems }) => problems), ...manifests.problems]);
-  const protos =
-    files.protoFolders.length === 0
-      ? undefined
-      : await compileProtos(folder.path, {
-          hasOwnConfig: files.hasBufConfig,
-          excludes: files.foreignFolders,
-          environment,
-          shown: (path) => join(folder.shown, relative(folder.path, path)),
-        });
+  const messages = [...manifests.demands, ...manifests.capabilities].flatMap(({ resource }) => {
+    const { request, response, schema } = resource.spec.contract;
+    return schema.descriptorSet === undefined ? [request, response] : [];
+  });
+  const protos = await compileProtos(folder, {
+    files: readProtos(folder, files.protos),
+    messages,
+    environment,
+  });
   const { problems, ...resolved } = await resolveContracts(manifests, protos, (set, messages) =>
     pruneDescriptorSet(set, messages, { cwd: folder.path, environment }),
   );
@@ -106,7 +106,9 @@ export async function loadFolder(
   return {
     ...manifests,
     apps,
-    watched: [...new Set([folder.path, ...files.protoFolders])],
+    watched: [
+      ...new Set([folder.path, ...files.protos.map((it) => dirname(join(folder.path, it)))]),
+    ],
     warnings: checkAgainstApps(manifests, apps),
   };
 }

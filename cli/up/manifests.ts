@@ -55,7 +55,7 @@ const readers: Readonly<Record<DefinedKind, (it: LocatedDocument, into: Collecte
   },
 };
 
-/** Sorts documents by kind and checks those of our group; the others are `kubectl`'s business. */
+/** Sorts documents by kind and checks those of our group; the others belong to other tools. */
 export function readManifests(documents: readonly LocatedDocument[]): Manifests {
   const collected: Collected = {
     demands: [],
@@ -77,12 +77,17 @@ function readManifest(document: LocatedDocument, into: Collected): void {
   const known = definedKinds.find((it) => it === kind);
   if (known !== undefined) {
     readers[known](document, into);
-  } else if (kind === undefined || group === apiGroup || kind === "List") {
+  } else if (group === apiGroup || (kind === "List" && mentionsGroup(document))) {
     into.problems.push(strangeKind(document, kind));
   } else {
     const { line } = document.placeOf([]);
-    into.notes.push(`${document.file}:${line}: spillway up ignores a ${kind}`);
+    const what = kind ?? "document without a kind";
+    into.notes.push(`${document.file}:${line}: spillway up ignores a ${what}`);
   }
+}
+
+function mentionsGroup({ value }: LocatedDocument): boolean {
+  return JSON.stringify(value).includes(`"${apiGroup}/v`);
 }
 
 function strangeKind(document: LocatedDocument, kind: string | undefined): Problem {

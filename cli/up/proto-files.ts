@@ -3,11 +3,25 @@
  * no network unless the folder's own buf.yaml names modules of a registry.
  */
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
-import { createFileRegistry, fromBinary } from "@bufbuild/protobuf";
-import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
+import { tmpdir } from "node:os";
+import { dirname, join, relative, resolve } from "node:path";
+import { createFileRegistry, type DescFile, fromBinary, toBinary } from "@bufbuild/protobuf";
+import * as wellKnown from "@bufbuild/protobuf/wkt";
+import type { FolderName } from "./folder-name.ts";
 import { LocalError, type Problem } from "./local-error.ts";
+import { declaringFiles, type ProtoFile, selectProtos } from "./proto-selection.ts";
+
+const { FileDescriptorSetSchema } = wellKnown;
 
 /** The variables that a compiler run needs. */
 export interface CompilerEnvironment {
@@ -17,7 +31,7 @@ export interface CompilerEnvironment {
 
 /** What a folder's protos compile to. */
 export interface CompiledProtos {
-  /** The encoded FileDescriptorSet of all files, without source info. */
+  /** The encoded FileDescriptorSet of the compiled files, without source info. */
   readonly descriptorSet: Uint8Array;
   /** Full names of all messages, sorted. */
   readonly messages: readonly string[];
@@ -29,37 +43,97 @@ const compileTimeoutMs = 60_000;
 /** Bytes of output and of errors that are taken from `buf`. */
 const maxOutputBytes = 64 * 1024 * 1024;
 
+/** The files of protobuf's well-known types, by the full names of their messages. */
+const wellKnownFiles = new Map<string, DescFile>(
+  Object.values(wellKnown).flatMap((it) =>
+    "kind" in it && it.kind === "message" ? [[it.typeName, it.file] as const] : [],
+  ),
+);
+
 /**
- * Compiles every .proto file of a folder.
- * @param folder real path.
- * @param options.hasOwnConfig the folder has a buf.yaml, which then decides what belongs to it.
- * @param options.excludes subfolders that are not its own (node_modules).
- * @param options.shown turns an absolute path into one for people.
+ * Compiles what some messages need. A buf.yaml decides what belongs to them if there is one, and
+ * otherwise `selectProtos` does. Well-known types need no file.
+ * @param options.messages full names.
+ * @returns undefined if a .proto file is needed and the folder has none.
  * @throws {LocalError} `PROTO_INVALID` with buf's own words at file, line and column.
  */
 export async function compileProtos(
-  folder: string,
+  folder: FolderName,
   options: {
-    readonly hasOwnConfig: boolean;
-    readonly excludes: readonly string[];
+    readonly files: readonly ProtoFile[];
+    readonly messages: readonly string[];
     readonly environment: CompilerEnvironment;
-    readonly shown: (path: string) => string;
   },
-): Promise<CompiledProtos> {
-  const module = { path: ".", excludes: options.excludes };
-  const config = JSON.stringify({ version: "v2", modules: [module] });
-  const result = await runBuf(
-    [
-      ...["build", folder, "--error-format", "json", "--exclude-source-info"],
-      ...["--as-file-descriptor-set", "-o", "-"],
-      ...(options.hasOwnConfig ? [] : ["--config", config]),
-    ],
-    { cwd: folder, environment: options.environment },
-  );
-  if (!result.ok) {
-    throw new LocalError("PROTO_INVALID", compilerProblems(result.errors, options.shown));
+): Promise<CompiledProtos | undefined> {
+  const { files, messages, environment } = options;
+  const own = messages.filter((name) => !wellKnownFiles.has(name));
+  if (own.length > 0 && files.length === 0) return undefined;
+  let compiled: Uint8Array = new Uint8Array();
+  if (own.length > 0) {
+    const root = bufRootOf(folder.path, declaringFiles(files, own));
+    compiled =
+      root === undefined
+        ? await buildSelection(selectProtos(files, own), folder, environment)
+        : await build(root, environment, (path) => join(folder.shown, relative(folder.path, path)));
   }
-  return { descriptorSet: result.output, messages: messagesOf(result.output) };
+  const descriptorSet = withWellKnown(compiled, messages);
+  return { descriptorSet, messages: messagesOf(descriptorSet) };
+}
+
+/** The outermost folder with a configuration of buf that has all these files below it. */
+function bufRootOf(folder: string, files: readonly ProtoFile[]): string | undefined {
+  const parts = files[0]?.path.split("/") ?? [""];
+  return parts
+    .map((_, depth) => [...parts.slice(0, depth), ""].join("/"))
+    .filter((prefix) => files.every(({ path }) => path.startsWith(prefix)))
+    .map((prefix) => resolve(folder, prefix))
+    .find((root) => ["buf.yaml", "buf.work.yaml"].some((name) => existsSync(join(root, name))));
+}
+
+/** Copies the files into a temporary folder under their import names, and compiles that. */
+async function buildSelection(
+  byName: ReadonlyMap<string, ProtoFile>,
+  folder: FolderName,
+  environment: CompilerEnvironment,
+): Promise<Uint8Array> {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), "spillway-protos-")));
+  try {
+    for (const [name, { text }] of byName) {
+      mkdirSync(dirname(join(root, name)), { recursive: true });
+      writeFileSync(join(root, name), text);
+    }
+    writeFileSync(join(root, "buf.yaml"), "version: v2\n");
+    return await build(root, environment, (path) => {
+      const name = relative(root, path);
+      return join(folder.shown, byName.get(name)?.path ?? name);
+    });
+  } finally {
+    rmSync(root, { recursive: true, force: true });
+  }
+}
+
+/** @param shown turns an absolute path into one for people. */
+async function build(
+  root: string,
+  environment: CompilerEnvironment,
+  shown: (path: string) => string,
+): Promise<Uint8Array> {
+  const flags = ["--error-format", "json", "--exclude-source-info", "--as-file-descriptor-set"];
+  const result = await runBuf(["build", root, ...flags, "-o", "-"], { cwd: root, environment });
+  if (result.ok) return result.output;
+  throw new LocalError("PROTO_INVALID", compilerProblems(result.errors, shown));
+}
+
+/** Adds the files of the well-known types among these messages, if nothing has imported them. */
+function withWellKnown(descriptorSet: Uint8Array, messages: readonly string[]): Uint8Array {
+  const set = fromBinary(FileDescriptorSetSchema, descriptorSet);
+  const add = ({ proto, dependencies }: DescFile): void => {
+    if (set.file.some(({ name }) => name === proto.name)) return;
+    for (const dependency of dependencies) add(dependency);
+    set.file.push(proto);
+  };
+  for (const file of messages.flatMap((name) => wellKnownFiles.get(name) ?? [])) add(file);
+  return toBinary(FileDescriptorSetSchema, set);
 }
 
 /**
@@ -113,9 +187,9 @@ async function runBuf(
   const [output, errors, exit] = await Promise.all([
     readAll(child.stdout),
     readAll(child.stderr),
-    new Promise<number | string>((resolve, reject) => {
+    new Promise<number | string>((onExit, reject) => {
       child.once("error", reject);
-      child.once("close", (code, signal) => resolve(code ?? signal ?? "unknown"));
+      child.once("close", (code, signal) => onExit(code ?? signal ?? "unknown"));
     }),
   ]);
   if (exit === 0) return { ok: true, output };

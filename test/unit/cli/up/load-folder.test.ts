@@ -1,4 +1,4 @@
-import { mkdirSync, rmSync } from "node:fs";
+import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
@@ -79,6 +79,95 @@ test("what package managers and other tools put there is left alone", async () =
   expect(notes).toEqual([withFacts(`${folder}/deployment.yaml:1`, "ignores", "Deployment")]);
 });
 
+describe("a folder as projects have it is accepted", () => {
+  const head = 'syntax = "proto3"; package images.v1;';
+  const size = `${head} message Size { uint32 width = 1; }`;
+  const importing = (name: string): string =>
+    `${head} import "${name}"; message ThumbnailRequest { Size size = 1; } message Thumbnail {}`;
+
+  /** The messages of the contract, in a folder that has only these .proto files. */
+  async function messagesIn(files: Record<string, string>, prepare?: (folder: string) => void) {
+    const folder = writeFolder(temporaryFolder(), { files });
+    rmSync(join(folder, "images.proto"));
+    prepare?.(folder);
+    const [demand] = (await loadFolder(folder, environment)).demands;
+    return messagesOf(demand?.descriptorSet.content ?? new Uint8Array());
+  }
+  const all = ["images.v1.Size", "images.v1.Thumbnail", "images.v1.ThumbnailRequest"];
+
+  test("with imports from a subfolder, beside copies and files that do not compile", async () => {
+    const files = {
+      "src/main/proto/images/v1/images.proto": importing("images/v1/size.proto"),
+      "src/main/proto/images/v1/size.proto": size,
+      "dist/images/v1/images.proto": `${importing("images/v1/size.proto")} // of an older build`,
+      "dist/images/v1/size.proto": `${head} message OlderSize {}`,
+      "web/public/images.proto": importing("images/v1/size.proto"),
+      "env/pyvenv.cfg": "",
+      "env/share/images.proto": imagesProto,
+      "other/broken.proto": "this is no proto",
+    };
+    expect(await messagesIn(files)).toEqual(all);
+  });
+
+  test("with imports from a second root, which is behind a link", async () => {
+    const shared = writeFolder(temporaryFolder(), { proto: "", files: { "a/size.proto": size } });
+    const link = (folder: string): void => {
+      symlinkSync(shared, join(folder, "third_party"));
+      symlinkSync(folder, join(shared, "back"));
+    };
+    expect(await messagesIn({ "api/x.proto": importing("a/size.proto") }, link)).toEqual(all);
+  });
+
+  test("with a buf.yaml in a subfolder, which decides", async () => {
+    const files = {
+      "api/buf.yaml": "version: v2\nmodules: [{ path: own }, { path: shared/deep }]\n",
+      "api/own/images.proto": importing("size.proto"),
+      "api/shared/deep/size.proto": size,
+      "size.proto": "this is no proto",
+    };
+    expect(await messagesIn(files)).toEqual(all);
+  });
+
+  test("with an extension in a file that nothing imports", async () => {
+    const proto2 = 'syntax = "proto2"; package images.v1;';
+    const files = {
+      "a.proto": `${proto2} message ThumbnailRequest { extensions 9; } message Thumbnail {}`,
+      "b.proto": `${proto2} import "a.proto"; message Size {}
+        extend ThumbnailRequest { optional Size size = 9; }`,
+    };
+    expect(await messagesIn(files)).toEqual(all);
+  });
+
+  test.each([
+    ["images.v1.ThumbnailRequest", imagesProto],
+    ["google.protobuf.Struct", undefined],
+  ])("with google.protobuf.Empty as the response to %s", async (request, proto) => {
+    const contract = { request, response: "google.protobuf.Empty" };
+    const folder = writeFolder(temporaryFolder(), {
+      demand: demandManifest((it) => Object.assign(it.spec.contract, contract)),
+      capability: capabilityManifest((it) => Object.assign(it.spec.contract, contract)),
+    });
+    if (proto === undefined) rmSync(join(folder, "images.proto"));
+    const [demand] = (await loadFolder(folder, environment)).demands;
+    expect(messagesOf(demand?.descriptorSet.content ?? new Uint8Array())).toEqual(
+      expect.arrayContaining([request, "google.protobuf.Empty"]),
+    );
+  });
+
+  test("with YAML files of other tools, even if they are templates or very large", async () => {
+    const files = {
+      "compose.yaml": "services: {}\n",
+      "playbook.yml": "- hosts: all\n",
+      "list.yaml": "apiVersion: v1\nkind: List\nitems: []\n",
+      "template.yaml": "{{- if .Values.on }}\na: [\n",
+      "pnpm-lock.yaml": "# a package\n".repeat(200_000),
+      "charts.yaml/values.txt": "",
+    };
+    const { demands } = await loadFolder(writeFolder(temporaryFolder(), { files }), environment);
+    expect(demands).toHaveLength(1);
+  });
+});
+
 test("a selector that matches no program is worth a warning", async () => {
   const demand = demandManifest((it) => (it.spec.selector.matchLabels.app = "shop"));
   const folder = writeFolder(temporaryFolder(), { demand });
@@ -127,7 +216,7 @@ describe("refusals name file, line, column, field and what is wrong", () => {
       "aliases that unfold without end",
       {
         files: {
-          "demand.yaml": `a: &a [x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b]\nd: [*c,*c,*c,*c]\n`,
+          "demand.yaml": `kind: Demand\na: &a [x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b]\nd: [*c,*c,*c,*c]\n`,
         },
       },
       "MANIFEST_INVALID",
@@ -155,6 +244,35 @@ describe("refusals name file, line, column, field and what is wrong", () => {
       { proto: imagesProto.replace("uint32 width", "uint33 width") },
       "PROTO_INVALID",
       /^FOLDER\/images\.proto:5:3: does not compile: .* in "uint33 width = 2;"\./,
+    ],
+    [
+      "a proto that does not compile, at its own path though it is imported by another",
+      {
+        proto: imagesProto.replace("message", 'import "v1/size.proto";\nmessage'),
+        files: { "proto/v1/size.proto": 'syntax = "proto3";\nmessage Size { uint33 a = 1; }' },
+      },
+      "PROTO_INVALID",
+      /^FOLDER\/proto\/v1\/size\.proto:2:16: does not compile: .*uint33/,
+    ],
+    [
+      "an import that stands for two files",
+      {
+        proto: imagesProto.replace("message", 'import "a/a.proto"; import "b/b.proto"; message'),
+        files: {
+          "a/a.proto": 'import "common.proto";',
+          "a/common.proto": "message A {}",
+          "b/b.proto": 'import "common.proto"; ',
+          "b/common.proto": "message B {}",
+        },
+      },
+      "PROTO_INVALID",
+      /"common\.proto" .* a\/common\.proto and b\/common\.proto/,
+    ],
+    [
+      "a manifest of ours without a kind",
+      { files: { "other.yaml": "apiVersion: spillway.dev/v1alpha1\n" } },
+      "MANIFEST_INVALID",
+      /^FOLDER\/other\.yaml:1:1: .*has no kind/,
     ],
     [
       "a message that no proto declares, with the one that was meant",
