@@ -4,6 +4,7 @@ import { configMapYaml, loadManifests } from "./up/index.ts";
 import { checkCommand } from "./check-command.ts";
 import type { CommandContext } from "./command-context.ts";
 import { answering, exitCode, exitCodeHelp } from "./exit-code.ts";
+import { printable } from "./printable.ts";
 import { initCommand } from "./init-command.ts";
 import { injectCommand } from "./inject-command.ts";
 import { tableCommand } from "./table-command.ts";
@@ -53,8 +54,11 @@ function contractCommand(program: Command, { surroundings, onDone }: CommandCont
     .argument("<folder>", folderHelp)
     .action(async (folder: string) => {
       const code = await answering(async () => {
-        const { configMaps } = await loadManifests(folder, surroundings.environment);
-        process.stdout.write(configMapYaml(configMaps));
+        const loaded = await loadManifests(folder, surroundings.environment);
+        for (const warning of loaded.contractWarnings) {
+          process.stderr.write(`spillway: warning: ${printable(warning)}\n`);
+        }
+        process.stdout.write(configMapYaml(loaded.configMaps));
         return exitCode.done;
       });
       onDone(code);

@@ -9,6 +9,7 @@ import { LocalError, type Problem } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
 import { type Located, readManifests } from "./manifests.ts";
 import { type CompilerEnvironment, compileProtos, pruneDescriptorSet } from "./proto-files.ts";
+import { uncheckedRuleWarnings } from "./unchecked-rules.ts";
 
 /** The resources of a folder, every contract resolved. */
 export interface LoadedManifests {
@@ -19,6 +20,8 @@ export interface LoadedManifests {
   readonly configMaps: readonly DescriptorConfigMap[];
   /** What is worth saying and no error, a sentence each. */
   readonly notes: readonly string[];
+  /** What a contract asks for and Spillway does not do, a sentence each. */
+  readonly contractWarnings: readonly string[];
 }
 
 /** A folder that can be run. */
@@ -57,7 +60,8 @@ export async function loadManifests(
     pruneDescriptorSet(set, messages, { cwd: folder.path, environment }),
   );
   refuse(problems);
-  return { folder, ...resolved, tiers: manifests.tiers, notes: manifests.notes };
+  const contractWarnings = uncheckedRuleWarnings([...resolved.demands, ...resolved.capabilities]);
+  return { folder, ...resolved, tiers: manifests.tiers, notes: manifests.notes, contractWarnings };
 }
 
 /** Whether programs share the sessions of a tier. */

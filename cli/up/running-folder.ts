@@ -222,6 +222,10 @@ export class RunningFolder {
         return;
       }
       this.#warnings = checkAgainstApps(manifests, this.#loaded.apps);
+      for (const warning of manifests.contractWarnings) {
+        if (!this.#manifests.contractWarnings.includes(warning))
+          this.#output.event("warn", warning);
+      }
       this.#manifests = manifests;
       this.#noteReliefs(manifests);
     } catch (error) {

@@ -65,6 +65,7 @@ const programPollMs = 50;
  */
 export async function startFolder(options: UpOptions): Promise<RunningFolder> {
   const loaded = await loadFolder(options.folder, options.environment);
+  for (const warning of loaded.contractWarnings) options.output.event("warn", warning);
   const [stateFolder = ""] = stateFolderCandidates(loaded.folder, options.stateRoots);
   const { keptFolder: keptRoot } = options.stateRoots;
   const { name, hash8 } = loaded.folder;

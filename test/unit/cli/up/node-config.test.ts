@@ -39,6 +39,7 @@ function manifestsOf(...manifests: Json[]): LoadedManifests {
     capabilities: capabilities.map((it) => ({ ...it, descriptorSet })),
     tiers,
     configMaps: [],
+    contractWarnings: [],
     notes: [],
   };
 }
