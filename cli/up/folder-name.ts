@@ -1,7 +1,7 @@
 /**
- * The identity of a project, from which its state folders, cluster id and node ids follow. It is the
- * `name` in apps.yaml, or else the folder's real path. With a name, each release may have a folder
- * of its own and still finds the state of the one before.
+ * The identity of a project, from which its state folders, cluster id and node ids follow. It is
+ * the `name` in apps.yaml, or else the folder's real path. With a name, each release may have a
+ * folder of its own and still finds the state of the one before.
  */
 import { createHash } from "node:crypto";
 import { readFileSync, realpathSync, statSync } from "node:fs";

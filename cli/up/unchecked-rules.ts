@@ -1,4 +1,4 @@
-/** Finds protovalidate rules in contracts. Sidecars do not check them, and their authors must know. */
+/** Finds protovalidate rules in contracts. Their authors must know that nothing checks them. */
 import { createFileRegistry, type DescMessage, fromBinary, type Message } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import type { Capability, Demand } from "../../resources/index.ts";

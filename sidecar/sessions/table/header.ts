@@ -35,7 +35,7 @@ const word = {
 const fileBytesDouble = 8;
 
 /** States of a table; a file that is being made has none. */
-export const tableState = { ready: 1, retired: 2, corrupt: 3 } as const;
+const tableState = { ready: 1, retired: 2, corrupt: 3 } as const;
 
 /** What a header says. */
 export interface TableHeader {

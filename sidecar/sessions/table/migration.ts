@@ -19,11 +19,11 @@
  *
  * If a live process holds a lock for too long in step 2, the old table is thawed and stays in use.
  * If the migrating process dies in steps 1 to 3, the kernel frees the file lock, and any writer
- * thaws the old table, which is unchanged. If it dies between the two halves of step 4, the sessions
- * are lost, but none comes back.
+ * thaws the old table, which is unchanged. If it dies between the two halves of step 4, the
+ * sessions are lost, but none comes back.
  *
- * A session that does not fit into a smaller table or a smaller entry counts as evicted. So does one
- * with tags if the hash seed changes: only the hashes of tags are stored, so nobody could revoke it.
+ * A session that does not fit into a smaller table or a smaller entry counts as evicted. So does
+ * one with tags if the hash seed changes: tags are stored as hashes, so nobody could revoke it.
  */
 import { counter, type Counters } from "./counters.ts";
 import type { KeyPlaces } from "./key-places.ts";

@@ -12,7 +12,7 @@ message FieldRules { optional bool required = 25; }
 extend google.protobuf.FieldOptions { optional FieldRules field = 1159; }
 `;
 
-/** A folder in which a message with a rule is a part of the contract's request, or of no contract. */
+/** A folder in which a message with a rule is part of the request, or of no contract. */
 function folderWithRule({ isUsed }: { readonly isUsed: boolean }): string {
   const proto = `${imagesProto.replace("uint32 width", isUsed ? "Size size" : "uint32 width")}
 import "buf/validate/validate.proto";

@@ -45,7 +45,7 @@ export class Disks {
     }
   }
 
-  /** Gives a queue what an earlier start left. Like the log, it does not list items as they were added. */
+  /** Gives a queue what an earlier start left. Like the log, it does not sort the items. */
   restore(node: SimNode, demand: string): void {
     const items = [...this.#diskOf(node, demand).values()];
     const { pump, observed } = node.demands.get(demand) ?? {};
