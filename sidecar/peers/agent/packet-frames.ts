@@ -8,7 +8,6 @@
 import { discoveryLimits } from "../discovery/index.ts";
 import { frameType, lengthBytes, writeU32 } from "../transport/frames/frame.ts";
 import { FrameDecoder } from "../transport/frames/frame-decoder.ts";
-import { MemoryBudget } from "../transport/frames/memory-budget.ts";
 
 /** Type and channel. */
 const headBytes = 2;
@@ -26,8 +25,6 @@ export class PacketReader {
   readonly #decoder: FrameDecoder;
 
   constructor(events: PacketReaderEvents) {
-    // One frame at most is not complete, so the account can't be overdrawn.
-    const account = new MemoryBudget(maxFrameBytes).open(() => undefined);
     this.#decoder = new FrameDecoder({
       sink: {
         onFrame: (type, _channel, body) => {
@@ -36,7 +33,6 @@ export class PacketReader {
           return true;
         },
       },
-      account,
       maxFrameBytes,
     });
   }

@@ -2,13 +2,13 @@
  * A PeerSession over any carrier: the pump between SessionProtocol and the carrier, and the owner
  * of the lanes. It decides nothing of the session's life.
  */
+import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type Logger, Scheduler, type Timers } from "../../../runtime/index.ts";
 import type { SendQueue } from "./frames/channel-mux.ts";
 import type { SessionCloseCode } from "./frames/close-code.ts";
 import { frameType } from "./frames/frame.ts";
 import type { SessionTiming } from "./frames/liveness.ts";
-import type { MemoryAccount, MemoryBudget } from "./frames/memory-budget.ts";
 import type { HelloContent, NodeName } from "./frames/session-messages.ts";
 import type { AgreedValues, SessionOffer } from "./frames/session-offer.ts";
 import {
@@ -42,7 +42,7 @@ export interface SessionComponents {
   readonly offer: SessionOffer;
   readonly limits: WireLimits;
   readonly timing: SessionTiming;
-  readonly budget: MemoryBudget;
+  readonly receiveBudget: ByteBudget;
   readonly slabs: SlabPool;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -87,7 +87,6 @@ export class CarrierSession implements PeerSession {
   readonly #target: DialTarget | undefined;
   readonly #protocol: SessionProtocol;
   readonly #scheduler: Scheduler;
-  readonly #account: MemoryAccount;
   readonly #queue: SendQueue = { bytes: 0 };
   readonly #lanes: PeerLane[] = [];
   readonly #endListeners: ((end: SessionEnd) => void)[] = [];
@@ -124,9 +123,6 @@ export class CarrierSession implements PeerSession {
       onDeadline: (nowMs) => {
         this.#run(this.#protocol.advance(nowMs));
       },
-    });
-    this.#account = components.budget.open(() => {
-      this.close("LIMIT_EXCEEDED", "the receive memory is full, and this connection used the most");
     });
   }
 
@@ -255,7 +251,6 @@ export class CarrierSession implements PeerSession {
   #onEnded(end: SessionEnd): void {
     this.#end = end;
     for (const lane of this.#lanes) lane.stop();
-    this.#account.close();
     this.#events.ended(this, end);
     for (const listener of this.#endListeners.splice(0)) {
       this.#guarded(() => {
@@ -269,7 +264,6 @@ export class CarrierSession implements PeerSession {
     this.#gone = true;
     this.#handle({ type: "lost", reason: reason === "" ? "the connection ended" : reason });
     this.#scheduler.close();
-    this.#account.close();
     this.#events.gone(this);
   }
 
@@ -302,7 +296,6 @@ export class CarrierSession implements PeerSession {
     const control = new ControlLane({
       byteLane,
       slabs: this.#components.slabs,
-      account: this.#account,
       owner: {
         onHeard: () => {
           this.#onHeard();
@@ -331,7 +324,7 @@ export class CarrierSession implements PeerSession {
   }
 
   #addLane(byteLane: ByteLane): PeerLane {
-    const { slabs, turns } = this.#components;
+    const { slabs, turns, receiveBudget } = this.#components;
     const lane = new PeerLane({
       byteLane,
       dialled: this.dialled,
@@ -352,7 +345,7 @@ export class CarrierSession implements PeerSession {
       },
       limits: this.#limits,
       slabs,
-      account: this.#account,
+      receiveBudget,
       queue: this.#queue,
       turns,
     });

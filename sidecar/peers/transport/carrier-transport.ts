@@ -1,11 +1,11 @@
 /**
  * A PeerTransport over any carrier factory: dials, accepts, and keeps one session with each node.
  */
+import { ByteBudget } from "../../../runtime/byte-budget.ts";
 import { ConnectionBook } from "../../../runtime/pure/connection-book.ts";
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Logger, Timers } from "../../../runtime/index.ts";
 import { type SessionTiming, sessionTiming } from "./frames/liveness.ts";
-import { MemoryBudget } from "./frames/memory-budget.ts";
 import type { HelloContent, NodeName } from "./frames/session-messages.ts";
 import { type OfferedValues, SessionOffer } from "./frames/session-offer.ts";
 import { SlabPool } from "./frames/slab-pool.ts";
@@ -74,6 +74,7 @@ interface Opening {
 
 /** See the head of the file. */
 export class CarrierTransport implements PeerTransport, SessionEvents {
+  readonly receiveBudget: ByteBudget;
   readonly #factory: CarrierFactory;
   readonly #session: SessionComponents;
   readonly #logger: Logger;
@@ -98,12 +99,13 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     this.#factory = factory;
     this.#logger = logger;
     this.#maxSessions = options.maxSessions ?? 1_024;
+    this.receiveBudget = new ByteBudget(options.receiveBudgetBytes ?? receiveBudgetBytes);
     this.#session = {
       local: options.local,
       offer: new SessionOffer(options.offer),
       limits: checkWireLimits({ ...wireLimits, ...options.limits }),
       timing: { ...sessionTiming, ...options.timing },
-      budget: new MemoryBudget(options.receiveBudgetBytes ?? receiveBudgetBytes),
+      receiveBudget: this.receiveBudget,
       slabs: new SlabPool(),
       clock,
       timers,

@@ -1,7 +1,6 @@
 import { frameType, lengthBytes, writeU32 } from "./frames/frame.ts";
 import { FrameDecoder } from "./frames/frame-decoder.ts";
 import { FrameWriter } from "./frames/frame-writer.ts";
-import type { MemoryAccount } from "./frames/memory-budget.ts";
 import { OpeningReader } from "./frames/opening-reader.ts";
 import type { SlabPool } from "./frames/slab-pool.ts";
 import { malformed, type WireBreach } from "./frames/wire-breach.ts";
@@ -30,7 +29,6 @@ export interface ControlLaneComponents {
   readonly byteLane: ByteLane;
   readonly owner: ControlLaneOwner;
   readonly slabs: SlabPool;
-  readonly account: MemoryAccount;
 }
 
 /** The first lane of a session: the opening blob each way, then control frames on channel 0. */
@@ -62,7 +60,6 @@ export class ControlLane {
           return false;
         },
       },
-      account: components.account,
       maxFrameBytes: openingFrameBytes,
     });
   }

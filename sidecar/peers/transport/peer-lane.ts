@@ -1,8 +1,8 @@
+import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { ChannelListener } from "./frames/channel-listener.ts";
 import { ChannelMux, type SendQueue } from "./frames/channel-mux.ts";
 import { FrameDecoder } from "./frames/frame-decoder.ts";
 import { FrameWriter } from "./frames/frame-writer.ts";
-import type { MemoryAccount } from "./frames/memory-budget.ts";
 import { firstService } from "./frames/service-name.ts";
 import type { SlabPool } from "./frames/slab-pool.ts";
 import { limitExceeded, type WireBreach } from "./frames/wire-breach.ts";
@@ -34,7 +34,7 @@ export interface PeerLaneComponents {
   /** With the frame size that was negotiated. */
   readonly limits: WireLimits;
   readonly slabs: SlabPool;
-  readonly account: MemoryAccount;
+  readonly receiveBudget: ByteBudget;
   readonly queue: SendQueue;
   readonly turns: Turns;
 }
@@ -56,7 +56,7 @@ export class PeerLane implements Lane {
   #stopped = false;
 
   constructor(components: PeerLaneComponents) {
-    const { byteLane, limits, account, queue } = components;
+    const { byteLane, limits, receiveBudget, queue } = components;
     this.#byteLane = byteLane;
     this.#owner = components.owner;
     this.#limits = limits;
@@ -71,16 +71,12 @@ export class PeerLane implements Lane {
     this.#mux = new ChannelMux({
       dialled: components.dialled,
       limits,
-      account,
+      receiveBudget,
       writer: this.#writer,
       queue,
       listener: this.#channelListener(),
     });
-    this.#decoder = new FrameDecoder({
-      sink: this.#mux,
-      account,
-      maxFrameBytes: limits.maxFrameBytes,
-    });
+    this.#decoder = new FrameDecoder({ sink: this.#mux, maxFrameBytes: limits.maxFrameBytes });
     byteLane.onBytes((chunk) => {
       this.#onBytes(chunk);
     });

@@ -2,6 +2,7 @@
  * PeerTransport: how the node reaches other nodes. Two implementations, one conformance suite:
  * WebTransport over HTTP/2 (`webtransport/`) and in-process (`memory/`).
  */
+import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { SessionCloseCode } from "./frames/close-code.ts";
 
@@ -116,6 +117,8 @@ export interface DialTarget {
 
 /** Opens and accepts PeerSessions; keeps at most one with each node. */
 export interface PeerTransport {
+  /** The memory for what peers have sent and this node has not passed on yet. */
+  readonly receiveBudget: ByteBudget;
   /**
    * Starts to accept.
    * @returns the bound address.

@@ -124,30 +124,25 @@ export function describeCredit(create: HarnessFactory): void {
       expect(a.ends).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
     });
 
-    test("a receive memory that is used up ends the session that holds most of it", async ({
-      c,
-    }) => {
-      const b = await c.node("b", { receiveBudgetBytes: 400_000 });
-      const a = await c.node("a");
-      const d = await c.node("d");
-      const greedy = await c.lanes(a, b, await c.dial(a, b));
-      const modest = await c.lanes(d, b, await c.dial(d, b));
-      for (const { far } of [greedy, modest]) record(far);
-      await c.harness.elapse(20);
-      greedy.far.hold(0);
-      modest.far.hold(0);
-      const channel = greedy.near.openChannel();
-      greedy.near.send(channel, new Uint8Array(1));
-      await c.harness.elapse(20);
-      greedy.far.hold(channel);
-      for (let i = 0; i < 120; i++) greedy.near.send(0, new Uint8Array(2_000));
-      for (let i = 0; i < 40; i++) greedy.near.send(channel, new Uint8Array(2_000));
-      await c.harness.elapse(50);
-      for (let i = 0; i < 50; i++) modest.near.send(0, new Uint8Array(2_000));
-      await c.harness.until(() => a.ends.length > 0, 2_000, "the greedy one ends");
-      expect(a.ends).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
-      await c.harness.elapse(50);
-      expect(d.ends).toEqual([]);
+    test("large messages that exceed the receive budget wait, and all arrive", async ({ c }) => {
+      const b = await c.node("b", { receiveBudgetBytes: 1_000_000 });
+      const senders = [await c.node("a"), await c.node("d")];
+      const pairs = [];
+      for (const sender of senders) pairs.push(await c.lanes(sender, b, await c.dial(sender, b)));
+      const { receiveBudget } = b.transport;
+      const message = patterned(700_000, 1);
+      let arrived = 0;
+      let mostBytes = 0;
+      for (const { near, far } of pairs) {
+        far.onMessage((_channel, bytes) => {
+          if (Buffer.compare(bytes, message) === 0) arrived += 1;
+          mostBytes = Math.max(mostBytes, receiveBudget.usedBytes);
+        });
+        for (let count = 0; count < 4; count++) near.send(near.openChannel(), message);
+      }
+      await c.harness.until(() => arrived === 8, 10_000, "all arrive");
+      expect(mostBytes).toBe(message.length);
+      expect([receiveBudget.usedBytes, b.ends]).toEqual([0, []]);
     });
   });
 }

@@ -6,6 +6,7 @@
  * Channel 0 is open at both sides for the life of the lane.
  * Sans-IO: frames come in by `onFrame`, go out through a FrameWriter; somebody else flushes.
  */
+import type { ByteBudget } from "../../../../runtime/byte-budget.ts";
 import { Channel } from "./channel.ts";
 import { firstService, serviceName, serviceOf } from "./service-name.ts";
 import type { ChannelListener } from "./channel-listener.ts";
@@ -13,7 +14,6 @@ import { ChannelReceiver } from "./channel-receiver.ts";
 import { frameType, readVarint, varintSize } from "./frame.ts";
 import type { FrameSink } from "./frame-decoder.ts";
 import type { FrameWriter } from "./frame-writer.ts";
-import type { MemoryAccount } from "./memory-budget.ts";
 import { limitExceeded, malformed, type WireBreach } from "./wire-breach.ts";
 import type { WireLimits } from "./wire-limits.ts";
 
@@ -27,7 +27,7 @@ export interface ChannelMuxOptions {
   /** The dialler opens odd channels, the acceptor even ones. */
   readonly dialled: boolean;
   readonly limits: WireLimits;
-  readonly account: MemoryAccount;
+  readonly receiveBudget: ByteBudget;
   readonly writer: FrameWriter;
   readonly queue: SendQueue;
   readonly listener: ChannelListener;
@@ -62,7 +62,7 @@ export class ChannelMux implements FrameSink {
     this.#channels.set(0, new Channel(0, { own: false, service: "" }, this.#limits.windowBytes));
     this.#receiver = new ChannelReceiver({
       limits: options.limits,
-      account: options.account,
+      budget: options.receiveBudget,
       writer: options.writer,
       listener: options.listener,
       onDrained: (channel) => {
@@ -195,6 +195,7 @@ export class ChannelMux implements FrameSink {
   /** Forgets everything; later calls do nothing. */
   stop(): void {
     this.#stopped = true;
+    this.#receiver.close();
     for (const channel of this.#channels.values()) channel.gone = true;
     this.#channels.clear();
     this.#last = undefined;

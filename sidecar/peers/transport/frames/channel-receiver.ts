@@ -1,19 +1,23 @@
 /**
- * The receiving half of a lane's channels: checks credit, puts segments together, lets messages of
- * held channels wait, gives credit back. All memory it keeps is reserved in the session's account.
+ * The receiving half of a lane's channels: it checks credit, assembles segments into messages,
+ * buffers the messages of held channels, and returns credit.
+ *
+ * Credit limits the memory of a channel to one window. Only a message that is larger than a window
+ * needs more, and reserves its size in the node's receive budget. Until that is granted, its
+ * channel gets no credit, so the rest of the message waits at the sender.
  */
-import type { Channel } from "./channel.ts";
+import type { ByteBudget, ByteHolder } from "../../../../runtime/byte-budget.ts";
+import type { Assembly, Channel } from "./channel.ts";
 import type { ChannelListener } from "./channel-listener.ts";
 import { frameType, readVarint, varintSize } from "./frame.ts";
 import type { FrameWriter } from "./frame-writer.ts";
-import type { MemoryAccount } from "./memory-budget.ts";
 import { limitExceeded, malformed, type WireBreach } from "./wire-breach.ts";
 import type { WireLimits } from "./wire-limits.ts";
 
 /** What the receiving half works with. */
 export interface ChannelReceiverOptions {
   readonly limits: WireLimits;
-  readonly account: MemoryAccount;
+  readonly budget: ByteBudget;
   readonly writer: FrameWriter;
   readonly listener: ChannelListener;
   /** The peer closed the channel and nothing of it waits any more. */
@@ -27,14 +31,14 @@ export class ChannelReceiver {
   /** Every channel is held for now. */
   paused = false;
   readonly #limits: WireLimits;
-  readonly #account: MemoryAccount;
+  readonly #memory: ByteHolder;
   readonly #writer: FrameWriter;
   readonly #listener: ChannelListener;
   readonly #onDrained: (channel: Channel) => void;
 
   constructor(options: ChannelReceiverOptions) {
     this.#limits = options.limits;
-    this.#account = options.account;
+    this.#memory = options.budget.open();
     this.#writer = options.writer;
     this.#listener = options.listener;
     this.#onDrained = options.onDrained;
@@ -56,9 +60,8 @@ export class ChannelReceiver {
       this.#grant(channel);
       return undefined;
     }
-    if (!this.#reserve(body.length)) return noMemory(body.length);
     // The view ends with the call; what waits is a copy.
-    channel.waiting.push({ message: body.slice(), charge });
+    channel.waiting.push({ message: body.slice(), charge, reservedBytes: 0 });
     return undefined;
   }
 
@@ -75,11 +78,12 @@ export class ChannelReceiver {
       return malformed(`channel ${channel.id}: the first segment of a message is not valid`);
     }
     if (total > this.#limits.maxMessageBytes) return this.#tooLarge(total);
-    if (!this.#reserve(total)) return noMemory(total);
-    // Not zeroed: every byte is written before it is read. No Buffer: its `slice` is a view.
-    const bytes = new Uint8Array(Buffer.allocUnsafeSlow(total).buffer);
+    const { windowBytes } = this.#limits;
+    const fits = total <= windowBytes || this.#memory.tryReserve(total);
+    const bytes = allocate(fits ? total : windowBytes);
     bytes.set(body.subarray(partStart), 0);
-    channel.assembly = { bytes, filled: partBytes };
+    channel.assembly = { totalBytes: total, bytes, filled: partBytes, reservation: undefined };
+    if (!fits) void this.#awaitMemory(channel, channel.assembly);
     channel.consumed += charge;
     this.#grant(channel);
     return undefined;
@@ -92,7 +96,7 @@ export class ChannelReceiver {
     if (charge > channel.allowance) return overCredit(channel);
     channel.allowance -= charge;
     const assembly = channel.assembly;
-    const rest = assembly === undefined ? 0 : assembly.bytes.length - assembly.filled;
+    const rest = assembly === undefined ? 0 : assembly.totalBytes - assembly.filled;
     if (assembly === undefined || body.length === 0 || body.length > rest) {
       return malformed(
         `channel ${channel.id}: a segment has ${body.length} bytes, but ${rest} remain`,
@@ -103,7 +107,8 @@ export class ChannelReceiver {
     channel.consumed += charge;
     if (body.length === rest) {
       channel.assembly = undefined;
-      channel.waiting.push({ message: assembly.bytes, charge: 0 });
+      const reservedBytes = this.#reservedBytes(assembly);
+      channel.waiting.push({ message: assembly.bytes, charge: 0, reservedBytes });
       this.drain(channel);
     }
     this.#grant(channel);
@@ -127,10 +132,18 @@ export class ChannelReceiver {
   /** Drops what waits and what is being put together. */
   discard(channel: Channel): void {
     for (let next = channel.waiting.shift(); next !== undefined; next = channel.waiting.shift()) {
-      this.#release(next.message.length);
+      this.#memory.release(next.reservedBytes);
     }
-    if (channel.assembly !== undefined) this.#release(channel.assembly.bytes.length);
+    const { assembly } = channel;
+    if (assembly === undefined) return;
     channel.assembly = undefined;
+    assembly.reservation?.abort();
+    this.#memory.release(this.#reservedBytes(assembly));
+  }
+
+  /** Returns all memory to the budget, for good. */
+  close(): void {
+    this.#memory.close();
   }
 
   #delivers(channel: Channel): boolean {
@@ -142,7 +155,7 @@ export class ChannelReceiver {
     while (this.#delivers(channel) && !channel.gone && !channel.closing) {
       const next = channel.waiting.shift();
       if (next === undefined) return;
-      this.#release(next.message.length);
+      this.#memory.release(next.reservedBytes);
       channel.consumed += next.charge;
       this.#listener.onMessage(channel.id, next.message);
     }
@@ -153,18 +166,30 @@ export class ChannelReceiver {
     const due = 2 * channel.consumed >= this.#limits.windowBytes;
     if (!due || !this.#delivers(channel) || channel.gone) return;
     if (channel.peerClosed || channel.closing) return;
+    if (channel.assembly?.reservation !== undefined) return;
     this.#writer.number(frameType.credit, channel.id, channel.consumed);
     channel.allowance += channel.consumed;
     channel.consumed = 0;
     this.#listener.onPending();
   }
 
-  #reserve(messageBytes: number): boolean {
-    return this.#account.reserve(messageBytes + this.#limits.waitingCostBytes);
+  async #awaitMemory(channel: Channel, assembly: Assembly): Promise<void> {
+    assembly.reservation = new AbortController();
+    if (!(await this.#memory.reserve(assembly.totalBytes, assembly.reservation.signal))) return;
+    if (channel.assembly !== assembly) {
+      // The channel was closed between the grant and this continuation.
+      this.#memory.release(assembly.totalBytes);
+      return;
+    }
+    const received = assembly.bytes.subarray(0, assembly.filled);
+    assembly.bytes = allocate(assembly.totalBytes);
+    assembly.bytes.set(received);
+    assembly.reservation = undefined;
+    this.#grant(channel);
   }
 
-  #release(messageBytes: number): void {
-    this.#account.release(messageBytes + this.#limits.waitingCostBytes);
+  #reservedBytes({ bytes }: Assembly): number {
+    return bytes.length > this.#limits.windowBytes ? bytes.length : 0;
   }
 
   #tooLarge(sizeBytes: number): WireBreach {
@@ -178,6 +203,7 @@ function overCredit(channel: Channel): WireBreach {
   return limitExceeded(`channel ${channel.id}: the peer sent more than its credit allows`);
 }
 
-function noMemory(sizeBytes: number): WireBreach {
-  return limitExceeded(`no memory left for a message of ${sizeBytes} bytes`);
+/** Not zeroed: every byte is written before it is read. Not a Buffer, whose `slice` is a view. */
+function allocate(sizeBytes: number): Uint8Array {
+  return new Uint8Array(Buffer.allocUnsafeSlow(sizeBytes).buffer);
 }

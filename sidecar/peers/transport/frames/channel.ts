@@ -5,12 +5,18 @@ export interface WaitingMessage {
   readonly message: Uint8Array;
   /** Credit that its delivery gives back; 0 when its segments gave it back already. */
   readonly charge: number;
+  /** What it has reserved in the receive budget. */
+  readonly reservedBytes: number;
 }
 
 /** A message that is being put together. */
 export interface Assembly {
-  readonly bytes: Uint8Array;
+  readonly totalBytes: number;
+  /** Has the size of a window at most, until the memory for the whole message is reserved. */
+  bytes: Uint8Array;
   filled: number;
+  /** Ends the wait for that memory; undefined: it does not wait. */
+  reservation: AbortController | undefined;
 }
 
 /**

@@ -1,5 +1,4 @@
 import { lengthBytes, readU32, readVarint, varintSize } from "./frame.ts";
-import type { MemoryAccount } from "./memory-budget.ts";
 import { limitExceeded, malformed, type WireBreach } from "./wire-breach.ts";
 
 /** Receives frames. An object rather than a callback, so that nothing is allocated per chunk. */
@@ -14,8 +13,6 @@ export interface FrameSink {
 /** What a decoder works with. */
 export interface FrameDecoderOptions {
   readonly sink: FrameSink;
-  /** Pays for frames that are not complete yet. */
-  readonly account: MemoryAccount;
   /** Greatest frame without its length word; a greater one is a breach. */
   readonly maxFrameBytes: number;
 }
@@ -32,7 +29,6 @@ const noBytes = new Uint8Array(0);
  */
 export class FrameDecoder {
   readonly #sink: FrameSink;
-  readonly #account: MemoryAccount;
   readonly #maxFrameBytes: number;
   /** Bytes of a length word that was cut by the end of a chunk. */
   readonly #length = new Uint8Array(lengthBytes);
@@ -46,7 +42,6 @@ export class FrameDecoder {
 
   constructor(options: FrameDecoderOptions) {
     this.#sink = options.sink;
-    this.#account = options.account;
     this.#maxFrameBytes = options.maxFrameBytes;
   }
 
@@ -104,9 +99,6 @@ export class FrameDecoder {
   #begin(size: number): WireBreach | undefined {
     const breach = this.#sizeBreach(size);
     if (breach !== undefined) return breach;
-    if (!this.#account.reserve(size)) {
-      return limitExceeded(`no memory left for a frame of ${size} bytes`);
-    }
     this.#partial = this.#take(size);
     this.#partialFilled = 0;
     return undefined;
@@ -128,7 +120,6 @@ export class FrameDecoder {
   #finishPartial(partial: Uint8Array): WireBreach | undefined {
     if (this.#partialFilled < partial.length) return undefined;
     this.#partial = undefined;
-    this.#account.release(partial.length);
     return this.#frame(partial, 0, partial.length);
   }
 

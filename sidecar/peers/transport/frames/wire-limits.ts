@@ -17,9 +17,7 @@ export interface WireLimits {
   readonly windowBytes: number;
   /** Added to a frame's payload when it is charged, so that empty messages are not free. */
   readonly frameCostBytes: number;
-  /** Memory that a message takes while it waits, with its channel, beside its own bytes. */
-  readonly waitingCostBytes: number;
-  /** The same of one that waits to be sent. */
+  /** Memory that a message takes while it waits to be sent, beside its own bytes. */
   readonly queuedCostBytes: number;
   /** Channels of a lane that each side may have opened at a time. */
   readonly maxChannels: number;
@@ -37,7 +35,6 @@ export const wireLimits: WireLimits = checkWireLimits({
   maxMessageBytes: 16 * 1024 * 1024,
   windowBytes: 256 * 1024,
   frameCostBytes: 64,
-  waitingCostBytes: 1_024,
   queuedCostBytes: 320,
   maxChannels: 1_024,
   channelQueueBytes: 32 * 1024 * 1024,

@@ -3,7 +3,6 @@ import {
   ControlLane,
   type ControlLaneOwner,
 } from "../../../../../sidecar/peers/transport/control-lane.ts";
-import { MemoryBudget } from "../../../../../sidecar/peers/transport/frames/memory-budget.ts";
 import { SlabPool } from "../../../../../sidecar/peers/transport/frames/slab-pool.ts";
 
 /** A control lane whose bytes the test hands in. */
@@ -28,7 +27,6 @@ function lane(over: Partial<ControlLaneOwner>) {
       ...over,
     },
     slabs: new SlabPool(),
-    account: new MemoryBudget(100_000).open(() => undefined),
   });
   subject.listen();
   return { failures, receive: (...bytes: number[]) => receive(Uint8Array.from(bytes)) };

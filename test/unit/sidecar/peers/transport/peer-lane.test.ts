@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { PeerLane } from "../../../../../sidecar/peers/transport/peer-lane.ts";
-import { MemoryBudget } from "../../../../../sidecar/peers/transport/frames/memory-budget.ts";
+import { ByteBudget } from "../../../../../runtime/byte-budget.ts";
 import { SlabPool } from "../../../../../sidecar/peers/transport/frames/slab-pool.ts";
 import type { WireBreach } from "../../../../../sidecar/peers/transport/frames/wire-breach.ts";
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
@@ -31,7 +31,7 @@ function lane(change: Partial<typeof wireLimits> = {}, otherLanesBytes = 0) {
     },
     limits: { ...wireLimits, ...change },
     slabs: new SlabPool(),
-    account: new MemoryBudget(1_000).open(() => {}),
+    receiveBudget: new ByteBudget(1_000),
     queue: { bytes: 0 },
     turns: { afterTurn: () => undefined, atEnd: (callback) => turns.push(callback) },
   });

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { ChannelMux } from "../../../../../../sidecar/peers/transport/frames/channel-mux.ts";
 import { FrameDecoder } from "../../../../../../sidecar/peers/transport/frames/frame-decoder.ts";
 import { FrameWriter } from "../../../../../../sidecar/peers/transport/frames/frame-writer.ts";
-import { MemoryBudget } from "../../../../../../sidecar/peers/transport/frames/memory-budget.ts";
+import { ByteBudget } from "../../../../../../runtime/byte-budget.ts";
 import { SlabPool } from "../../../../../../sidecar/peers/transport/frames/slab-pool.ts";
 import type { WireBreach } from "../../../../../../sidecar/peers/transport/frames/wire-breach.ts";
 import { checkWireLimits } from "../../../../../../sidecar/peers/transport/frames/wire-limits.ts";
@@ -17,14 +17,13 @@ const limits = checkWireLimits({
   windowBytes: 300,
   frameCostBytes: 10,
   queuedCostBytes: 10,
-  waitingCostBytes: 10,
   maxChannels: 4,
   channelQueueBytes: 20_000,
   sessionQueueBytes: 60_000,
 });
 
 class Side {
-  readonly budget = new MemoryBudget(100_000);
+  readonly budget = new ByteBudget(100_000);
   readonly received = new Map<number, number[][]>();
   readonly closed: number[] = [];
   readonly breaches: WireBreach[] = [];
@@ -36,7 +35,6 @@ class Side {
   #out: Uint8Array[] = [];
 
   constructor(dialled: boolean) {
-    const account = this.budget.open(() => {});
     this.#writer = new FrameWriter({
       slabs: new SlabPool(1_000),
       headerRoomBytes: 0,
@@ -45,7 +43,7 @@ class Side {
     this.mux = new ChannelMux({
       dialled,
       limits,
-      account,
+      receiveBudget: this.budget,
       writer: this.#writer,
       queue: { bytes: 0 },
       listener: {
@@ -64,7 +62,7 @@ class Side {
         onBreach: (breach) => this.breaches.push(breach),
       },
     });
-    this.decoder = new FrameDecoder({ sink: this.mux, account, maxFrameBytes: 400 });
+    this.decoder = new FrameDecoder({ sink: this.mux, maxFrameBytes: 400 });
   }
 
   /** @returns what goes over the network now. */
@@ -184,13 +182,29 @@ describe("ChannelMux", () => {
     b.mux.hold(0);
     for (let i = 0; i < 100; i++) a.mux.send(0, filled(20, i));
     settle(a, b);
-    expect(b.budget.usedBytes).toBeLessThanOrEqual(limits.windowBytes);
-    expect(b.budget.usedBytes).toBeGreaterThan(limits.windowBytes - 30);
+    expect(100 * 30 - a.mux.queuedBytes).toBe(limits.windowBytes);
     b.mux.resume(0);
     settle(a, b);
     expect(b.received.get(0)).toHaveLength(100);
     expect(b.budget.usedBytes).toBe(0);
   });
+
+  test.each(["before", "after"])(
+    "a channel that is closed %s its memory is granted leaves nothing reserved",
+    async (when) => {
+      const [a, b] = pair();
+      const other = b.budget.open();
+      other.tryReserve(b.budget.limitBytes);
+      const channel = a.mux.openChannel() ?? 0;
+      a.mux.send(channel, filled(1_000, 1));
+      settle(a, b);
+      if (when === "before") b.mux.closeChannel(channel);
+      other.close();
+      b.mux.closeChannel(channel);
+      await new Promise(setImmediate);
+      expect([b.order, b.budget.usedBytes]).toEqual([[], 0]);
+    },
+  );
 
   test("channels take turns when each message is a reason to hold all", () => {
     const [a, b] = pair();

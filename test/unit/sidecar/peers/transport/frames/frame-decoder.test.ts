@@ -2,7 +2,6 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { FrameDecoder } from "../../../../../../sidecar/peers/transport/frames/frame-decoder.ts";
 import { FrameWriter } from "../../../../../../sidecar/peers/transport/frames/frame-writer.ts";
-import { MemoryBudget } from "../../../../../../sidecar/peers/transport/frames/memory-budget.ts";
 import { SlabPool } from "../../../../../../sidecar/peers/transport/frames/slab-pool.ts";
 
 interface Seen {
@@ -11,12 +10,10 @@ interface Seen {
   readonly body: number[];
 }
 
-function decoder(maxFrameBytes = 100_000, limitBytes = 1_000_000, stopAfter = Infinity) {
+function decoder(maxFrameBytes = 100_000, stopAfter = Infinity) {
   const seen: Seen[] = [];
   const views: Uint8Array[] = [];
-  const budget = new MemoryBudget(limitBytes);
   const subject = new FrameDecoder({
-    account: budget.open(() => {}),
     maxFrameBytes,
     sink: {
       onFrame: (type, channel, body) => {
@@ -26,7 +23,7 @@ function decoder(maxFrameBytes = 100_000, limitBytes = 1_000_000, stopAfter = In
       },
     },
   });
-  return { subject, seen, views, budget };
+  return { subject, seen, views };
 }
 
 function encode(frames: readonly Seen[]): Uint8Array {
@@ -60,12 +57,11 @@ describe("FrameDecoder", () => {
   test("gives back every frame, wherever the chunks end, and keeps no memory", () => {
     fc.assert(
       fc.property(frames, fc.array(fc.nat(), { maxLength: 30 }), (sent, places) => {
-        const { subject, seen, budget } = decoder();
+        const { subject, seen } = decoder();
         for (const chunk of cut(encode(sent), places)) {
           expect(subject.push(chunk)).toBeUndefined();
         }
         expect(seen).toEqual(sent);
-        expect(budget.usedBytes).toBe(0);
       }),
     );
   });
@@ -84,12 +80,11 @@ describe("FrameDecoder", () => {
     const bytes = fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 20 });
     fc.assert(
       fc.property(bytes, (chunks) => {
-        const { subject, budget } = decoder(1_000, 500);
+        const { subject } = decoder(1_000);
         for (const chunk of chunks) {
           const breach = subject.push(chunk);
           expect(["MALFORMED", "LIMIT_EXCEEDED", undefined]).toContain(breach?.code);
         }
-        expect(budget.usedBytes).toBeLessThanOrEqual(500);
       }),
     );
   });
@@ -126,14 +121,8 @@ describe("FrameDecoder", () => {
     expect(decoder().subject.push(bytes)).toMatchObject({ code: "MALFORMED" });
   });
 
-  test("without memory for the part of a frame: LIMIT_EXCEEDED", () => {
-    const { subject } = decoder(100_000, 50);
-    const bytes = encode([{ type: 1, channel: 1, body: Array(100).fill(0) }]);
-    expect(subject.push(bytes.subarray(0, 30))).toMatchObject({ code: "LIMIT_EXCEEDED" });
-  });
-
   test("a sink that wants no more gets no more", () => {
-    const { subject, seen } = decoder(1_000, 1_000, 2);
+    const { subject, seen } = decoder(1_000, 2);
     const frame = { type: 1, channel: 1, body: [1] };
     subject.push(encode([frame, frame, frame]));
     subject.push(encode([frame]));
