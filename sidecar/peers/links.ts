@@ -5,8 +5,6 @@
 import type { Clock, NodeId } from "../../runtime/pure/ports.ts";
 import type { Logger, Timers } from "../../runtime/index.ts";
 import { maxHoldMs } from "../../runtime/turn-pump.ts";
-import { Outbox } from "./outbox.ts";
-import { OutboxBudget } from "./outbox-budget.ts";
 import type { Lane, PeerSession } from "./transport/ports.ts";
 import { TransportError } from "./transport/index.ts";
 
@@ -71,7 +69,6 @@ const announcementChannel = 0;
 interface SessionEntry {
   readonly session: PeerSession;
   readonly lane: Lane;
-  readonly outbox: Outbox;
   readonly linkByChannel: Map<number, LinkId>;
   /** Bytes of messages since all engines had taken what they got. */
   givenBytes: number;
@@ -99,7 +96,6 @@ export class Links {
   readonly #links = new Map<LinkId, Link>();
   readonly #entries = new Map<NodeId, SessionEntry>();
   readonly #services = new Map<string, AcceptLink>();
-  readonly #outboxBudget = new OutboxBudget();
   /** Engines that have yet to take messages. */
   #busy = 0;
   /** Who sent something since none was busy. */
@@ -160,11 +156,13 @@ export class Links {
     }
   }
 
-  /** See `Outbox.makeRoom`. Ask before a message is encoded, if that takes long. */
-  makeRoom(link: LinkId, sizeBytes: number): boolean {
+  /**
+   * Resolves when nothing waits to be sent on the link. A link ends if more waits than the send
+   * budget allows, so a sender with many large messages waits for this before each of them.
+   */
+  async drained(link: LinkId): Promise<void> {
     const route = this.#links.get(link)?.route;
-    if (route?.kind !== "remote") return route !== undefined;
-    return route.entry.outbox.makeRoom(route.channel, sizeBytes);
+    if (route?.kind === "remote") await route.entry.lane.drained(route.channel);
   }
 
   /** Sends a message; one on a link that is gone is dropped, for its owner has been told. */
@@ -174,7 +172,7 @@ export class Links {
       return;
     }
     if (route.kind === "remote") {
-      route.entry.outbox.send(route.channel, message);
+      route.entry.lane.send(route.channel, message);
       return;
     }
     // A turn later, as over a network: an engine is never entered while it is being left.
@@ -250,7 +248,7 @@ export class Links {
   close(link: LinkId): void {
     const gone = this.#remove(link);
     if (gone?.route.kind === "remote") {
-      gone.route.entry.outbox.closeChannel(gone.route.channel);
+      gone.route.entry.lane.closeChannel(gone.route.channel);
     } else if (gone !== undefined) {
       const { other } = gone.route;
       queueMicrotask(() => {
@@ -299,26 +297,15 @@ export class Links {
     if (replaced !== undefined) {
       this.#detach(replaced.session, false);
     }
-    const outbox = new Outbox({
-      ...this.#components,
-      lane,
-      budget: this.#outboxBudget,
-      onRevoked: (reason) => {
-        session.close("LIMIT_EXCEEDED", reason);
-      },
-      onFull: (channel) => {
-        this.#lose(entry, channel);
-      },
-    });
     const entry: SessionEntry = {
-      ...{ session, lane, outbox },
+      session,
+      lane,
       linkByChannel: new Map(),
       ...{ givenBytes: 0, spentMs: 0, spentSinceMs: 0, holds: 0 },
     };
     this.#entries.set(session.peer.nodeId, entry);
     lane.onChannelClosed((channel) => {
       this.#lose(entry, channel);
-      outbox.onChannelClosed(channel);
     });
     lane.onMessage((channel, message) => {
       if (message.length <= shortBytes) {
@@ -356,8 +343,6 @@ export class Links {
       this.#events.announcement(entry.session, message);
       return;
     }
-    // The peer does not know yet that the link has ended: this is not the first message of another.
-    if (entry.outbox.isClosing(channel)) return;
     const link = entry.linkByChannel.get(channel) ?? this.#accept(entry, channel);
     if (link === undefined) return;
     this.#links.get(link)?.owner.onMessage(link, message);
@@ -422,7 +407,6 @@ export class Links {
     const entry = this.#entries.get(session.peer.nodeId);
     if (entry?.session === session) {
       this.#entries.delete(session.peer.nodeId);
-      entry.outbox.close();
     }
     for (const [link, { owner, route }] of [...this.#links]) {
       if (route.kind === "remote" && route.entry.session === session) {

@@ -32,7 +32,7 @@ import {
 } from "./engine/index.ts";
 import { judgeContracts } from "../contract/contract-difference.ts";
 import { PayloadRoom } from "../../runtime/pure/payload-room.ts";
-import { decodeToDemand, encodeToProvider, requestBytesOf } from "./messages/work-messages.ts";
+import { decodeToDemand, encodeToProvider } from "./messages/work-messages.ts";
 import type { TurnPump } from "../../runtime/turn-pump.ts";
 import type { NodeContract } from "./contracts.ts";
 import { addedOf, gone, sentenceOf } from "./demand-answers.ts";
@@ -430,7 +430,6 @@ export class DemandHost implements LinkOwner {
         });
         break;
       case "send":
-        if (!this.#components.links.makeRoom(effect.link, requestBytesOf(effect.message))) break;
         this.#components.links.send(effect.link, encodeToProvider(effect.message));
         break;
       case "closeLink":

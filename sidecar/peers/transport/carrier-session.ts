@@ -5,7 +5,6 @@
 import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type Logger, Scheduler, type Timers } from "../../../runtime/index.ts";
-import type { SendQueue } from "./frames/channel-mux.ts";
 import type { SessionCloseCode } from "./frames/close-code.ts";
 import { frameType } from "./frames/frame.ts";
 import type { SessionTiming } from "./frames/liveness.ts";
@@ -43,6 +42,7 @@ export interface SessionComponents {
   readonly limits: WireLimits;
   readonly timing: SessionTiming;
   readonly receiveBudget: ByteBudget;
+  readonly sendBudget: ByteBudget;
   readonly slabs: SlabPool;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -87,7 +87,6 @@ export class CarrierSession implements PeerSession {
   readonly #target: DialTarget | undefined;
   readonly #protocol: SessionProtocol;
   readonly #scheduler: Scheduler;
-  readonly #queue: SendQueue = { bytes: 0 };
   readonly #lanes: PeerLane[] = [];
   readonly #endListeners: ((end: SessionEnd) => void)[] = [];
   #control: ControlLane | undefined;
@@ -324,12 +323,11 @@ export class CarrierSession implements PeerSession {
   }
 
   #addLane(byteLane: ByteLane): PeerLane {
-    const { slabs, turns, receiveBudget } = this.#components;
+    const { slabs, turns, timers, receiveBudget, sendBudget } = this.#components;
     const lane = new PeerLane({
       byteLane,
       dialled: this.dialled,
       owner: {
-        queuedBytes: () => this.#lanes.reduce((sum, each) => sum + each.queuedBytes, 0),
         onHeard: () => {
           this.#onHeard();
         },
@@ -346,7 +344,8 @@ export class CarrierSession implements PeerSession {
       limits: this.#limits,
       slabs,
       receiveBudget,
-      queue: this.#queue,
+      sendBudget,
+      timers,
       turns,
     });
     this.#lanes.push(lane);

@@ -12,6 +12,7 @@ import { SlabPool } from "./frames/slab-pool.ts";
 import {
   checkWireLimits,
   receiveBudgetBytes,
+  sendBudgetBytes,
   type WireLimits,
   wireLimits,
 } from "./frames/wire-limits.ts";
@@ -50,6 +51,8 @@ export interface TransportOptions {
   readonly timing?: Partial<SessionTiming>;
   /** Memory for what peers sent and nobody has taken, over all sessions. @default 64 MiB */
   readonly receiveBudgetBytes?: number;
+  /** Memory for messages that wait for credit, over all sessions. @default 128 MiB */
+  readonly sendBudgetBytes?: number;
   /** Connections at a time, those that are still opening included. @default 1,024 */
   readonly maxSessions?: number;
 }
@@ -106,6 +109,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
       limits: checkWireLimits({ ...wireLimits, ...options.limits }),
       timing: { ...sessionTiming, ...options.timing },
       receiveBudget: this.receiveBudget,
+      sendBudget: new ByteBudget(options.sendBudgetBytes ?? sendBudgetBytes),
       slabs: new SlabPool(),
       clock,
       timers,

@@ -1,6 +1,7 @@
 import type { ByteBudget } from "../../../runtime/byte-budget.ts";
+import type { Timers } from "../../../runtime/index.ts";
 import type { ChannelListener } from "./frames/channel-listener.ts";
-import { ChannelMux, type SendQueue } from "./frames/channel-mux.ts";
+import { ChannelMux } from "./frames/channel-mux.ts";
 import { FrameDecoder } from "./frames/frame-decoder.ts";
 import { FrameWriter } from "./frames/frame-writer.ts";
 import { firstService } from "./frames/service-name.ts";
@@ -14,8 +15,6 @@ import type { Turns } from "./turns.ts";
 
 /** The session that a lane belongs to. */
 export interface LaneOwner {
-  /** Bytes that wait to be sent, on all its lanes. */
-  queuedBytes(): number;
   /** Bytes came: the peer lives. */
   onHeard(): void;
   /** The session is to be ended. */
@@ -35,7 +34,8 @@ export interface PeerLaneComponents {
   readonly limits: WireLimits;
   readonly slabs: SlabPool;
   readonly receiveBudget: ByteBudget;
-  readonly queue: SendQueue;
+  readonly sendBudget: ByteBudget;
+  readonly timers: Timers;
   readonly turns: Turns;
 }
 
@@ -45,22 +45,24 @@ export class PeerLane implements Lane {
   readonly #owner: LaneOwner;
   readonly #limits: WireLimits;
   readonly #turns: Turns;
+  readonly #timers: Timers;
   readonly #writer: FrameWriter;
   readonly #decoder: FrameDecoder;
   readonly #mux: ChannelMux;
   #messageListener: ((channel: number, message: Uint8Array) => void) | undefined;
   #closedListener: ((channel: number) => void) | undefined;
-  #writtenListener: (() => void) | undefined;
+  #cancelSendTimeout: (() => void) | undefined;
   #flushScheduled = false;
   #receivedBytes = 0;
   #stopped = false;
 
   constructor(components: PeerLaneComponents) {
-    const { byteLane, limits, receiveBudget, queue } = components;
+    const { byteLane, limits, receiveBudget, sendBudget } = components;
     this.#byteLane = byteLane;
     this.#owner = components.owner;
     this.#limits = limits;
     this.#turns = components.turns;
+    this.#timers = components.timers;
     this.#writer = new FrameWriter({
       slabs: components.slabs,
       headerRoomBytes: byteLane.headerRoomBytes,
@@ -72,8 +74,8 @@ export class PeerLane implements Lane {
       dialled: components.dialled,
       limits,
       receiveBudget,
+      sendBudget,
       writer: this.#writer,
-      queue,
       listener: this.#channelListener(),
     });
     this.#decoder = new FrameDecoder({ sink: this.#mux, maxFrameBytes: limits.maxFrameBytes });
@@ -87,10 +89,6 @@ export class PeerLane implements Lane {
 
   get queuedBytes(): number {
     return this.#mux.queuedBytes + this.#byteLane.bufferedBytes;
-  }
-
-  get waitingBytes(): number {
-    return this.#mux.queuedBytes;
   }
 
   /** Bytes of frames written since the beginning. */
@@ -128,7 +126,13 @@ export class PeerLane implements Lane {
   }
 
   send(channel: number, message: Uint8Array): boolean {
-    return this.#mux.send(channel, message);
+    const isAccepted = this.#mux.send(channel, message);
+    this.#watchProgress();
+    return isAccepted;
+  }
+
+  drained(channel: number): Promise<void> {
+    return this.#mux.drained(channel);
   }
 
   onMessage(listener: (channel: number, message: Uint8Array) => void): void {
@@ -142,16 +146,14 @@ export class PeerLane implements Lane {
     this.#closedListener = listener;
   }
 
-  onWritten(listener: () => void): void {
-    this.#writtenListener = listener;
-  }
-
   hold(channel: number): void {
     this.#mux.hold(channel);
   }
 
   resume(channel: number): void {
-    this.#mux.resume(channel);
+    this.#guarded(() => {
+      this.#mux.resume(channel);
+    });
   }
 
   holdAll(): void {
@@ -168,21 +170,33 @@ export class PeerLane implements Lane {
   /** Writes what waits and has credit; for the session, before it says GOODBYE. */
   flush(): void {
     if (this.#stopped) return;
-    const waitedBytes = this.waitingBytes;
-    this.#mux.pump();
+    this.#guarded(() => {
+      this.#mux.pump();
+    });
     this.#writer.flush();
-    if (this.waitingBytes < waitedBytes) this.#writtenListener?.();
-    const waitingBytes = this.#owner.queuedBytes();
-    if (waitingBytes > this.#limits.sessionQueueBytes) {
-      const reason = `${waitingBytes} bytes wait for the network`;
-      this.#owner.onBreach(limitExceeded(`${reason}; allowed: ${this.#limits.sessionQueueBytes}`));
-    }
+    if (this.#mux.queuedBytes > 0) return;
+    this.#cancelSendTimeout?.();
+    this.#cancelSendTimeout = undefined;
   }
 
   /** Ends the lane: nothing is sent or delivered any more. */
   stop(): void {
     this.#stopped = true;
+    this.#cancelSendTimeout?.();
     this.#mux.stop();
+  }
+
+  /** A peer that answers heartbeats and reads nothing must not hold the send budget forever. */
+  #watchProgress(): void {
+    if (this.#mux.queuedBytes === 0 || this.#cancelSendTimeout !== undefined) return;
+    const { sendTimeoutMs } = this.#limits;
+    const before = this.#mux.dequeuedFrames;
+    this.#cancelSendTimeout = this.#timers.after(sendTimeoutMs, () => {
+      this.#cancelSendTimeout = undefined;
+      const isStuck = this.#mux.queuedBytes > 0 && this.#mux.dequeuedFrames === before;
+      if (!isStuck) this.#watchProgress();
+      else this.#owner.onBreach(limitExceeded(`the peer has read nothing for ${sendTimeoutMs} ms`));
+    });
   }
 
   #onBytes(chunk: Uint8Array): void {

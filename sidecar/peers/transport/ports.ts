@@ -52,29 +52,28 @@ export interface Lane {
   /** Tells the other side that the channel is over, after what waits on it, and forgets it. */
   closeChannel(channel: number): void;
   /**
-   * Sends one message, in order per channel. What the peer gave no credit for waits here: at most
-   * 32 MiB a channel and 64 MiB a session. On a channel that the peer has closed it is dropped.
+   * Sends one message, in order per channel. What the peer gave no credit for waits here, within
+   * the send budget. On a channel that the peer has closed it is dropped.
    * @param message owned by the lane from now on.
-   * @returns false when the message is greater than 16 MiB or a send queue is over its bound: the
-   *   session is being closed with `LIMIT_EXCEEDED` and the message is dropped with it. Also false
-   *   once the session has ended.
+   * @returns false when the message is dropped for one of these reasons. It did not fit into the
+   *   budget, or an earlier one did not: the channel ends after those that wait. It is greater than
+   *   16 MiB, or channel 0 would have to end: the session closes with `LIMIT_EXCEEDED`. Or the
+   *   session has ended.
    */
   send(channel: number, message: Uint8Array): boolean;
+  /** Resolves when no message of the channel waits for credit, or the channel has ended. */
+  drained(channel: number): Promise<void>;
   /** Writes what was sent now instead of at the end of the turn: the peer works on it meanwhile. */
   flush(): void;
   /** Bytes that wait for credit or for the network, over all channels. */
   readonly queuedBytes: number;
-  /** Bytes that wait for credit, over all channels. */
-  readonly waitingBytes: number;
-  /** Sets the one listener that is called when some of `waitingBytes` have been written. */
-  onWritten(listener: () => void): void;
   /**
    * Sets the one receiver.
    * @param listener gets a whole message as a view that is valid only during the call; its bytes
    *   count as consumed when it returns, unless the channel is held.
    */
   onMessage(listener: (channel: number, message: Uint8Array) => void): void;
-  /** Sets the one listener of channels that the peer closed. */
+  /** Sets the one listener of channels that the peer closed, or that `send` has ended. */
   onChannelClosed(listener: (channel: number) => void): void;
   /** Stops giving credit for a channel: messages wait, within the credit given, until `resume`. */
   hold(channel: number): void;

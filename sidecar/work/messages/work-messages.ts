@@ -47,12 +47,6 @@ export function encodeToProvider(message: ToProvider): Uint8Array {
   return encodeHotToProvider(message) ?? toBinary(ToProviderSchema, message);
 }
 
-/** Size of the requests in a message. Encoded, it is at least as large. */
-export function requestBytesOf({ kind }: ToProvider): number {
-  if (kind.case !== "deliver") return 0;
-  return kind.value.items.reduce((sum, { request }) => sum + request.length, 0);
-}
-
 /**
  * @param bytes may be a view that ends with the turn: payloads of the result are copies.
  * @param room the queue's or pool's own, where the copies lie.

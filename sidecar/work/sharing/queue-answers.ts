@@ -5,6 +5,7 @@ import {
   type ToQueue,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../../runtime/index.ts";
+import { Semaphore } from "../../../runtime/semaphore.ts";
 import type { Result } from "../../http/refusal.ts";
 import type { LinkId, LinkOwner, Links } from "../../peers/links.ts";
 import type { Demands } from "../demands.ts";
@@ -23,7 +24,7 @@ export const longestWaitMs = 10_000;
 
 /** What it works with. */
 export interface QueueAnswersComponents {
-  readonly links: Pick<Links, "send" | "refuse">;
+  readonly links: Pick<Links, "send" | "refuse" | "drained">;
   readonly wallClock: WallClock;
   readonly logger: Logger;
 }
@@ -44,6 +45,8 @@ export class QueueAnswers implements LinkOwner {
   readonly #components: QueueAnswersComponents;
   readonly #pod: WorkPeer;
   readonly #gone = new AbortController();
+  /** A response can have 16 MiB, so each is encoded only when those before it have been sent. */
+  readonly #sending = new Semaphore({ permits: 1 });
 
   constructor(
     { demand, pod }: { readonly demand: string; readonly pod: WorkPeer },
@@ -62,10 +65,13 @@ export class QueueAnswers implements LinkOwner {
       this.#components.links.refuse(link, "the call to a queue cannot be read");
       return;
     }
-    void this.#answerOrFailure(message).then((answer) => {
-      if (this.#gone.signal.aborted) return;
-      this.#components.links.send(link, this.#bytesOf(message.call, answer));
-    });
+    const { links } = this.#components;
+    void this.#answerOrFailure(message).then((answer) =>
+      this.#sending.run(async () => {
+        await links.drained(link);
+        if (!this.#gone.signal.aborted) links.send(link, this.#bytesOf(message.call, answer));
+      }),
+    );
   }
 
   onLost(): void {

@@ -91,37 +91,28 @@ export function describeCredit(create: HarnessFactory): void {
       expect(events.slice(2)).toEqual([`${channel}:2`, `${channel} closed`]);
     });
 
-    test("a send queue over its bound ends the session with LIMIT_EXCEEDED", async ({ c }) => {
-      const limits = { channelQueueBytes: 1_000_000, maxMessageBytes: 500_000 };
-      const { near, far, a } = await c.pair({ limits });
+    test("a peer that reads nothing loses its connection after the send timeout", async ({ c }) => {
+      const { near, far, a } = await c.pair({ limits: { sendTimeoutMs: 200 } });
       record(far);
-      far.hold(0);
-      let accepted = 0;
-      while (accepted < 10_000 && near.send(0, new Uint8Array(1_000))) accepted += 1;
-      expect(accepted).toBeLessThan(1_400);
-      expect(accepted).toBeGreaterThan(1_000);
+      far.holdAll();
+      near.send(near.openChannel(), new Uint8Array(2 * windowBytes));
+      await c.harness.until(() => a.ends.length > 0, 5_000, "the connection ends");
       expect(a.ends).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
-      expect(near.send(0, new Uint8Array(1))).toBe(false);
     });
 
-    test("one session's send queues have a bound together", async ({ c }) => {
-      const limits = {
-        sessionQueueBytes: 1_000_000,
-        channelQueueBytes: 600_000,
-        maxMessageBytes: 500_000,
-      };
-      const { near, far, a } = await c.pair({ limits });
-      record(far);
-      const channels = [near.openChannel(), near.openChannel(), near.openChannel()];
-      for (const channel of channels) near.send(channel, new Uint8Array(1));
-      await c.harness.elapse(20);
-      for (const channel of channels) far.hold(channel);
-      let accepted = 0;
-      for (let i = 0; i < 3_000; i++) {
-        if (near.send(channels[i % 3] ?? 0, new Uint8Array(1_000))) accepted += 1;
-      }
-      expect(accepted).toBeLessThan(2_000);
-      expect(a.ends).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
+    test("a peer that reads slowly keeps its connection", async ({ c }) => {
+      const { near, far, a } = await c.pair({ limits: { sendTimeoutMs: 1_000 } });
+      const channel = near.openChannel();
+      let received = 0;
+      far.onMessage((from) => {
+        if (from !== channel) return;
+        received += 1;
+        far.hold(channel);
+        c.harness.timers.after(50, () => far.resume(channel));
+      });
+      for (let count = 0; count < 30; count++) near.send(channel, new Uint8Array(windowBytes));
+      await c.harness.until(() => received === 30, 20_000, "all arrive");
+      expect(a.ends).toEqual([]);
     });
 
     test("large messages that exceed the receive budget wait, and all arrive", async ({ c }) => {

@@ -4,7 +4,7 @@ import type { WireBreach } from "./wire-breach.ts";
 export interface ChannelListener {
   /** @param message a view that is valid only during the call. */
   onMessage(channel: number, message: Uint8Array): void;
-  /** The peer closed the channel; all its messages have been delivered. */
+  /** The peer closed the channel and all its messages have been delivered, or it overflowed. */
   onChannelClosed(channel: number): void;
   /** Something waits to be sent: call `pump` and flush the writer at the end of the turn. */
   onPending(): void;

@@ -4,9 +4,16 @@
  * back only for what was consumed. So a reader that stands still stops its sender after one window
  * (256 KiB), whatever the transport beneath would buffer, and no other channel notices.
  * Channel 0 is open at both sides for the life of the lane.
+ *
+ * Messages that wait for credit are counted in the node's send budget, of which a lane gets a
+ * quarter. A lane on which little waits always takes one more, so that slow peers never stop the
+ * others. If a message does not fit, its channel overflows: it delivers the earlier messages and
+ * then ends. Both sides learn that, and the protocols above repeat on a new channel what was not
+ * confirmed. A sender that can wait avoids it with `drained`.
+ *
  * Sans-IO: frames come in by `onFrame`, go out through a FrameWriter; somebody else flushes.
  */
-import type { ByteBudget } from "../../../../runtime/byte-budget.ts";
+import type { ByteBudget, ByteHolder } from "../../../../runtime/byte-budget.ts";
 import { Channel } from "./channel.ts";
 import { firstService, serviceName, serviceOf } from "./service-name.ts";
 import type { ChannelListener } from "./channel-listener.ts";
@@ -17,19 +24,14 @@ import type { FrameWriter } from "./frame-writer.ts";
 import { limitExceeded, malformed, type WireBreach } from "./wire-breach.ts";
 import type { WireLimits } from "./wire-limits.ts";
 
-/** Bytes that wait on all lanes of one session. */
-export interface SendQueue {
-  bytes: number;
-}
-
 /** What a mux works with. */
 export interface ChannelMuxOptions {
   /** The dialler opens odd channels, the acceptor even ones. */
   readonly dialled: boolean;
   readonly limits: WireLimits;
   readonly receiveBudget: ByteBudget;
+  readonly sendBudget: ByteBudget;
   readonly writer: FrameWriter;
-  readonly queue: SendQueue;
   readonly listener: ChannelListener;
 }
 
@@ -37,7 +39,7 @@ export interface ChannelMuxOptions {
 export class ChannelMux implements FrameSink {
   readonly #limits: WireLimits;
   readonly #writer: FrameWriter;
-  readonly #queue: SendQueue;
+  readonly #memory: ByteHolder;
   readonly #listener: ChannelListener;
   readonly #receiver: ChannelReceiver;
   readonly #channels = new Map<number, Channel>();
@@ -50,13 +52,14 @@ export class ChannelMux implements FrameSink {
   #ownCount = 0;
   #peerCount = 0;
   #queuedBytes = 0;
+  #dequeuedFrames = 0;
   #nextToDrain = 0;
   #stopped = false;
 
   constructor(options: ChannelMuxOptions) {
     this.#limits = options.limits;
     this.#writer = options.writer;
-    this.#queue = options.queue;
+    this.#memory = options.sendBudget.open();
     this.#listener = options.listener;
     this.#nextOwn = options.dialled ? 1 : 2;
     this.#channels.set(0, new Channel(0, { own: false, service: "" }, this.#limits.windowBytes));
@@ -75,6 +78,11 @@ export class ChannelMux implements FrameSink {
   /** Bytes that wait for credit, with what each message costs. */
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+
+  /** How many frames have been written of messages that had to wait. */
+  get dequeuedFrames(): number {
+    return this.#dequeuedFrames;
   }
 
   /** Channels that are open, channel 0 not counted. */
@@ -121,12 +129,13 @@ export class ChannelMux implements FrameSink {
   /**
    * Sends a message, or lets it wait for credit. On a channel that the peer has closed it is
    * dropped: the listener was told, or is about to be.
-   * @returns false when a bound was exceeded; the listener was told of the breach.
+   * @returns false when the channel has overflowed, or the mux has stopped.
    */
   send(id: number, message: Uint8Array): boolean {
     const last = this.#last;
     const channel = last !== undefined && last.id === id ? last : this.#lookup(id);
     if (channel === undefined || channel.closing || channel.peerClosed) return !this.#stopped;
+    if (channel.overflowed) return false;
     const size = message.length;
     const charge = size + this.#limits.frameCostBytes;
     if (charge <= channel.credit && size <= this.#limits.segmentBytes && channel.queue.empty) {
@@ -136,6 +145,14 @@ export class ChannelMux implements FrameSink {
       return true;
     }
     return this.#enqueue(channel, message);
+  }
+
+  /** See `Lane.drained`. */
+  async drained(id: number): Promise<void> {
+    const channel = this.#channels.get(id);
+    if (channel === undefined || channel.queue.empty) return;
+    channel.drained ??= Promise.withResolvers();
+    await channel.drained.promise;
   }
 
   /** See `Lane.hold`. */
@@ -179,29 +196,37 @@ export class ChannelMux implements FrameSink {
    * holds up no other.
    */
   pump(): void {
+    const overflowed: number[] = [];
     while (this.#ready.length > 0 && !this.#stopped) {
       const round = this.#ready;
       this.#ready = this.#spare;
       for (const channel of round) {
         channel.ready = false;
         this.#writeTurn(channel);
+        if (isOverflowDue(channel)) {
+          this.#sendClose(channel);
+          overflowed.push(channel.id);
+        }
         this.#markReady(channel);
       }
       round.length = 0;
       this.#spare = round;
     }
+    // After the loop, because the listener may send and pump again.
+    for (const id of overflowed) this.#listener.onChannelClosed(id);
   }
 
   /** Forgets everything; later calls do nothing. */
   stop(): void {
     this.#stopped = true;
     this.#receiver.close();
-    for (const channel of this.#channels.values()) channel.gone = true;
+    for (const channel of this.#channels.values()) {
+      channel.gone = true;
+      this.#dropQueue(channel);
+    }
     this.#channels.clear();
     this.#last = undefined;
     this.#ready = [];
-    this.#queue.bytes -= this.#queuedBytes;
-    this.#queuedBytes = 0;
   }
 
   /** A frame of the lane. @returns false when nothing more is wanted. */
@@ -310,14 +335,8 @@ export class ChannelMux implements FrameSink {
       );
       return false;
     }
-    if (channel.queuedBytes + costBytes > limits.channelQueueBytes) {
-      const what = `channel ${channel.id}: more than ${limits.channelQueueBytes} bytes wait`;
-      this.#breach(limitExceeded(`${what} for a peer that does not read`));
-      return false;
-    }
-    if (this.#queue.bytes + costBytes > limits.sessionQueueBytes) {
-      const what = `more than ${limits.sessionQueueBytes} bytes wait`;
-      this.#breach(limitExceeded(`${what} for a peer that reads too slowly`));
+    if (this.#queuedBytes >= limits.unreservedBytes && !this.#memory.tryReserve(costBytes)) {
+      this.#overflow(channel);
       return false;
     }
     // Short ones are parts of larger pieces of memory, which they would hold back.
@@ -328,16 +347,32 @@ export class ChannelMux implements FrameSink {
     return true;
   }
 
+  #overflow(channel: Channel): void {
+    if (channel.id === 0) {
+      this.#breach(
+        limitExceeded(`${this.#queuedBytes} bytes wait for a peer that reads too slowly`),
+      );
+      return;
+    }
+    channel.overflowed = true;
+    // The listener hears of it from `pump`, and not while it is sending.
+    if (this.#markReady(channel)) this.#listener.onPending();
+  }
+
   #account(channel: Channel, deltaBytes: number): void {
     channel.queuedBytes += deltaBytes;
     this.#queuedBytes += deltaBytes;
-    this.#queue.bytes += deltaBytes;
+    if (deltaBytes < 0) this.#memory.release(-deltaBytes);
+    if (channel.queuedBytes > 0) return;
+    channel.drained?.resolve();
+    channel.drained = undefined;
   }
 
   /** Puts a channel into the list when its next frame has credit. @returns true when it is in. */
   #markReady(channel: Channel): boolean {
     if (channel.ready) return true;
-    if (channel.gone || this.#nextCharge(channel) > channel.credit) return false;
+    if (channel.gone) return false;
+    if (!isOverflowDue(channel) && this.#nextCharge(channel) > channel.credit) return false;
     channel.ready = true;
     this.#ready.push(channel);
     return true;
@@ -359,6 +394,7 @@ export class ChannelMux implements FrameSink {
       const charge = this.#nextCharge(channel);
       if (message === undefined || charge > channel.credit) return;
       this.#writeNext(channel, message);
+      this.#dequeuedFrames += 1;
       channel.credit -= charge;
       budget -= charge;
       if (channel.queue.empty && channel.closing) {
@@ -416,6 +452,11 @@ export class ChannelMux implements FrameSink {
     channel.sentOfFirst = 0;
     this.#account(channel, -channel.queuedBytes);
   }
+}
+
+/** Whether an overflowed channel has sent all that it accepted, and is to be closed now. */
+function isOverflowDue({ overflowed, queue, gone, peerClosed }: Channel): boolean {
+  return overflowed && queue.empty && !gone && !peerClosed;
 }
 
 const noBytes = new Uint8Array(0);

@@ -41,6 +41,10 @@ export class Channel {
   ready = false;
   /** Closed here, but messages still wait: CLOSE follows them. */
   closing = false;
+  /** A message did not fit into the send budget: it takes no more, and ends after those it has. */
+  overflowed = false;
+  /** Resolved when no message waits any more; undefined: nobody wants to know. */
+  drained: PromiseWithResolvers<void> | undefined;
   /** What the peer may still send. */
   allowance: number;
   /** Consumed, but not granted again yet. */

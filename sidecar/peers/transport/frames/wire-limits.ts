@@ -21,10 +21,10 @@ export interface WireLimits {
   readonly queuedCostBytes: number;
   /** Channels of a lane that each side may have opened at a time. */
   readonly maxChannels: number;
-  /** What may wait for credit on one channel. */
-  readonly channelQueueBytes: number;
-  /** What may wait for credit or for the network on all lanes of a session. */
-  readonly sessionQueueBytes: number;
+  /** A lane on which less than this waits for credit takes a message without asking the budget. */
+  readonly unreservedBytes: number;
+  /** A peer that gives no credit for so long, although messages wait, loses its connection. */
+  readonly sendTimeoutMs: number;
 }
 
 /** The bounds of every node. */
@@ -37,12 +37,15 @@ export const wireLimits: WireLimits = checkWireLimits({
   frameCostBytes: 64,
   queuedCostBytes: 320,
   maxChannels: 1_024,
-  channelQueueBytes: 32 * 1024 * 1024,
-  sessionQueueBytes: 64 * 1024 * 1024,
+  unreservedBytes: 1024 * 1024,
+  sendTimeoutMs: 30_000,
 });
 
 /** Memory for what peers sent and nobody has taken yet, over all peers of a node. */
 export const receiveBudgetBytes = 64 * 1024 * 1024;
+
+/** Memory for messages that wait for credit, over all peers of a node. */
+export const sendBudgetBytes = 128 * 1024 * 1024;
 
 /** Frames before the negotiation is done: HELLO and GOODBYE need no more. */
 export const openingFrameBytes = 64 * 1024;
@@ -59,8 +62,6 @@ export function checkWireLimits(limits: WireLimits): WireLimits {
     // Else a sender could wait for credit that the receiver grants only after more has arrived.
     [2 * (segmentBytes + frameCostBytes) <= windowBytes, "two segments fit into the window"],
     [segmentBytes <= limits.maxMessageBytes, "a segment fits into a message"],
-    [limits.maxMessageBytes < limits.channelQueueBytes, "the greatest message can wait"],
-    [limits.channelQueueBytes <= limits.sessionQueueBytes, "a channel's queue fits the session's"],
     [limits.maxMessageBytes < 2 ** 31, "a message's size is a 32-bit number"],
     [Object.values(limits).every((value) => value > 0), "every bound is above 0"],
   ];

@@ -14,8 +14,6 @@ class FakeSession {
   #closed: (end: SessionEnd) => void = () => undefined;
   #nextChannel = 1;
   readonly session: PeerSession;
-  /** What waits in the lane. */
-  readonly lane: { waitingBytes: number };
 
   constructor(nodeId: string) {
     const lane = {
@@ -26,8 +24,7 @@ class FakeSession {
         this.sent.push([channel, Buffer.from(message.subarray(0, 99)).toString()]) > 0,
       flush: () => this.sent.push([0, "flushed"]),
       queuedBytes: 0,
-      waitingBytes: 0,
-      onWritten: () => undefined,
+      drained: async () => undefined,
       onMessage: (listener) => (this.#message = listener),
       onChannelClosed: (listener) => (this.#channelClosed = listener),
       hold: () => undefined,
@@ -35,7 +32,6 @@ class FakeSession {
       holdAll: () => this.sent.push([0, "held"]),
       resumeAll: () => this.sent.push([0, "resumed"]),
     } satisfies Lane;
-    this.lane = lane;
     const identity = { clusterId: "c", namespace: "n", fingerprint: "", address: "" };
     this.session = {
       peer: { ...identity, nodeId, incarnation: 5 },
@@ -218,36 +214,6 @@ describe("Links", () => {
     expect(announced).toEqual(["demands"]);
     expect(accepted).toEqual([]);
     expect(peer.sent).toEqual([[0, "ours"]]);
-  });
-
-  it("takes nothing from a link that it has closed, though something still waits for it", () => {
-    const { links, accepted } = linksOf();
-    const peer = new FakeSession("peer");
-    links.attach(peer.session);
-    const owner = new Owner();
-    const link = links.open("peer", "work", owner) ?? 0;
-    peer.lane.waitingBytes = 2_000_000;
-    links.send(link, new Uint8Array(2_000_000));
-    links.close(link);
-    expect(peer.sent).toEqual([]);
-    peer.receive(3, "not known to have ended");
-    expect([accepted, owner.events, peer.closedWith]).toEqual([[], [], []]);
-  });
-
-  it("ends a link that sent more than there is room for, and keeps the session", () => {
-    const { links } = linksOf();
-    const peer = new FakeSession("peer");
-    links.attach(peer.session);
-    const owner = new Owner();
-    const link = links.open("peer", "work", owner) ?? 0;
-    peer.lane.waitingBytes = 2_000_000;
-    const large = new Uint8Array(15_000_000);
-    for (let count = 0; count < 20; count++) links.send(link, large);
-    expect(owner.events).toEqual([]);
-    peer.lane.waitingBytes = 0;
-    peer.peerCloses(5);
-    expect(peer.sent.at(-1)).toEqual([3, "closed"]);
-    expect([owner.events, peer.closedWith]).toEqual([["lost"], []]);
   });
 
   const ends: [SessionEnd["code"], boolean, string][] = [

@@ -1,13 +1,8 @@
 /** Which workers serve which queues. Workers choose as real ones do: by what a queue announces. */
 import { create } from "@bufbuild/protobuf";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { DemandSummarySchema } from "../../../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
-import { ToDemandSchema } from "../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { silentLogger } from "../../../../runtime/index.ts";
 import { routeHash } from "../../../../sidecar/peers/signed-announcement.ts";
-import { CarrierTransport } from "../../../../sidecar/peers/transport/index.ts";
-import { workService } from "../../../../sidecar/work/host-components.ts";
-import { encodeToDemand } from "../../../../sidecar/work/messages/work-messages.ts";
 import { type ClusterNode, NodeCluster } from "../../../support/node-cluster.ts";
 
 const capabilityOf = (index: number) => ({ name: `c${String(index)}` });
@@ -17,49 +12,6 @@ function placesOf({ node }: ClusterNode): number {
   if (!demand.ok) throw new Error(demand.refusal.detail);
   return demand.value.providers.length;
 }
-
-async function greedyLane(cluster: NodeCluster) {
-  const { time, network } = cluster;
-  const self = { clusterId: "test", namespace: "test", nodeId: "greedy", incarnation: 99 };
-  const transport = new CarrierTransport(
-    {
-      clock: time,
-      timers: time,
-      turns: time,
-      logger: silentLogger,
-      factory: network.factoryOf(self),
-    },
-    { local: self },
-  );
-  const session = await cluster.after(
-    transport.dial({ nodeId: "producer", host: "producer", port: 17_077 }),
-    5_000,
-  );
-  return session.openLane();
-}
-
-test("a node that asks for a large item on many links and reads nothing causes few copies", async () => {
-  const cluster = new NodeCluster();
-  const producer = await cluster.start("producer", { demands: [{ name: "echo" }] });
-  // A text of 2 MiB in field 1.
-  const request = Buffer.concat([Buffer.from([10, 128, 128, 128, 1]), Buffer.alloc(2 ** 21, "a")]);
-  await cluster.add(producer, "echo", { request });
-  const send = vi.spyOn(producer.node.neighbourhood.links, "send");
-  const lane = await greedyLane(cluster);
-  const contract = producer.node.demands.hosts.get("echo")?.contract.work;
-  const hello = { case: "hello", value: { ...contract, demand: "echo" } } as const;
-  const credit = { case: "credit", value: { limit: 1n, revision: 1 } } as const;
-  for (let count = 0; count < 100; count++) {
-    const channel = lane.openChannel(workService);
-    for (const kind of [hello, credit]) {
-      lane.send(channel, encodeToDemand(create(ToDemandSchema, { kind })));
-    }
-    await cluster.time.elapse(10);
-  }
-  const copies = send.mock.calls.filter(([, message]) => message.length > request.length).length;
-  expect(copies).toBeGreaterThan(10);
-  expect(copies).toBeLessThan(40);
-});
 
 test("a capability that was removed gives its place back", async () => {
   const cluster = new NodeCluster();

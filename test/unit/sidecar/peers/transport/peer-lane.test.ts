@@ -2,14 +2,13 @@ import { describe, expect, test } from "vitest";
 import { PeerLane } from "../../../../../sidecar/peers/transport/peer-lane.ts";
 import { ByteBudget } from "../../../../../runtime/byte-budget.ts";
 import { SlabPool } from "../../../../../sidecar/peers/transport/frames/slab-pool.ts";
-import type { WireBreach } from "../../../../../sidecar/peers/transport/frames/wire-breach.ts";
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
+import { FakeTime } from "../../../../support/fake-time.ts";
 
 /** A lane whose carrier only writes down, and whose turns end when the test says so. */
-function lane(change: Partial<typeof wireLimits> = {}, otherLanesBytes = 0) {
+function lane() {
   const written: Uint8Array[] = [];
   const turns: (() => void)[] = [];
-  const breaches: WireBreach[] = [];
   const byteLane = {
     headerRoomBytes: 16,
     bufferedBytes: 0,
@@ -23,19 +22,19 @@ function lane(change: Partial<typeof wireLimits> = {}, otherLanesBytes = 0) {
     byteLane,
     dialled: true,
     owner: {
-      queuedBytes: (): number => subject.queuedBytes + otherLanesBytes,
       onHeard: () => {},
-      onBreach: (breach) => breaches.push(breach),
+      onBreach: () => {},
       onFailure: () => {},
       onLaneEnd: () => {},
     },
-    limits: { ...wireLimits, ...change },
+    limits: wireLimits,
     slabs: new SlabPool(),
     receiveBudget: new ByteBudget(1_000),
-    queue: { bytes: 0 },
+    sendBudget: new ByteBudget(1_000),
+    timers: new FakeTime(),
     turns: { afterTurn: () => undefined, atEnd: (callback) => turns.push(callback) },
   });
-  return { subject, written, turns, breaches, byteLane };
+  return { subject, written, turns };
 }
 
 describe("PeerLane", () => {
@@ -50,26 +49,6 @@ describe("PeerLane", () => {
     expect(written[0]?.byteOffset).toBeGreaterThanOrEqual(16);
     subject.send(channel, new Uint8Array(1));
     expect(turns).toHaveLength(2);
-  });
-
-  test("a network that takes nothing ends the session at the bound", () => {
-    const { subject, turns, breaches, byteLane } = lane({ sessionQueueBytes: 100_000 });
-    byteLane.bufferedBytes = 99_999;
-    subject.send(0, new Uint8Array(1));
-    turns[0]?.();
-    expect(breaches).toEqual([]);
-    expect(subject.queuedBytes).toBe(99_999);
-    byteLane.bufferedBytes = 100_001;
-    subject.send(0, new Uint8Array(1));
-    turns[1]?.();
-    expect(breaches).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
-  });
-
-  test("a peer does not get that bound again with each lane that it opens", () => {
-    const { subject, breaches, byteLane } = lane({ sessionQueueBytes: 100_000 }, 60_000);
-    byteLane.bufferedBytes = 60_000;
-    subject.flush();
-    expect(breaches).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
   });
 
   test("after the end nothing is written", () => {

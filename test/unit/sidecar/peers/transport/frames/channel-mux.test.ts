@@ -18,12 +18,13 @@ const limits = checkWireLimits({
   frameCostBytes: 10,
   queuedCostBytes: 10,
   maxChannels: 4,
-  channelQueueBytes: 20_000,
-  sessionQueueBytes: 60_000,
+  unreservedBytes: 1_000,
+  sendTimeoutMs: 30_000,
 });
 
 class Side {
   readonly budget = new ByteBudget(100_000);
+  readonly sendBudget = new ByteBudget(240_000);
   readonly received = new Map<number, number[][]>();
   readonly closed: number[] = [];
   readonly breaches: WireBreach[] = [];
@@ -45,7 +46,7 @@ class Side {
       limits,
       receiveBudget: this.budget,
       writer: this.#writer,
-      queue: { bytes: 0 },
+      sendBudget: this.sendBudget,
       listener: {
         onMessage: (channel, message) => {
           const list = this.received.get(channel) ?? [];
@@ -170,7 +171,7 @@ describe("ChannelMux", () => {
             const stillThere = side.mux.send(channel, new Uint8Array(0));
             expect(stillThere).toBe(true);
           }
-          expect(side.budget.usedBytes).toBe(0);
+          expect([side.budget.usedBytes, side.sendBudget.usedBytes]).toEqual([0, 0]);
         }
       }),
       { numRuns: 300 },
@@ -258,15 +259,42 @@ describe("ChannelMux", () => {
     expect(b.order).toEqual([`${second}:250`, `${first}:1000`]);
   });
 
-  test("a message that fits its bound waits; the first one over a bound is a breach", () => {
+  test("a channel that overflows delivers what it accepted, then ends at both sides", () => {
+    const [a, b] = pair();
+    const [full, other] = [a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
+    let accepted = 0;
+    while (a.mux.send(full, filled(5_000, accepted))) accepted += 1;
+    // A quarter of the budget, and the first message.
+    expect(accepted).toBe(12);
+    expect(a.mux.send(full, filled(1, 0))).toBe(false);
+    expect(a.mux.send(other, filled(1, 0))).toBe(true);
+    expect(a.closed).toEqual([]);
+    settle(a, b);
+    const delivered = Array.from({ length: accepted }, () => `${full}:5000`);
+    expect(b.order).toEqual([`${other}:1`, ...delivered, `${full} closed`]);
+    expect([a.closed, a.breaches, a.sendBudget.usedBytes]).toEqual([[full], [], 0]);
+  });
+
+  test("a lane sends one large message at a time while slow peers hold the whole budget", () => {
+    const [a, b] = pair();
+    a.sendBudget.open().tryReserve(a.sendBudget.limitBytes);
+    const [first, second] = [a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
+    expect(a.mux.send(first, filled(5_000, 1))).toBe(true);
+    expect(a.mux.send(second, filled(5_000, 1))).toBe(false);
+    settle(a, b);
+    expect(a.closed).toEqual([second]);
+    expect(a.mux.send(first, filled(5_000, 1))).toBe(true);
+  });
+
+  test("channel 0 cannot end, so its overflow ends the lane and frees its memory", async () => {
     const [a] = pair();
-    for (let i = 0; i < 3; i++) expect(a.mux.send(0, filled(5_000, i))).toBe(true);
-    expect(a.mux.queuedBytes).toBe(3 * 5_010);
-    expect(a.mux.send(0, filled(4_990, 4))).toBe(false);
+    expect(a.mux.send(0, filled(5_000, 1))).toBe(true);
+    const drained = a.mux.drained(0);
+    while (a.mux.send(0, filled(5_000, 1)));
     expect(a.breaches).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
-    expect(a.mux.queuedBytes).toBe(0);
-    expect(a.mux.send(0, filled(1, 5))).toBe(false);
+    expect([a.mux.queuedBytes, a.sendBudget.usedBytes]).toEqual([0, 0]);
     expect(a.mux.openChannel()).toBeUndefined();
+    await drained;
   });
 
   test("channels have a bound at each side, and closing one makes room", () => {
