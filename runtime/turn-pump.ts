@@ -38,6 +38,8 @@ export interface TurnPumpComponents<Input, Effect> {
   readonly onLong: (input: Input, tookMs: number) => void;
   /** Inputs begin to wait for the end of the turn, or all of them were taken. */
   readonly onWaiting: (waits: boolean) => void;
+  /** The engine has run, and its effects were carried out. @default nothing */
+  readonly onRan?: () => void;
   /** A turn was carried out and more inputs wait: what it said should go out now. */
   readonly flush: () => void;
   /**
@@ -137,6 +139,7 @@ export class TurnPump<Input, Effect> {
       this.#leaveRest();
       this.#tellWaiting(this.#waits);
     }
+    this.#components.onRan?.();
   }
 
   #tellWaiting(waits: boolean): void {

@@ -86,6 +86,8 @@ type Route =
 interface Link {
   readonly owner: LinkOwner;
   readonly route: Route;
+  /** Set while a link inside the node is paused: what is to be delivered when it resumes. */
+  paused?: (() => void)[] | undefined;
 }
 
 /** All links of a node. */
@@ -176,8 +178,9 @@ export class Links {
       return;
     }
     // A turn later, as over a network: an engine is never entered while it is being left.
+    const { other } = route;
     queueMicrotask(() => {
-      this.#deliverLocally(route.other, message);
+      this.#deliverLocally(other, () => this.#links.get(other)?.owner.onMessage(other, message));
     });
   }
 
@@ -215,6 +218,23 @@ export class Links {
     this.#releaseAfter(Math.min(restMs, longestRestMs), entry);
   }
 
+  /** Delivers no message of the link until `resume`. Its sender runs out of credit and waits. */
+  pause(link: LinkId): void {
+    const known = this.#links.get(link);
+    if (known?.route.kind === "remote") known.route.entry.lane.hold(known.route.channel);
+    else if (known !== undefined) known.paused ??= [];
+  }
+
+  /** Delivers what has arrived since `pause`. Harmless for a link that is not paused. */
+  resume(link: LinkId): void {
+    const known = this.#links.get(link);
+    if (known === undefined) return;
+    const { route, paused = [] } = known;
+    if (route.kind === "remote") route.entry.lane.resume(route.channel);
+    known.paused = undefined;
+    for (const deliver of paused) this.#deliverLocally(link, deliver);
+  }
+
   /** An engine has messages that it has yet to take, or has taken them all. */
   engineWaits(waits: boolean): void {
     this.#busy += waits ? 1 : -1;
@@ -236,9 +256,11 @@ export class Links {
     for (const { lane } of this.#entries.values()) lane.flush();
   }
 
-  #deliverLocally(link: LinkId, message: Uint8Array): void {
+  #deliverLocally(link: LinkId, deliver: () => void): void {
+    const paused = this.#links.get(link)?.paused;
     try {
-      this.#links.get(link)?.owner.onMessage(link, message);
+      if (paused === undefined) deliver();
+      else paused.push(deliver);
     } catch (error) {
       this.fail(link, error);
     }
@@ -252,7 +274,7 @@ export class Links {
     } else if (gone !== undefined) {
       const { other } = gone.route;
       queueMicrotask(() => {
-        this.#remove(other)?.owner.onLost(other, false);
+        this.#deliverLocally(other, () => this.#remove(other)?.owner.onLost(other, false));
       });
     }
   }

@@ -46,7 +46,7 @@ import { PendingCalls, refusalOf } from "./pending-calls.ts";
 import { QueueOnDisk } from "./queue-on-disk.ts";
 import type { CopyStatus } from "./work-status.ts";
 import { processMemory } from "../../runtime/process-memory.ts";
-import { WaitingResults } from "./waiting-results.ts";
+import { WorkerBackpressure } from "./worker-backpressure.ts";
 import { type PreparedDemand, samePrepared } from "./work-options.ts";
 
 /** What a DemandHost tells the node. */
@@ -65,7 +65,7 @@ export interface DemandHostEvents {
 export class DemandHost implements LinkOwner {
   readonly name: string;
   readonly outcomes: OutcomeStreams;
-  readonly results: WaitingResults;
+  readonly backpressure: WorkerBackpressure;
   readonly #components: HostComponents;
   readonly #events: DemandHostEvents;
   readonly #queue: DemandQueue;
@@ -101,13 +101,16 @@ export class DemandHost implements LinkOwner {
       viewOf: (item) => this.viewOf(item),
     });
     this.#lasting = new LastingQueue(this.#queue, components);
-    this.results = new WaitingResults(components.links, () => this.#lasting.heldResultBytes);
+    this.backpressure = new WorkerBackpressure(components, () => this.#lasting.uncommittedBytes);
     this.#pump = hostPump(this.#lasting, components, {
       perform: (effect) => {
         this.#perform(effect);
       },
       onFailure: (error, input) => {
         this.#failed(error, input);
+      },
+      onRan: () => {
+        this.backpressure.update();
       },
     });
     this.#restore();
@@ -209,6 +212,7 @@ export class DemandHost implements LinkOwner {
   /** Takes a link whose first message, a Hello, follows. */
   linkOpened(link: LinkId, peer: WorkPeer, rttMs: number | undefined): void {
     const rtt = rttMs === undefined ? {} : { rttMs };
+    this.backpressure.linkOpened(link);
     this.#pump.later({ type: "linkOpened", link, peer, ...rtt });
   }
 
@@ -218,17 +222,17 @@ export class DemandHost implements LinkOwner {
       this.#components.links.refuse(link, decoded.reason);
       return;
     }
-    const { kind } = decoded.value;
-    if (kind.case !== "complete" || this.results.admit(link, kind.value.result)) {
+    if (decoded.value.kind.case === "hello" || this.backpressure.admits(message.length)) {
       this.#pump.later({ type: "message", link, message: decoded.value });
       return;
     }
-    // The worker keeps the result, and sends it again over its next link.
+    // The worker sends what was not confirmed again over its next link.
     this.#components.links.close(link);
     this.onLost(link, false);
   }
 
   onLost(link: LinkId, clean: boolean): void {
+    this.backpressure.linkClosed(link);
     this.#pump.later({ type: "linkLost", link, clean });
   }
 
@@ -369,6 +373,7 @@ export class DemandHost implements LinkOwner {
     this.#pump.handle({ type: "close", code, reason });
     if (this.#queue.isOnDisk && code !== "SHUTDOWN") void this.#disk?.forget();
     this.#pump.close();
+    this.backpressure.close();
     this.#calls.closeAll();
     this.#podCalls.closeAll();
     this.#drained.resolve();
@@ -434,6 +439,7 @@ export class DemandHost implements LinkOwner {
         break;
       case "closeLink":
         this.#components.logger.debug({ demand: this.name, reason: effect.reason }, "link closed");
+        this.backpressure.linkClosed(effect.link);
         this.#components.links.close(effect.link);
         break;
       case "reply":

@@ -211,7 +211,8 @@ export class Demands {
   }
 
   countReader({ demand, outcome }: ItemView, change: 1 | -1): void {
-    if (outcome?.kind === "result") this.#hosts.get(demand)?.results.count(outcome.result, change);
+    if (outcome?.kind === "result")
+      this.#hosts.get(demand)?.backpressure.countReader(outcome.result, change);
   }
 
   /** Whether a caller waits for memory, or was just refused for it. */

@@ -1,4 +1,5 @@
 /** What the hosts of demands and capabilities share. */
+import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Clock, Random } from "../../runtime/pure/ports.ts";
 import type { Tickets } from "./engine/index.ts";
 import type { Logger, Timers, WallClock } from "../../runtime/index.ts";
@@ -60,6 +61,8 @@ export interface HostComponents {
   /** Inputs of one turn of an engine at most. @default 32; 1,024 where this process has one core */
   readonly maxInputsOfTurn?: number;
   readonly links: Links;
+  /** The memory for what peers have sent and this node has not passed on yet. */
+  readonly receiveBudget: ByteBudget;
   /** Told once for each peer and reason. */
   readonly onIncompatible: (incompatible: Incompatible) => void;
   readonly logger: Logger;
@@ -86,7 +89,7 @@ export function hostPump<Input extends { readonly type: string; readonly link?: 
     turns = realTurns,
     maxInputsOfTurn = defaultInputsOfTurn,
   }: Pick<HostComponents, "clock" | "timers" | "links" | "turns" | "maxInputsOfTurn">,
-  own: Pick<TurnPumpComponents<Input, Effect>, "perform" | "onFailure">,
+  own: Pick<TurnPumpComponents<Input, Effect>, "perform" | "onFailure" | "onRan">,
 ): TurnPump<Input, Effect> {
   return new TurnPump(engine, {
     ...own,

@@ -99,6 +99,7 @@ export class Node {
     const host: HostComponents = {
       ...components,
       links: this.neighbourhood.links,
+      receiveBudget: components.transport.receiveBudget,
       tickets: new Tickets(components.self, randomBytes(16)),
     };
     this.demands = new Demands({

@@ -136,9 +136,9 @@ export class LastingQueue {
     return this.#others.hasCopies;
   }
 
-  /** Bytes of results that wait for the copy or the disk. The queue may have dropped them. */
-  get heldResultBytes(): number {
-    return this.#held.resultBytes;
+  /** Bytes of the results and replies that wait for the backup or the disk. */
+  get uncommittedBytes(): number {
+    return this.#held.bytes;
   }
 
   /** Whether the pod is ending. */
@@ -250,7 +250,6 @@ export class LastingQueue {
     }
     if (this.#isStopping) this.#handOver(nowMs);
     this.#release();
-    if (!this.#isStill) this.#closeExcess(nowMs);
     const out = this.#out;
     this.#out = [];
     return out;
@@ -293,14 +292,6 @@ export class LastingQueue {
     if (toDisk !== undefined) this.#out.push(toDisk);
     this.#place.turned(changes);
     return this.#overAtMs === Infinity ? effects : effects.filter(({ type }) => type !== "drained");
-  }
-
-  /** A closed link tells nobody of a change, so it does not wait. */
-  #closeExcess(nowMs: number): void {
-    for (const link of this.#held.dropExcess(this.queue.isShortOfMemory)) {
-      this.#out.push({ type: "closeLink", link, reason: "LIMIT_EXCEEDED: too many answers wait" });
-      this.queue.take({ type: "linkLost", link, clean: false }, nowMs);
-    }
   }
 
   #release(): void {

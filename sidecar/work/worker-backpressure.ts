@@ -1,0 +1,99 @@
+/**
+ * Backpressure from a queue to its workers.
+ *
+ * Results and replies wait in memory until the disk or the backup has committed them, and results
+ * also until the program has read them. A small item can have a large result, so the limits of the
+ * queue do not cover this. These bytes count in the node's receive budget, of which one queue gets
+ * a quarter.
+ *
+ * While they do not fit, the queue does not read from its workers. Renewals then wait behind
+ * results, so a pause ends after a second at the latest. If there is still no memory, a large
+ * message ends its link. Nothing is lost: the worker connects again, which renews its leases, and
+ * sends its unconfirmed results again.
+ */
+import type { ByteHolder } from "../../runtime/byte-budget.ts";
+import type { LinkId } from "../peers/links.ts";
+import type { HostComponents } from "./host-components.ts";
+
+/** Smaller results and messages are limited by the number of items. */
+const smallBytes = 4_096;
+
+const maxPauseMs = 1_000;
+
+type Components = Pick<HostComponents, "links" | "timers" | "receiveBudget">;
+
+/** Pauses the links of one queue while too much of what they sent is pending. */
+export class WorkerBackpressure {
+  readonly #components: Components;
+  readonly #uncommittedBytes: () => number;
+  readonly #memory: ByteHolder;
+  readonly #links = new Set<LinkId>();
+  /** How many readers wait for each result. */
+  readonly #readers = new Map<Uint8Array, number>();
+  #unreadBytes = 0;
+  #isFull = false;
+  #cancelPause: (() => void) | undefined;
+
+  /** @param uncommittedBytes of the results and replies that wait for the disk or the backup. */
+  constructor(components: Components, uncommittedBytes: () => number) {
+    this.#components = components;
+    this.#uncommittedBytes = uncommittedBytes;
+    this.#memory = components.receiveBudget.open();
+  }
+
+  linkOpened(link: LinkId): void {
+    this.#links.add(link);
+  }
+
+  linkClosed(link: LinkId): void {
+    this.#links.delete(link);
+  }
+
+  /** One more reader waits for the result, or one fewer. */
+  countReader(result: Uint8Array, change: 1 | -1): void {
+    if (result.length <= smallBytes) return;
+    const readers = (this.#readers.get(result) ?? 0) + change;
+    if (this.#readers.delete(result)) this.#unreadBytes -= result.length;
+    if (readers > 0) {
+      this.#readers.set(result, readers);
+      this.#unreadBytes += result.length;
+    }
+    this.update();
+  }
+
+  /** Whether the queue has memory for a message of this size. */
+  admits(sizeBytes: number): boolean {
+    return sizeBytes <= smallBytes || !this.#isFull;
+  }
+
+  /** Brings the reservation in line with what is pending, and pauses or resumes the links. */
+  update(): void {
+    const missingBytes = this.#unreadBytes + this.#uncommittedBytes() - this.#memory.heldBytes;
+    if (missingBytes < 0) this.#memory.release(-missingBytes);
+    const wasFull = this.#isFull;
+    this.#isFull = missingBytes > 0 && !this.#memory.tryReserve(missingBytes);
+    if (!this.#isFull) this.#resume();
+    else if (!wasFull) this.#pause();
+  }
+
+  close(): void {
+    this.#memory.close();
+    this.#resume();
+    this.#links.clear();
+  }
+
+  #pause(): void {
+    const { links, timers } = this.#components;
+    this.#cancelPause = timers.after(maxPauseMs, () => {
+      this.#resume();
+    });
+    for (const link of this.#links) links.pause(link);
+  }
+
+  #resume(): void {
+    if (this.#cancelPause === undefined) return;
+    this.#cancelPause();
+    this.#cancelPause = undefined;
+    for (const link of this.#links) this.#components.links.resume(link);
+  }
+}
