@@ -34,8 +34,6 @@ export interface TurnPumpComponents<Input, Effect> {
   readonly afterTurn: (callback: () => void) => void;
   /** Carries an effect out. What it causes in turn comes back as a further input. */
   readonly perform: (effect: Effect) => void;
-  /** An input took longer than the event loop may be held: whoever sent it should wait. */
-  readonly onLong: (input: Input, tookMs: number) => void;
   /** Inputs begin to wait for the end of the turn, or all of them were taken. */
   readonly onWaiting: (waits: boolean) => void;
   /** The engine has run, and its effects were carried out. @default nothing */
@@ -164,14 +162,10 @@ export class TurnPump<Input, Effect> {
   #takeNext(nowMs: number, untilMs: number): readonly Input[] {
     const first = this.#next;
     const inputs = this.#waiting.slice(first, first + this.#components.maxInputs);
-    let beganMs = nowMs;
     for (const input of inputs) {
       this.#next += 1;
       this.#take(input, nowMs);
-      const endedMs = this.#components.clock.nowMs();
-      if (endedMs - beganMs > maxHoldMs) this.#components.onLong(input, endedMs - beganMs);
-      if (endedMs >= untilMs) break;
-      beganMs = endedMs;
+      if (this.#components.clock.nowMs() >= untilMs) break;
     }
     const taken = this.#next - first;
     if (!this.#waits) this.#clear();

@@ -2,9 +2,8 @@
  * Links: one capability and one demand talking over one channel of a PeerSession, or inside this
  * node when it holds both. The engines know a link by its number only.
  */
-import type { Clock, NodeId } from "../../runtime/pure/ports.ts";
+import type { NodeId } from "../../runtime/pure/ports.ts";
 import type { Logger, Timers } from "../../runtime/index.ts";
-import { maxHoldMs } from "../../runtime/turn-pump.ts";
 import type { Lane, PeerSession } from "./transport/ports.ts";
 import { TransportError } from "./transport/index.ts";
 
@@ -40,19 +39,12 @@ export interface LinkEvents {
 
 /** What links work with. */
 export interface LinksComponents {
-  readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
 }
 
-/** Shorter messages take no time that counts. */
-const shortBytes = 4_096;
-
-/** A peer whose messages take `maxHoldMs` in this time rests, ms. */
-const spentWindowMs = 200;
-
-/** A peer rests so long at most, ms: a process that stood still lets nobody's lease run out. */
-const longestRestMs = 1_000;
+/** A peer is held for so long at most, so that its leases are renewed in time. */
+const maxHeldMs = 1_000;
 
 /**
  * Bytes that a peer may send while engines have yet to take what they got, and one message. So what
@@ -72,11 +64,6 @@ interface SessionEntry {
   readonly linkByChannel: Map<number, LinkId>;
   /** Bytes of messages since all engines had taken what they got. */
   givenBytes: number;
-  /** Time that reading its messages took since `spentSinceMs`. */
-  spentMs: number;
-  spentSinceMs: number;
-  /** Reasons why its messages wait. */
-  holds: number;
 }
 
 type Route =
@@ -203,21 +190,6 @@ export class Links {
     }
   }
 
-  /**
-   * A message of the link took long: others have as long now, before its peer's next one. Inside
-   * the node nothing waits.
-   */
-  rest(link: LinkId, restMs: number): void {
-    const route = this.#links.get(link)?.route;
-    if (route?.kind !== "remote") return;
-    this.#rest(route.entry, restMs);
-  }
-
-  #rest(entry: SessionEntry, restMs: number): void {
-    hold(entry);
-    this.#releaseAfter(Math.min(restMs, longestRestMs), entry);
-  }
-
   /** Delivers no message of the link until `resume`. Its sender runs out of credit and waits. */
   pause(link: LinkId): void {
     const known = this.#links.get(link);
@@ -247,8 +219,11 @@ export class Links {
   #taken(entry: SessionEntry): void {
     const isHeld = entry.givenBytes > maxGivenBytes;
     entry.givenBytes = 0;
+    if (!isHeld) return;
     // In another turn, so that the rest of the process has its own.
-    if (isHeld) this.#releaseAfter(0, entry);
+    this.#components.timers.after(0, () => {
+      entry.lane.resumeAll();
+    });
   }
 
   /** What was sent goes out now: peers work on it while this node goes on. */
@@ -312,31 +287,20 @@ export class Links {
   #adopt(session: PeerSession, lane: Lane): void {
     const replaced = this.#entries.get(session.peer.nodeId);
     if (replaced?.session === session) {
-      // With each lane, the peer would get its share of time and memory again.
+      // With each lane, the peer would get its share of the memory again.
       session.close("MALFORMED", "the peer opened a second data lane");
       return;
     }
     if (replaced !== undefined) {
       this.#detach(replaced.session, false);
     }
-    const entry: SessionEntry = {
-      session,
-      lane,
-      linkByChannel: new Map(),
-      ...{ givenBytes: 0, spentMs: 0, spentSinceMs: 0, holds: 0 },
-    };
+    const entry: SessionEntry = { session, lane, linkByChannel: new Map(), givenBytes: 0 };
     this.#entries.set(session.peer.nodeId, entry);
     lane.onChannelClosed((channel) => {
       this.#lose(entry, channel);
     });
     lane.onMessage((channel, message) => {
-      if (message.length <= shortBytes) {
-        this.#receive(entry, channel, message);
-        return;
-      }
-      const beganMs = this.#components.clock.nowMs();
       this.#receive(entry, channel, message);
-      this.#spent(entry, beganMs);
     });
     this.#events.ready(session);
   }
@@ -345,19 +309,6 @@ export class Links {
   #lose(entry: SessionEntry, channel: number): void {
     const link = entry.linkByChannel.get(channel);
     if (link !== undefined) this.#remove(link)?.owner.onLost(link, false);
-  }
-
-  /** Reading many messages may take long too, whatever they are good for. */
-  #spent(entry: SessionEntry, beganMs: number): void {
-    const endedMs = this.#components.clock.nowMs();
-    if (beganMs - entry.spentSinceMs > spentWindowMs) {
-      entry.spentSinceMs = beganMs;
-      entry.spentMs = 0;
-    }
-    entry.spentMs += endedMs - beganMs;
-    if (entry.spentMs <= maxHoldMs) return;
-    this.#rest(entry, entry.spentMs);
-    entry.spentMs = 0;
   }
 
   #receive(entry: SessionEntry, channel: number, message: Uint8Array): void {
@@ -376,9 +327,9 @@ export class Links {
     const isHeld = entry.givenBytes > maxGivenBytes;
     entry.givenBytes += messageBytes;
     if (isHeld || entry.givenBytes <= maxGivenBytes) return;
-    hold(entry);
+    entry.lane.holdAll();
     // Others may keep the engines busy for ever.
-    this.#components.timers.after(longestRestMs, () => {
+    this.#components.timers.after(maxHeldMs, () => {
       this.#taken(entry);
     });
   }
@@ -418,13 +369,6 @@ export class Links {
     return near;
   }
 
-  #releaseAfter(delayMs: number, entry: SessionEntry): void {
-    this.#components.timers.after(delayMs, () => {
-      entry.holds -= 1;
-      if (entry.holds === 0) entry.lane.resumeAll();
-    });
-  }
-
   #detach(session: PeerSession, clean: boolean): void {
     const entry = this.#entries.get(session.peer.nodeId);
     if (entry?.session === session) {
@@ -446,12 +390,6 @@ export class Links {
     }
     return gone;
   }
-}
-
-/** Messages of a peer wait, within the credit that it has. */
-function hold(entry: SessionEntry): void {
-  entry.holds += 1;
-  entry.lane.holdAll();
 }
 
 /** @returns undefined when the session ended in the turn in which it opened. */

@@ -4,7 +4,7 @@ import type { Clock, Random } from "../../runtime/pure/ports.ts";
 import type { Tickets } from "./engine/index.ts";
 import type { Logger, Timers, WallClock } from "../../runtime/index.ts";
 import { type Turns, realTurns } from "../peers/transport/index.ts";
-import type { LinkId, Links } from "../peers/links.ts";
+import type { Links } from "../peers/links.ts";
 import { availableParallelism } from "node:os";
 import { type TurnEngine, TurnPump, type TurnPumpComponents } from "../../runtime/turn-pump.ts";
 
@@ -80,7 +80,7 @@ export interface HostComponents {
 const defaultInputsOfTurn = availableParallelism() > 1 ? 32 : 1_024;
 
 /** @param own what the host does with effects and failures. */
-export function hostPump<Input extends { readonly type: string; readonly link?: LinkId }, Effect>(
+export function hostPump<Input, Effect>(
   engine: TurnEngine<Input, Effect>,
   {
     clock,
@@ -101,10 +101,6 @@ export function hostPump<Input extends { readonly type: string; readonly link?: 
     },
     onWaiting: (waits) => {
       links.engineWaits(waits);
-    },
-    // One peer has half of this process's time at most, with whatever takes long to check.
-    onLong: ({ type, link }, tookMs) => {
-      if (type === "message" && link !== undefined) links.rest(link, tookMs);
     },
     flush: () => {
       links.flush();

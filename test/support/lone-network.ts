@@ -20,7 +20,7 @@ export function loneNetwork(
   const ignore = (): void => undefined;
   const clock = realClock;
   const events = { announcement: ignore, ready: ignore };
-  const links = new Links(self, events, { clock, timers, logger });
+  const links = new Links(self, events, { timers, logger });
   const neighbourhood = { links, want: ignore };
   return {
     ...self,

@@ -1,5 +1,5 @@
 import { describe, expect } from "vitest";
-import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
+import { realTimers, silentLogger } from "../../../runtime/index.ts";
 import { type LinkOwner, Links } from "../../../sidecar/peers/links.ts";
 import type { PeerSession } from "../../../sidecar/peers/transport/index.ts";
 import { clusterTest } from "./cluster-test.ts";
@@ -22,7 +22,6 @@ class Told implements LinkOwner {
 function linksOver({ nodeId }: TestNode, session: PeerSession, services: readonly string[]) {
   const events = { announcement: () => undefined, ready: () => undefined };
   const links = new Links({ nodeId, incarnation: 1 }, events, {
-    clock: realClock,
     timers: realTimers,
     logger: silentLogger,
   });

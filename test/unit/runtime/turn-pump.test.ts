@@ -36,7 +36,6 @@ function rig(perform: (effect: string) => void = () => undefined) {
   const turns: (() => void)[] = [];
   const seen: string[] = [];
   const failures: (string | undefined)[] = [];
-  const long: [string, number][] = [];
   const waiting: boolean[] = [];
   const pump = new TurnPump<string, string>(engine, {
     clock,
@@ -58,13 +57,12 @@ function rig(perform: (effect: string) => void = () => undefined) {
       perform("flush");
     },
     onFailure: (_error, input) => failures.push(input),
-    onLong: (input, tookMs) => long.push([input, tookMs]),
     onWaiting: (waits) => waiting.push(waits),
   });
   const endTurn = (): void => {
     for (const turn of turns.splice(0)) turn();
   };
-  return { clock, engine, timers, turns, seen, failures, long, waiting, pump, endTurn };
+  return { clock, engine, timers, turns, seen, failures, waiting, pump, endTurn };
 }
 
 describe("TurnPump", () => {
@@ -155,17 +153,6 @@ describe("TurnPump", () => {
     pump.handle("g");
     expect(seen).toEqual(["e+f+g"]);
     expect(waiting).toEqual([true, false]);
-  });
-
-  it("tells which input took long", () => {
-    const { pump, long, engine, clock, endTurn } = rig();
-    engine.take = (input) => {
-      clock.advance(input === "long" ? 51 : 50);
-    };
-    for (const input of ["short", "long"]) pump.later(input);
-    endTurn();
-    pump.handle("short");
-    expect(long).toEqual([["long", 51]]);
   });
 
   it("says of each input that it failed when a turn has no end", () => {

@@ -78,7 +78,7 @@ function linksOf() {
       announcement: (_session, bytes) => announced.push(Buffer.from(bytes).toString()),
       ready: () => undefined,
     },
-    { clock: time, timers: time, logger: silentLogger },
+    { timers: time, logger: silentLogger },
   );
   links.serve("work", () => {
     const owner = new Owner();
@@ -130,19 +130,6 @@ describe("Links", () => {
     expect(links.open("own", "later", new Owner())).toBeUndefined();
   });
 
-  it("lets a peer rest, until the last rest has ended", async () => {
-    const { links, time } = linksOf();
-    const peer = new FakeSession("peer");
-    links.attach(peer.session);
-    const link = links.open("peer", "work", new Owner()) ?? 0;
-    links.rest(link, 100);
-    links.rest(link, 1e9);
-    await time.elapse(999);
-    expect(peer.sent.splice(0).map(([, what]) => what)).toEqual(["held", "held"]);
-    await time.elapse(1);
-    expect(peer.sent.map(([, what]) => what)).toEqual(["resumed"]);
-  });
-
   it("has a peer wait that sent much which no engine has taken yet, and no other", async () => {
     const { links, time } = linksOf();
     const [much, little] = [new FakeSession("much"), new FakeSession("little")];
@@ -166,24 +153,6 @@ describe("Links", () => {
     expect(much.sent.splice(0)).toEqual([[0, "held"]]);
     await time.elapse(1);
     expect(much.sent).toEqual([[0, "resumed"]]);
-  });
-
-  it("lets a peer rest whose messages take long to read, also announcements", async () => {
-    const { links, time, announced } = linksOf();
-    const peer = new FakeSession("peer");
-    links.attach(peer.session);
-    announced.push = () => time.advance(30);
-    const long = "a".repeat(5_000);
-    peer.receive(0, long);
-    await time.elapse(300);
-    peer.receive(0, long);
-    expect(peer.sent).toEqual([]);
-    peer.receive(0, long);
-    expect(peer.sent.splice(0)).toEqual([[0, "held"]]);
-    await time.elapse(59);
-    expect(peer.sent).toEqual([]);
-    await time.elapse(1);
-    expect(peer.sent).toEqual([[0, "resumed"]]);
   });
 
   it("has a peer wait that sends empty messages faster than an engine takes them", () => {

@@ -75,6 +75,6 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
     expect(done()).toBe(9);
     for (const item of unread.splice(0)) demands.countReader(item, -1);
     await time.until(() => done() === items, 30_000, "all results");
-    expect(demands.hosts.get("echo")?.snapshot().counters).toMatchObject({ granted: items });
+    expect(demands.hosts.get("echo")?.snapshot().totals).toMatchObject({ granted: items });
   });
 });

@@ -54,7 +54,7 @@ const frames = fc.array(
 );
 
 describe("FrameDecoder", () => {
-  test("gives back every frame, wherever the chunks end, and keeps no memory", () => {
+  test("gives back every frame, wherever the chunks end", () => {
     fc.assert(
       fc.property(frames, fc.array(fc.nat(), { maxLength: 30 }), (sent, places) => {
         const { subject, seen } = decoder();
