@@ -12,6 +12,7 @@ import {
   isList,
   isNode,
   keyOf,
+  maxMergedLength,
   type Template,
   type Value,
   type When,
@@ -104,10 +105,20 @@ function additions(edit: Edit, root: Root): Step[] {
   const path = pathOf(edit);
   const type = [root.type, ...path].join(".");
   if ("map" in edit) {
-    return Object.entries(edit.entries).map(([key, value]) => ({
+    const entries = Object.entries(edit.entries).map(([key, value]) => ({
       isDone: `${literal(key)} in ${found(root, path)}.orValue({})`,
       patch: patchInCel(root, [...path, key], valueInCel(value, type)),
     }));
+    const merged = Object.entries(edit.merged ?? {}).map(([key, names]) => {
+      const given = `${found(root, path)}[?${literal(key)}].orValue('')`;
+      const missing = `[${names.map(literal).join(", ")}].filter(n, !(n in ${given}.split(',')))`;
+      const value = `([${given}].filter(v, v != '') + ${missing}).join(',')`;
+      return {
+        isDone: `(size(${given}) > ${maxMergedLength} || size(${missing}) == 0)`,
+        patch: patchInCel(root, [...path, key], value),
+      };
+    });
+    return [...entries, ...merged];
   }
   const { by, isPath, members, first } = edit;
   const list = `${found(root, path)}.orValue([])`;

@@ -8,6 +8,7 @@ import {
   isList,
   isNode,
   keyOf,
+  maxMergedLength,
   type Template,
   type Value,
   type When,
@@ -60,9 +61,17 @@ export function evaluate(template: Template, context: Context): Evaluated {
 /** What of an edit is not in its map or list; paths begin there. */
 function missing(edit: Edit, there: Json | undefined, context: Context): Addition[] {
   if ("map" in edit) {
-    return Object.entries(edit.entries)
+    const entries = Object.entries(edit.entries)
       .filter(([key]) => at(there, [key]) === undefined)
       .map(([key, value]) => ({ at: [key], value: jsonOf(value, context) }));
+    const merged = Object.entries(edit.merged ?? {}).flatMap(([key, names]) => {
+      const given = at(there, [key]) ?? "";
+      if (typeof given !== "string" || given.length > maxMergedLength) return [];
+      const present = given === "" ? [] : given.split(",");
+      const absent = names.filter((name) => !present.includes(name));
+      return absent.length === 0 ? [] : [{ at: [key], value: [...present, ...absent].join(",") }];
+    });
+    return [...entries, ...merged];
   }
   const { by, isPath, members, first } = edit;
   // Begins only where slashes do: else a long row of them that is not at the end would take hours.

@@ -11,7 +11,7 @@ import {
   sidecarUser,
   sidecarVolumes,
 } from "./sidecar-program.ts";
-import type { Fields, Template } from "./template.ts";
+import { type Fields, keyOf, type Template } from "./template.ts";
 
 /** Containers of an application that share a sidecar, at most. */
 export const maxContainers = 8;
@@ -61,6 +61,17 @@ const volumes: readonly Fields[] = [
   ...sidecarVolumes,
 ];
 
+/**
+ * Names the local volumes in spite of which the cluster autoscaler may evict a pod.
+ * Source: Cluster Autoscaler FAQ, "What types of pods can prevent CA from removing a node?"
+ */
+export const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
+
+/** Names of the `emptyDir` volumes among these. */
+export function emptyDirNames(all: readonly Fields[]): string[] {
+  return all.filter((volume) => "emptyDir" in volume).map((volume) => keyOf(volume, "name"));
+}
+
 /** See the head of the file. */
 export const injection: Template = {
   pod: [
@@ -68,6 +79,7 @@ export const injection: Template = {
     {
       map: ["metadata", "annotations"],
       entries: { "kubectl.kubernetes.io/default-container": { $: "first-container" } },
+      merged: { [safeToEvict]: emptyDirNames(volumes) },
     },
     // Not fsGroup, which gives the application's own volumes to the group.
     { list: ["spec", "securityContext", "supplementalGroups"], members: [sidecarUser] },

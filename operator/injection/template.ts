@@ -55,10 +55,21 @@ export type Value =
   | Fields
   | readonly (Value | When)[];
 
+/**
+ * A comma-separated value with more characters is left as it is. The webhook's response repeats the
+ * value, and a stranger could otherwise have it buffer megabytes for each response that is not read.
+ */
+export const maxMergedLength = 2_048;
+
 /** A change of an object that looks first: what is there already stays as it is. */
 export type Edit =
   /** Entries of a map, each unless there is one of its key. */
-  | { readonly map: readonly string[]; readonly entries: Readonly<Record<string, Value>> }
+  | {
+      readonly map: readonly string[];
+      readonly entries: Readonly<Record<string, Value>>;
+      /** Entries whose values are comma-separated names: the missing names are appended. */
+      readonly merged?: Readonly<Record<string, readonly string[]>>;
+    }
   /** Members of a list, each unless it is there. */
   | {
       readonly list: readonly string[];

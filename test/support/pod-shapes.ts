@@ -63,6 +63,15 @@ export const podShapes: readonly { readonly name: string; readonly pod: Json }[]
       { annotations: { "kubectl.kubernetes.io/default-container": "app-1" } },
     ),
   },
+  ...Object.entries({
+    "volumes of its own": "cache,spillway-run-2",
+    "one of the sidecar's volumes": "spillway-run,cache",
+    "no volume": "",
+    "more volumes than are merged": "a,".repeat(1_025),
+  }).map(([name, value]) => ({
+    name: `${name} marked as safe to evict`,
+    pod: annotated({ "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes": value }),
+  })),
   {
     name: "a security context",
     pod: plainPod({ securityContext: { runAsUser: 1_000, fsGroup: 2_000 } }),

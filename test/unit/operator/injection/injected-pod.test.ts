@@ -178,6 +178,30 @@ describe("a pod with its sidecar", () => {
     expect(chosen(annotated({ [key]: "other" }))).toBe("other");
   });
 
+  describe("for the cluster autoscaler", () => {
+    const key = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
+    const safeOf = (pod: Json): string[] | undefined =>
+      textsAt(injectedPod(pod, settings), ["metadata", "annotations"]).get(key)?.split(",");
+    const injected = listAt(injectedPod(plainPod(), settings), ["spec", "volumes"])
+      .filter((volume) => at(volume, ["emptyDir"]) !== undefined)
+      .map((volume) => at(volume, ["name"]));
+
+    test("marks every injected emptyDir as safe to evict, and none of the application's", () => {
+      expect(safeOf(plainPod({ volumes: [{ name: "cache", emptyDir: {} }] }))).toEqual(injected);
+      expect(safeOf(annotated({ [key]: "" }))).toEqual(injected);
+    });
+
+    test("retains the volumes that the user marked, and names none twice", () => {
+      const safe = safeOf(annotated({ [key]: "cache,spillway-run" }));
+      expect(safe?.toSorted()).toEqual(["cache", ...injected.map(String)].toSorted());
+    });
+
+    test("does not repeat a huge value in the webhook's response", () => {
+      const patch = injectionPatch(annotated({ [key]: "x".repeat(1_000_000) }), settings);
+      expect(JSON.stringify(patch).length).toBeLessThan(10_000);
+    });
+  });
+
   test("mounts volumes that are there alone", () => {
     for (const { pod } of podShapes) {
       const injected = injectedPod(pod, settings);
