@@ -113,6 +113,8 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
+          # The pods that a rollout replaces do not count, or both new ones may land on one node.
+          matchLabelKeys: [pod-template-hash]
           labelSelector:
             matchLabels:
               {{- include "spillway.operatorSelector" $ | nindent 14 }}
