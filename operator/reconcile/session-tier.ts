@@ -133,8 +133,9 @@ function redundancy(keepers: readonly Keeper[]): Judgement {
     const message = `Sessions have fewer than ${String(copies)} copies, because these pods are missing: ${missing.join(", ")}.`;
     return { status: "False", reason: "CopiesMissing", message };
   }
-  if (machines.size >= copies) return redundant;
-  const message = `The pods that keep the sessions run only on ${[...machines].join(" and ")}. If one of these nodes fails, two copies may be lost. Add a node.`;
+  // Replicas are placed without regard to nodes, so any two pods have some sessions in common.
+  if (machines.size >= Math.max(copies, keepers.length)) return redundant;
+  const message = `The ${String(keepers.length)} relief pods run only on ${[...machines].join(" and ")}. If a node with several of them fails, sessions lose several replicas at once. Add a node, or run spillway status to see whether one is free.`;
   return { status: "False", reason: "TooFewMachines", message };
 }
 

@@ -134,7 +134,7 @@ describe("a tier whose pods share their sessions", () => {
     expect(verdicts(without("r-0", "r-1", "r-2"))).toMatchObject({ Ready: "False/ValkeyAway" });
   });
 
-  test("is redundant on three machines, and not on two", () => {
+  test("is redundant only while no two relief pods share a node", () => {
     const on = (...machines: string[]) => {
       const keepers = machines.map((machine, at) => ({ pod: `r-${at}`, isReady: true, machine }));
       const pods = [reporting("a", table)];
@@ -147,6 +147,9 @@ describe("a tier whose pods share their sessions", () => {
       Redundant: "False/TooFewMachines",
     });
     expect(messageOf(on("x", "y", "y").status, "Redundant")).toContain("x and y");
+    expect(verdicts(on("x", "y", "z", "z").status)).toMatchObject({
+      Redundant: "False/TooFewMachines",
+    });
   });
 
   test("is degraded without one of those that keep them, and not ready without two", () => {
