@@ -13,6 +13,19 @@ export const quantityForm: TextForm = {
   maxLength: 18,
 };
 
+/** What an amount of CPU looks like: cores, or thousandths of one. */
+export const cpuForm: TextForm = {
+  pattern: /^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$/,
+  form: "an amount of CPU such as 10m or 0.5",
+  maxLength: 7,
+};
+
+/** @returns an amount of CPU in thousandths of a core; NaN if it is malformed. */
+export function millicores(cpu: string): number {
+  if (!cpuForm.pattern.test(cpu)) return Number.NaN;
+  return cpu.endsWith("m") ? Number(cpu.slice(0, -1)) : Math.round(Number(cpu) * 1_000);
+}
+
 /** Bounds of a field of bytes, in the form that is written. */
 export interface QuantityBounds {
   readonly min: string;

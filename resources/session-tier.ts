@@ -2,12 +2,14 @@
 import { z } from "zod";
 import { durationField } from "./duration.ts";
 import { notAbove } from "./order.ts";
-import { quantityField } from "./quantity.ts";
+import { quantityField, quantityForm } from "./quantity.ts";
+import { reliefPods } from "./relief-pods.ts";
 import { resource } from "./resource.ts";
 import { celRule, immutable, refusedWith } from "./rule.ts";
 import { selectorField } from "./selector.ts";
 import { sessionTierStatus } from "./session-tier-status.ts";
-import { exampleWord, formField, type TextForm } from "./text-form.ts";
+import { quantityBytes } from "./settings/index.ts";
+import { exampleWord, formField, matchesExpression, type TextForm } from "./text-form.ts";
 
 /** 64 bits: a text, since a number would lose digits in JSON. */
 export const hashSeedForm: TextForm = {
@@ -80,7 +82,7 @@ const expansion = z
     memory: quantityField("Memory for sessions in each of these pods. `spillway up` ignores it.", {
       min: "16Mi",
       max: "64Gi",
-    }).default("160Mi"),
+    }).default("64Mi"),
   })
   .superRefine(replicas.refine)
   .transform(replicas.fill)
@@ -170,14 +172,37 @@ const oneKeeper = {
   remedy: "Write only one of them.",
 };
 
+/** What the process of a relief pod needs under load, besides the sessions. */
+const leastOwnMemory = "128Mi";
+
+const limitTooLow = {
+  problem: "has a memory limit at which its pods would be killed when they fill up",
+  remedy: `Raise pods.resources.limits.memory to expansion.memory plus ${leastOwnMemory} or more, or lower expansion.memory.`,
+};
+
+const limitFits = [
+  "has(self.valkey)",
+  "!has(self.pods) || !has(self.pods.resources) || !has(self.pods.resources.limits)",
+  "!has(self.pods.resources.limits.memory)",
+  `!${matchesExpression(quantityForm, "self.pods.resources.limits.memory")}`,
+  `!${matchesExpression(quantityForm, "self.expansion.memory")}`,
+  `!quantity(self.pods.resources.limits.memory).isLessThan(quantity(self.expansion.memory).add(quantity('${leastOwnMemory}')))`,
+].join(" || ");
+
 const relief = z
   .strictObject({
     expansion: expansion.prefault({}),
     aging: aging.optional(),
     valkey: valkey.optional(),
     gateway: gateway.optional(),
+    pods: reliefPods.optional(),
   })
   .refine((it) => it.aging === undefined || it.valkey === undefined, refusedWith(oneKeeper))
+  .refine((it) => {
+    const limitBytes = quantityBytes(it.pods?.resources?.limits?.memory ?? "");
+    const neededBytes = quantityBytes(it.expansion.memory) + quantityBytes(leastOwnMemory);
+    return it.valkey !== undefined || !(limitBytes < neededBytes);
+  }, refusedWith(limitTooLow))
   .meta({
     description:
       "Makes the pods share their sessions. Extra pods keep them, and every pod reads copies. " +
@@ -186,6 +211,7 @@ const relief = z
       isStaying("aging"),
       isStaying("valkey"),
       celRule("!has(self.aging) || !has(self.valkey)", oneKeeper),
+      celRule(limitFits, limitTooLow),
     ],
   });
 

@@ -16,7 +16,7 @@ import { durationMsOf } from "../runtime/pure/duration-text.ts";
 const leftOut = {
   Demand: ["contract", "selector", "rateLimit"],
   Capability: ["contract", "selector", "scale"],
-  SessionTier: ["front", "relief.expansion", "relief.aging"],
+  SessionTier: ["front", "relief.expansion", "relief.aging", "relief.pods"],
 } as const;
 
 type Properties = Readonly<Record<string, SchemaDocument>>;

@@ -21,6 +21,7 @@ import {
   type DemandStatus,
   type FieldRefusal,
   type ReadStored,
+  type ReliefPodOptions,
   type Selector,
   type SessionTier,
   type SessionTierStatus,
@@ -88,6 +89,7 @@ interface ReliefFacts extends SharedMemory {
   readonly hashSeed: string | undefined;
   readonly minReplicas: number;
   readonly maxReplicas: number;
+  readonly podOptions: ReliefPodOptions | undefined;
 }
 
 /** What is asked of many specs at once. */
@@ -236,6 +238,7 @@ export const keepTier = keeper(
             ...spec.relief.expansion,
             storage: spec.relief.aging?.storage,
             isElsewhere: spec.relief.valkey !== undefined,
+            podOptions: spec.relief.pods,
           },
         }),
   }),

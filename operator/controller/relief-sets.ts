@@ -124,9 +124,9 @@ export class ReliefSets {
     const grownAtMs = this.#grownAtMs.get(uid) ?? -Infinity;
     const ring = nextRing(there?.ring, { ...relief, keepers, nowMs, grownAtMs });
     if (ring.pods > (there?.ring?.pods ?? Infinity)) this.#grownAtMs.set(uid, nowMs);
-    const { memory, storage, isElsewhere } = relief;
+    const { memory, storage, isElsewhere, podOptions } = relief;
     const made = { memory, storage, isElsewhere, pods: ring.pods, ring: ringText(ring) };
-    const tier = { namespace, name, uid, ...made };
+    const tier = { namespace, name, uid, podOptions, ...made };
     const [set, budget] = reliefObjects(tier, settings ?? {});
     const digest = hash("sha256", JSON.stringify([set, budget]), "base64");
     const written = this.#written.get(uid);

@@ -2,7 +2,7 @@
  * Forms of values that people write into annotations and settings: held in CEL by the API server
  * and here by the webhook and `spillway inject`.
  */
-import { matchesExpression, quantityBytes, quantityForm } from "../../resources/index.ts";
+import { cpuForm, matchesExpression, quantityBytes, quantityForm } from "../../resources/index.ts";
 
 /** A form of texts. */
 export interface Form {
@@ -51,10 +51,7 @@ export const port: Form = {
 };
 
 /** Amounts of CPU: cores, or thousandths of one. */
-export const cpu: Form = matching(
-  /^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$/,
-  "an amount of CPU such as 10m or 0.5",
-);
+export const cpu: Form = matching(cpuForm.pattern, cpuForm.form);
 
 /** Levels of a sidecar's log. */
 export const level: Form = oneOf("trace", "debug", "info", "warn", "error", "fatal");

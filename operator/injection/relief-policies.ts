@@ -2,7 +2,7 @@
  * Policies on the pods that the operator makes to keep sessions. Who may make StatefulSets may run
  * anything with anybody's rights; the operator may run its own sidecars, without any.
  */
-import { apiGroup } from "../../resources/index.ts";
+import { apiGroup, systemPriorityPrefix } from "../../resources/index.ts";
 import {
   inForce,
   isOperator,
@@ -60,12 +60,14 @@ function samples(): Json[] {
 }
 
 /**
- * Fields that may have any value: amounts, how pods are replaced, and the `value` of the trust
- * bundle, which the operator writes anyway.
+ * Fields that may have any value: amounts, how pods are replaced, the `value` of the trust bundle,
+ * which the operator writes anyway, and what a tier says in `spec.relief.pods`. The last gives a
+ * namespace nothing that its own StatefulSets lack: quotas and admission apply to these pods too.
  */
 const freeFields = [
   ...["replicas", "cpu", "memory", "storage", "sizeLimit", "value"],
   ...["revisionHistoryLimit", "updateStrategy", "persistentVolumeClaimRetentionPolicy"],
+  ...["priorityClassName", "nodeSelector", "tolerations", "imagePullSecrets"],
 ];
 
 /** What the API server adds before a policy sees the object. Source: Kubernetes, `defaults.go`. */
@@ -99,7 +101,7 @@ function isLike(place: string, all: readonly Json[], old?: string): string {
 
 function hasFieldsLike(place: string, all: readonly JsonObject[], old?: string): string {
   const names = [...new Set(all.flatMap((it) => Object.keys(it)))];
-  const isMap = /labels'\]$/i.test(place);
+  const isMap = /(labels|annotations)'\]$/i.test(place);
   const allowed = [
     `k in [${names.map(literal).join(", ")}]`,
     ...(isMap ? [] : ["k in variables.free", `o[?k] == variables.defaults[?k]`]),
@@ -136,6 +138,20 @@ function filled(value: string | number | boolean): string {
 /** Parts of different samples can be mixed, so this needs a rule. */
 const secretInItsPlace = `object.spec.template.spec.volumes.all(v, !has(v.secret) || object.spec.template.spec.containers[0].volumeMounts.all(m, m.name != v.name || m.mountPath == '${sidecarMounts.secrets.mountPath}'))`;
 
+/** CEL: a field of the pod is absent, is as a person wrote it, or its value `v` meets a condition. */
+function podField(name: string, condition: string): string {
+  const [now, before] = ["dyn(object.spec)", "variables.old"].map(
+    (spec) => `${spec}[?'template'][?'spec'][?'${name}']`,
+  );
+  return `(${now} == ${before} || ${now}.optMap(v, ${condition}).orValue(true))`;
+}
+
+/** The same limits as in the schema of a tier, for somebody who has the operator's token. */
+const schedulingIsModest = [
+  podField("priorityClassName", `!v.startsWith('${systemPriorityPrefix}')`),
+  podField("tolerations", "v.all(t, 'key' in t && t['key'] != '')"),
+].join(" && ");
+
 /** Of StatefulSets the operator may write those that keep sessions, with nothing else in them. */
 export function operatorReliefPolicy(operator: OperatorIdentity): Manifest[] {
   const resources = ["statefulsets"];
@@ -155,7 +171,7 @@ export function operatorReliefPolicy(operator: OperatorIdentity): Manifest[] {
     validations: [
       ownObject,
       {
-        expression: `${isLike("dyn(object.spec)", samples(), "variables.old")} && ${secretInItsPlace}`,
+        expression: `${isLike("dyn(object.spec)", samples(), "variables.old")} && ${secretInItsPlace} && ${schedulingIsModest}`,
         message:
           "a StatefulSet of the operator may run only the sidecar with the settings of the chart. " +
           `If a webhook or policy changes StatefulSets, exclude those with the label ${labels.relief}`,

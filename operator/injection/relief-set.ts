@@ -3,10 +3,17 @@
  * application, each with a copy of all sessions that fall to it.
  */
 import { annotations, labels, type Manifest } from "../manifests/index.ts";
-import { apiVersion } from "../../resources/index.ts";
-import { jsonOf } from "./evaluate.ts";
+import {
+  apiVersion,
+  millicores,
+  quantityBytes,
+  reliefCpuRequest,
+  type ReliefPodOptions,
+} from "../../resources/index.ts";
+import { expressionOf, jsonOf } from "./evaluate.ts";
 import { map, setting, sum, text } from "./expression.ts";
-import { isObject, type Json } from "./json.ts";
+import { emptyDirNames, safeToEvict } from "./injection.ts";
+import { isObject, type Json, type JsonObject } from "./json.ts";
 import type { InjectionSettings } from "./settings.ts";
 import {
   adminPort,
@@ -15,7 +22,7 @@ import {
   sidecarUser,
   sidecarVolumes,
 } from "./sidecar-program.ts";
-import type { Fields } from "./template.ts";
+import type { Expression, Fields } from "./template.ts";
 
 /**
  * What a pod may take besides the room for sessions. Node lets its heap grow to 259 MiB where there
@@ -57,9 +64,66 @@ function volumesOfSessions({ memory, storage, isElsewhere }: SharedMemory, tier:
   return storage === undefined ? [{ name, emptyDir: { medium: "Memory", sizeLimit: memory } }] : [];
 }
 
-function podWith(kept: SharedMemory, tier: string): Fields {
-  const room = text(kept.isElsewhere ? "0" : kept.memory);
+/** A default gives way to a value that the tier has, so that no request is above its limit. */
+function resourcesOf(tier: SharedTier, settings: InjectionSettings): Fields {
+  const { requests = {}, limits = {} } = tier.podOptions?.resources ?? {};
+  const sessions = text(tier.isElsewhere ? "0" : tier.memory);
+  const withSessions = (own: Expression): string =>
+    String(expressionOf(sum(own, sessions), { pod: {}, settings }));
+  const atMost = (amount: string, limit: string | undefined, read: (it: string) => number) =>
+    limit !== undefined && read(limit) < read(amount) ? limit : amount;
+  const cpu = requests.cpu ?? atMost(reliefCpuRequest, limits.cpu, millicores);
+  const memory =
+    requests.memory ?? atMost(withSessions(setting("memoryRequest")), limits.memory, quantityBytes);
+  const usualLimit = withSessions(ownMemory);
+  const memoryLimit =
+    limits.memory ?? (quantityBytes(memory) > quantityBytes(usualLimit) ? memory : usualLimit);
   return {
+    requests: map({ cpu, memory }),
+    limits: map({ ...(limits.cpu !== undefined && { cpu: limits.cpu }), memory: memoryLimit }),
+  };
+}
+
+/** Only what the tier has, so that the operator does not take over fields that others wrote. */
+function schedulingOf(options: ReliefPodOptions = {}): JsonObject {
+  const { priorityClassName, nodeSelector, tolerations, imagePullSecrets } = options;
+  // Server-side apply refuses a list that has a name twice.
+  const secrets = [...new Set(imagePullSecrets?.map(({ name }) => name))];
+  return {
+    ...(priorityClassName !== undefined && { priorityClassName }),
+    ...(nodeSelector !== undefined && { nodeSelector }),
+    ...(tolerations !== undefined && {
+      tolerations: tolerations.map(({ key, operator, value, effect, tolerationSeconds }) => ({
+        key,
+        operator,
+        ...(value !== undefined && { value }),
+        ...(effect !== undefined && { effect }),
+        ...(tolerationSeconds !== undefined && { tolerationSeconds }),
+      })),
+    }),
+    ...(secrets.length > 0 && { imagePullSecrets: secrets.map((name) => ({ name })) }),
+  };
+}
+
+/**
+ * Prefers a node without another pod of the tier, and then such a zone. Topology spread constraints
+ * cannot say this: the scheduler ignores a node that lacks any of their keys, so a rule for zones
+ * switches the rule for nodes off where nodes have no zone. A required rule would leave pods pending
+ * in clusters with fewer nodes than pods.
+ */
+function antiAffinity(labelSelector: Json): Json {
+  const weights = { "kubernetes.io/hostname": 100, "topology.kubernetes.io/zone": 50 };
+  const terms = Object.entries(weights).map(([topologyKey, weight]) => ({
+    weight,
+    podAffinityTerm: { topologyKey, labelSelector },
+  }));
+  return { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: terms } };
+}
+
+function podTemplate(tier: SharedTier, settings: InjectionSettings): Json {
+  const marks = { [labels.relief]: tier.name };
+  const volumes = [...volumesOfSessions(tier, tier.name), ...sidecarVolumes];
+  const pod: Fields = {
     automountServiceAccountToken: false,
     containers: [
       {
@@ -67,22 +131,30 @@ function podWith(kept: SharedMemory, tier: string): Fields {
         volumeMounts: [
           sidecarMounts.run,
           ...sidecarMounts.own,
-          kept.isElsewhere ? sidecarMounts.secrets : sidecarMounts.kept,
+          tier.isElsewhere ? sidecarMounts.secrets : sidecarMounts.kept,
         ],
         // Ready = it has all that it is to have: so a rollout replaces one after the other.
         readinessProbe: { httpGet: { path: "/readyz", port: adminPort }, periodSeconds: 2 },
-        resources: {
-          requests: map({
-            cpu: setting("cpuRequest"),
-            memory: sum(setting("memoryRequest"), room),
-          }),
-          limits: map({ memory: sum(ownMemory, room) }),
-        },
+        resources: resourcesOf(tier, settings),
       },
     ],
-    volumes: [...volumesOfSessions(kept, tier), ...sidecarVolumes],
+    volumes,
     // Disks are the system's user's at first.
     securityContext: { fsGroup: sidecarUser, fsGroupChangePolicy: "OnRootMismatch" },
+  };
+  // The operator names everybody that they have to do with.
+  const spec = jsonOf(pod, { pod: {}, settings: { ...settings, multicast: "false" } });
+  return {
+    metadata: {
+      labels: { ...marks, [labels.injected]: "true", [labels.inject]: "false" },
+      // Also the sessions: the budget allows no eviction until every other pod has its replicas.
+      annotations: { [safeToEvict]: emptyDirNames(volumes).join(",") },
+    },
+    spec: {
+      ...(isObject(spec) ? spec : {}),
+      ...schedulingOf(tier.podOptions),
+      affinity: antiAffinity({ matchLabels: marks }),
+    },
   };
 }
 
@@ -104,41 +176,24 @@ export interface ReliefPods {
 /** A tier that gets them. */
 export interface SharedTier extends NamedTier, SharedMemory, ReliefPods {
   readonly namespace: string;
+  /** `spec.relief.pods` of the tier. */
+  readonly podOptions?: ReliefPodOptions | undefined;
 }
 
 /** The StatefulSet, and the budget that keeps drains of nodes from taking two pods at once. */
 export function reliefObjects(
-  { namespace, pods, ring, ...named }: SharedTier,
+  shared: SharedTier,
   settings: InjectionSettings,
 ): readonly [set: Manifest & { readonly spec: Json }, budget: Manifest] {
-  const { name: tier, uid, storage } = named;
+  const { namespace, name: tier, uid, storage, pods, ring } = shared;
   const marks = { [labels.relief]: tier };
   const selector = { matchLabels: marks };
   const owner = { apiVersion, kind: "SessionTier", name: tier, uid, controller: true };
   const metadata = {
-    ...{ namespace, name: reliefSetName(named), labels: marks },
+    ...{ namespace, name: reliefSetName(shared), labels: marks },
     ownerReferences: [{ ...owner, blockOwnerDeletion: false }],
   };
-  const spread = (topologyKey: string) => {
-    return {
-      maxSkew: 1,
-      topologyKey,
-      whenUnsatisfiable: "ScheduleAnyway",
-      labelSelector: selector,
-    };
-  };
-  const keys = ["topology.kubernetes.io/zone", "kubernetes.io/hostname"];
-  // The operator names everybody that they have to do with.
-  const spec = jsonOf(podWith(named, tier), {
-    ...{ pod: {}, settings: { ...settings, multicast: "false" } },
-  });
-  const template = {
-    metadata: { labels: { ...marks, [labels.injected]: "true", [labels.inject]: "false" } },
-    spec: {
-      ...(isObject(spec) ? spec : {}),
-      topologySpreadConstraints: keys.map(spread),
-    },
-  };
+  const template = podTemplate(shared, settings);
   return [
     {
       ...{ apiVersion: "apps/v1", kind: "StatefulSet" },

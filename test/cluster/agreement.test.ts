@@ -102,6 +102,14 @@ const fullCapability = capabilityManifest(({ spec }) => {
 const fullTier = tierManifest(({ spec }) => {
   spec.table = { hashSeed: "5f3a09c2d41b7e86" };
   spec.front.selector.matchExpressions = conditions;
+  const pods = {
+    resources: { requests: { cpu: "1", memory: "1Gi" }, limits: { cpu: "2", memory: "16Gi" } },
+    priorityClassName: "high",
+    nodeSelector: { pool: "sessions" },
+    tolerations: [{ key: "pool", value: "sessions", effect: "NoExecute", tolerationSeconds: 5 }],
+    imagePullSecrets: [{ name: "registry" }],
+  };
+  spec.relief = { pods };
 });
 
 /** The manifest with every default written down, so that those fields are tried too. */

@@ -345,8 +345,9 @@ describe("of StatefulSets the operator may make", () => {
       // The policy sees new settings a moment later.
       await eventually(async () => await operator.api.apply(path, set, "relief"));
     };
-    const onNodes = (pool: string) => ({
-      spec: { template: { spec: { nodeSelector: { pool } } } },
+    // The operator could set neither of them itself.
+    const added = (runtimeClassName: string) => ({
+      spec: { template: { spec: { runtimeClassName, tolerations: [{ operator: "Exists" }] } } },
     });
     await applyWith({
       ...injectionSettings,
@@ -360,10 +361,10 @@ describe("of StatefulSets the operator may make", () => {
       },
     });
     await cluster.admin.kubectl(["rollout", "restart", "statefulset", name, "-n", namespace]);
-    await cluster.admin.api.merge(path, onNodes("sessions"));
+    await cluster.admin.api.merge(path, added("sandbox"));
     await applyWith(injectionSettings);
-    expect(await cluster.admin.api.get(path)).toMatchObject(onNodes("sessions"));
-    expect(await said(operator.api.merge(path, onNodes("other")))).toContain(
+    expect(await cluster.admin.api.get(path)).toMatchObject(added("sandbox"));
+    expect(await said(operator.api.merge(path, added("other")))).toContain(
       refusingPolicies.reliefs,
     );
   });

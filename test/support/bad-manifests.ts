@@ -432,6 +432,37 @@ const sessionTiers: readonly BadManifest[] = [
     up: 'spec.ttl.idle is above absolute (it is "30m"; allowed: at most 10m). Lower idle or raise absolute.',
     server: "spec.ttl.idle: Invalid value: is above absolute. Lower idle or raise absolute.",
   },
+  ...[
+    {
+      name: "relief pods with a system priority",
+      pods: { priorityClassName: "system-node-critical" },
+      up: `spec.relief.pods.priorityClassName is reserved for the cluster's own pods (it is "system-node-critical"). Name a PriorityClass that does not begin with system-.`,
+      server: `spec.relief.pods.priorityClassName: Invalid value: "system-node-critical": is reserved for the cluster's own pods. Name a PriorityClass that does not begin with system-.`,
+    },
+    {
+      name: "relief pods that request more than their limit",
+      pods: { resources: { requests: { cpu: "0.5" }, limits: { cpu: "499m" } } },
+      up: "spec.relief.pods.resources requests more cpu than its limit. Lower requests.cpu or raise limits.cpu.",
+      server:
+        "spec.relief.pods.resources: Invalid value: requests more cpu than its limit. Lower requests.cpu or raise limits.cpu.",
+    },
+    {
+      name: "relief pods whose memory limit has no room for their sessions",
+      pods: { resources: { limits: { memory: "191Mi" } } },
+      up: "spec.relief has a memory limit at which its pods would be killed when they fill up. Raise pods.resources.limits.memory to expansion.memory plus 128Mi or more, or lower expansion.memory.",
+      server:
+        "spec.relief: Invalid value: has a memory limit at which its pods would be killed when they fill up. Raise pods.resources.limits.memory to expansion.memory plus 128Mi or more, or lower expansion.memory.",
+    },
+    {
+      name: "a toleration with a value that it would ignore",
+      pods: { tolerations: [{ key: "pool", operator: "Exists", value: "a" }] },
+      up: "spec.relief.pods.tolerations[0] has a value and the operator Exists. Remove the value, or write the operator Equal.",
+      server:
+        "spec.relief.pods.tolerations[0]: Invalid value: has a value and the operator Exists. Remove the value, or write the operator Equal.",
+    },
+  ].map(
+    ({ pods, ...bad }): BadManifest => ({ ...bad, change: (it) => (it.spec.relief = { pods }) }),
+  ),
   {
     name: "a table without entries",
     change: (it) => (it.spec.table = { entryCount: 0 }),

@@ -298,7 +298,7 @@ export const reliefRefusals: readonly RefusedSet[] = [
     says: changed,
   },
   {
-    name: "a priority, which could evict other pods",
+    name: "a system priority, which could evict any other pod",
     change: (it) => (podOf(it).priorityClassName = "system-node-critical"),
     says: changed,
   },
@@ -356,7 +356,7 @@ export const reliefRefusals: readonly RefusedSet[] = [
     says: changed,
   },
   {
-    name: "a toleration",
+    name: "a toleration of every taint",
     change: (it) => (podOf(it).tolerations = [{ operator: "Exists" }]),
     says: changed,
   },
@@ -367,7 +367,7 @@ export const reliefRefusals: readonly RefusedSet[] = [
   },
   {
     name: "an annotation for another injector",
-    change: (it) => (it.spec.template.metadata.annotations = { "example.com/inject": "true" }),
+    change: (it) => (it.spec.template.metadata.annotations["example.com/inject"] = "true"),
     says: changed,
   },
   {

@@ -196,6 +196,8 @@ spec:
                       fieldPath: .valkey
                     - rule: "!has(self.aging) || !has(self.valkey)"
                       message: has both aging and valkey, but sessions can be kept in one place only. Write only one of them.
+                    - rule: has(self.valkey) || !has(self.pods) || !has(self.pods.resources) || !has(self.pods.resources.limits) || !has(self.pods.resources.limits.memory) || !self.pods.resources.limits.memory.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || !self.expansion.memory.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || !quantity(self.pods.resources.limits.memory).isLessThan(quantity(self.expansion.memory).add(quantity('128Mi')))
+                      message: has a memory limit at which its pods would be killed when they fill up. Raise pods.resources.limits.memory to expansion.memory plus 128Mi or more, or lower expansion.memory.
                   properties:
                     expansion:
                       description: The pods that keep the sessions. Each session is on three of them.
@@ -206,7 +208,7 @@ spec:
                       type: object
                       default:
                         minReplicas: 3
-                        memory: 160Mi
+                        memory: 64Mi
                       properties:
                         minReplicas:
                           description: Fewest pods.
@@ -230,7 +232,7 @@ spec:
                               message: is malformed. Write an amount of bytes such as 64Ki, 256Mi or "1048576".
                             - rule: "!self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || (quantity(self).compareTo(quantity('16Mi')) >= 0 && quantity(self).compareTo(quantity('64Gi')) <= 0)"
                               message: is out of range. Write an amount of bytes from 16Mi to 64Gi.
-                          default: 160Mi
+                          default: 64Mi
                     aging:
                       type: object
                       description: Saves sessions on disks, and caches them in memory. They then survive when all these pods stop together, or when `spillway up` stops. Without it they are in memory only.
@@ -285,6 +287,148 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches(r'^https?://[-A-Za-z0-9.]{1,253}(:([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]))?(/[-A-Za-z0-9._~%/]*)?$')
                               message: is malformed. Write an address such as http://sign-in.accounts/session.
+                    pods:
+                      type: object
+                      description: Where the relief pods run, and what they reserve. A change replaces them one at a time. `spillway up` ignores it.
+                      properties:
+                        resources:
+                          type: object
+                          description: Requests and limits of the container.
+                          x-kubernetes-validations:
+                            - rule: "!(has(self.requests) && has(self.requests.cpu) && has(self.limits) && has(self.limits.cpu) && self.requests.cpu.matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$') && self.limits.cpu.matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$') && quantity(self.requests.cpu).isGreaterThan(quantity(self.limits.cpu)))"
+                              message: requests more cpu than its limit. Lower requests.cpu or raise limits.cpu.
+                            - rule: "!(has(self.requests) && has(self.requests.memory) && has(self.limits) && has(self.limits.memory) && self.requests.memory.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') && self.limits.memory.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') && quantity(self.requests.memory).isGreaterThan(quantity(self.limits.memory)))"
+                              message: requests more memory than its limit. Lower requests.memory or raise limits.memory.
+                          properties:
+                            requests:
+                              type: object
+                              description: What the scheduler reserves for each pod.
+                              properties:
+                                cpu:
+                                  type: string
+                                  maxLength: 7
+                                  description: "CPU request. Default: 250m, or the limit if that is less."
+                                  x-kubernetes-validations:
+                                    - rule: self.matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$')
+                                      message: is malformed. Write an amount of CPU such as 10m or 0.5.
+                                memory:
+                                  type: string
+                                  maxLength: 18
+                                  description: "Memory request, including the sessions. Default: `expansion.memory` plus the chart's value `sidecar.memoryRequest`, or the limit if that is less. From 32Mi to 1024Gi."
+                                  x-kubernetes-validations:
+                                    - rule: self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$')
+                                      message: is malformed. Write an amount of bytes such as 64Ki, 256Mi or "1048576".
+                                    - rule: "!self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || (quantity(self).compareTo(quantity('32Mi')) >= 0 && quantity(self).compareTo(quantity('1024Gi')) <= 0)"
+                                      message: is out of range. Write an amount of bytes from 32Mi to 1024Gi.
+                            limits:
+                              type: object
+                              description: What each pod may use at most.
+                              properties:
+                                cpu:
+                                  type: string
+                                  maxLength: 7
+                                  description: "CPU limit. Default: none. Write one only if a quota requires it."
+                                  x-kubernetes-validations:
+                                    - rule: self.matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$')
+                                      message: is malformed. Write an amount of CPU such as 10m or 0.5.
+                                memory:
+                                  type: string
+                                  maxLength: 18
+                                  description: "Memory limit, including the sessions. Default: `expansion.memory` plus 352Mi, or the request if that is more. From 32Mi to 1024Gi."
+                                  x-kubernetes-validations:
+                                    - rule: self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$')
+                                      message: is malformed. Write an amount of bytes such as 64Ki, 256Mi or "1048576".
+                                    - rule: "!self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || (quantity(self).compareTo(quantity('32Mi')) >= 0 && quantity(self).compareTo(quantity('1024Gi')) <= 0)"
+                                      message: is out of range. Write an amount of bytes from 32Mi to 1024Gi.
+                        priorityClassName:
+                          type: string
+                          maxLength: 253
+                          description: "PriorityClass of the pods. Absent: the cluster's default."
+                          x-kubernetes-validations:
+                            - rule: self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              message: is malformed. Write a name of a to z, 0 to 9, hyphens and dots.
+                            - rule: "!self.startsWith('system-')"
+                              message: is reserved for the cluster's own pods. Name a PriorityClass that does not begin with system-.
+                        nodeSelector:
+                          type: object
+                          description: Labels that a node must have to run the pods.
+                          maxProperties: 16
+                          x-kubernetes-validations:
+                            - rule: self.all(key, size(key) <= 317 && key.matches(r'^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                              message: "has an invalid name (allowed: a label's key such as app or example.com/tier). Rename it."
+                          additionalProperties:
+                            type: string
+                            maxLength: 63
+                            description: A label's value.
+                            x-kubernetes-validations:
+                              - rule: self.matches(r'^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                                message: "is malformed. Write a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores."
+                        tolerations:
+                          description: Tolerations of the pods. Each must name a key.
+                          maxItems: 16
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - key
+                            description: A taint that the pods tolerate.
+                            x-kubernetes-validations:
+                              - rule: self.operator == 'Equal' || !has(self.value) || self.value == ''
+                                message: has a value and the operator Exists. Remove the value, or write the operator Equal.
+                              - rule: "!has(self.tolerationSeconds) || (has(self.effect) && self.effect == 'NoExecute')"
+                                message: has tolerationSeconds without the effect NoExecute. Remove tolerationSeconds, or write that effect.
+                            properties:
+                              key:
+                                type: string
+                                maxLength: 317
+                                description: Key of the taint.
+                                x-kubernetes-validations:
+                                  - rule: self.matches(r'^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                    message: is malformed. Write a label's key such as app or example.com/tier.
+                              operator:
+                                description: "Equal: the taint has this value. Exists: it has any value."
+                                type: string
+                                enum:
+                                  - Equal
+                                  - Exists
+                                default: Equal
+                              value:
+                                type: string
+                                maxLength: 63
+                                description: Value of the taint.
+                                x-kubernetes-validations:
+                                  - rule: self.matches(r'^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                                    message: "is malformed. Write a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores."
+                              effect:
+                                description: "Effect of the taint. Absent: every effect."
+                                type: string
+                                enum:
+                                  - NoSchedule
+                                  - PreferNoSchedule
+                                  - NoExecute
+                              tolerationSeconds:
+                                description: "How long the pod stays on a node with a NoExecute taint. Absent: for ever."
+                                type: integer
+                                minimum: 0
+                                maximum: 31536000
+                                format: int32
+                        imagePullSecrets:
+                          description: Secrets for pulling the sidecar's image.
+                          maxItems: 8
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - name
+                            description: A Secret in the tier's namespace.
+                            properties:
+                              name:
+                                type: string
+                                maxLength: 253
+                                description: Name of the Secret.
+                                x-kubernetes-validations:
+                                  - rule: self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                    message: is malformed. Write a name of a to z, 0 to 9, hyphens and dots.
                 maxStaleness:
                   type: string
                   maxLength: 32

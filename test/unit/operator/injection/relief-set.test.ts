@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { reliefObjects } from "../../../../operator/injection/index.ts";
+import { at, listAt, reliefObjects, textsAt } from "../../../../operator/injection/index.ts";
+import type { ReliefPodOptions } from "../../../../resources/index.ts";
 import { quantityBytes } from "../../../../resources/settings/index.ts";
 import { injectionSettings } from "../../../support/injection-settings.ts";
 
@@ -19,7 +20,7 @@ test("a pod that keeps sessions is not ended by those who write many: Node fits 
   expect(quantityBytes(limit)).toBeGreaterThanOrEqual(quantityBytes(`${259 + 60 + 160}Mi`));
 });
 
-test("pods that keep sessions start together, on several machines, and are drained one by one", () => {
+test("pods that keep sessions start together, and are drained one by one", () => {
   const selector = { matchLabels: { "spillway.dev/relief": "carts" } };
   expect(set).toMatchObject({
     spec: {
@@ -27,14 +28,33 @@ test("pods that keep sessions start together, on several machines, and are drain
       podManagementPolicy: "Parallel",
       template: {
         metadata: { labels: selector.matchLabels },
-        spec: {
-          topologySpreadConstraints: [
-            { topologyKey: "topology.kubernetes.io/zone", labelSelector: selector },
-            { topologyKey: "kubernetes.io/hostname", labelSelector: selector },
-          ],
-        },
       },
     },
   });
   expect(budget).toMatchObject({ spec: { maxUnavailable: 1, selector } });
+});
+
+test.each([{}, { storage: "1Gi" }, { isElsewhere: true }])(
+  "no emptyDir keeps the cluster autoscaler from evicting a relief pod: %o",
+  (kind) => {
+    const [{ spec }] = reliefObjects({ ...tier, ...kind }, injectionSettings);
+    const local = listAt(spec, ["template", "spec", "volumes"])
+      .filter((volume) => at(volume, ["emptyDir"]) !== undefined)
+      .map((volume) => at(volume, ["name"]));
+    const safe = textsAt(spec, ["template", "metadata", "annotations"]).get(
+      "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes",
+    );
+    expect(safe?.split(",")).toEqual(local);
+  },
+);
+
+test("a default gives way to what the tier says, so that no request is above its limit", () => {
+  const resourcesOf = (resources: ReliefPodOptions["resources"]): unknown => {
+    const [{ spec }] = reliefObjects({ ...tier, podOptions: { resources } }, injectionSettings);
+    return at(spec, ["template", "spec", "containers", 0, "resources"]);
+  };
+  const small = { cpu: "0.1", memory: "200Mi" };
+  expect(resourcesOf({ limits: small })).toEqual({ requests: small, limits: small });
+  const large = { cpu: "2", memory: "2Gi" };
+  expect(resourcesOf({ requests: large })).toEqual({ requests: large, limits: { memory: "2Gi" } });
 });

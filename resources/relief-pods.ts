@@ -1,0 +1,156 @@
+/**
+ * `spec.relief.pods` of a SessionTier: the fields of a pod that say where relief pods run and what
+ * they reserve. Names and meanings are those of Kubernetes, and so are the rules: a value that the
+ * API server would refuse in the StatefulSet is refused in the tier, where its author sees it.
+ */
+import { z } from "zod";
+import { cpuForm, millicores, quantityField, quantityForm } from "./quantity.ts";
+import { celRule, refusedWith, type RuleWords } from "./rule.ts";
+import { labelKeyForm, labelMap, labelValueForm } from "./selector.ts";
+import { quantityBytes } from "./settings/index.ts";
+import { dnsName, formField, matchesExpression, type TextForm } from "./text-form.ts";
+
+/** What a relief pod requests unless its tier says otherwise: see docs/sizing.md. */
+export const reliefCpuRequest = "250m";
+
+/** Priority classes with this prefix are for the cluster's own pods, and preempt all others. */
+export const systemPriorityPrefix = "system-";
+
+const objectName: TextForm = {
+  pattern: new RegExp(`^${dnsName}$`),
+  form: "a name of a to z, 0 to 9, hyphens and dots",
+  maxLength: 253,
+};
+
+const memoryBounds = { min: "32Mi", max: "1024Gi" } as const;
+
+const requests = z
+  .strictObject({
+    cpu: formField(cpuForm, {
+      description: `CPU request. Default: ${reliefCpuRequest}, or the limit if that is less.`,
+    }).optional(),
+    memory: quantityField(
+      "Memory request, including the sessions. Default: `expansion.memory` plus the chart's value `sidecar.memoryRequest`, or the limit if that is less.",
+      memoryBounds,
+    ).optional(),
+  })
+  .meta({ description: "What the scheduler reserves for each pod." });
+
+const limits = z
+  .strictObject({
+    cpu: formField(cpuForm, {
+      description: "CPU limit. Default: none. Write one only if a quota requires it.",
+    }).optional(),
+    memory: quantityField(
+      "Memory limit, including the sessions. Default: `expansion.memory` plus 352Mi, or the request if that is more.",
+      memoryBounds,
+    ).optional(),
+  })
+  .meta({ description: "What each pod may use at most." });
+
+const aboveLimit = (name: string): RuleWords => ({
+  problem: `requests more ${name} than its limit`,
+  remedy: `Lower requests.${name} or raise limits.${name}.`,
+});
+
+function withinLimitRule(name: "cpu" | "memory", form: TextForm) {
+  const [request, limit] = [`self.requests.${name}`, `self.limits.${name}`];
+  const areWritten = `has(self.requests) && has(${request}) && has(self.limits) && has(${limit})`;
+  const areValid = `${matchesExpression(form, request)} && ${matchesExpression(form, limit)}`;
+  const isAbove = `quantity(${request}).isGreaterThan(quantity(${limit}))`;
+  return celRule(`!(${areWritten} && ${areValid} && ${isAbove})`, aboveLimit(name));
+}
+
+const resources = z
+  .strictObject({ requests: requests.optional(), limits: limits.optional() })
+  .refine(
+    (it) => !(millicores(it.requests?.cpu ?? "") > millicores(it.limits?.cpu ?? "")),
+    refusedWith(aboveLimit("cpu")),
+  )
+  .refine(
+    (it) => !(quantityBytes(it.requests?.memory ?? "") > quantityBytes(it.limits?.memory ?? "")),
+    refusedWith(aboveLimit("memory")),
+  )
+  .meta({
+    description: "Requests and limits of the container.",
+    "x-kubernetes-validations": [
+      withinLimitRule("cpu", cpuForm),
+      withinLimitRule("memory", quantityForm),
+    ],
+  });
+
+const valueWithExists = {
+  problem: "has a value and the operator Exists",
+  remedy: "Remove the value, or write the operator Equal.",
+};
+
+const secondsWithoutEviction = {
+  problem: "has tolerationSeconds without the effect NoExecute",
+  remedy: "Remove tolerationSeconds, or write that effect.",
+};
+
+const toleration = z
+  .strictObject({
+    // Without a key, a pod would return to a node that is being drained, and stay on a dead one.
+    key: formField(labelKeyForm, { description: "Key of the taint." }),
+    operator: z.enum(["Equal", "Exists"]).default("Equal").meta({
+      description: "Equal: the taint has this value. Exists: it has any value.",
+    }),
+    value: formField(labelValueForm, { description: "Value of the taint." }).optional(),
+    effect: z.enum(["NoSchedule", "PreferNoSchedule", "NoExecute"]).optional().meta({
+      description: "Effect of the taint. Absent: every effect.",
+    }),
+    tolerationSeconds: z.int().min(0).max(31_536_000).optional().meta({
+      description: "How long the pod stays on a node with a NoExecute taint. Absent: for ever.",
+    }),
+  })
+  .refine((it) => it.operator === "Equal" || (it.value ?? "") === "", refusedWith(valueWithExists))
+  .refine(
+    (it) => it.tolerationSeconds === undefined || it.effect === "NoExecute",
+    refusedWith(secondsWithoutEviction),
+  )
+  .meta({
+    description: "A taint that the pods tolerate.",
+    "x-kubernetes-validations": [
+      celRule("self.operator == 'Equal' || !has(self.value) || self.value == ''", valueWithExists),
+      celRule(
+        "!has(self.tolerationSeconds) || (has(self.effect) && self.effect == 'NoExecute')",
+        secondsWithoutEviction,
+      ),
+    ],
+  });
+
+const systemPriority = {
+  problem: "is reserved for the cluster's own pods",
+  remedy: `Name a PriorityClass that does not begin with ${systemPriorityPrefix}.`,
+};
+
+const pullSecret = z
+  .strictObject({ name: formField(objectName, { description: "Name of the Secret." }) })
+  .meta({ description: "A Secret in the tier's namespace." });
+
+/** The schema of `spec.relief.pods`. */
+export const reliefPods = z
+  .strictObject({
+    resources: resources.optional(),
+    priorityClassName: formField(objectName, {
+      description: "PriorityClass of the pods. Absent: the cluster's default.",
+      rules: [celRule(`!self.startsWith('${systemPriorityPrefix}')`, systemPriority)],
+    })
+      .refine((name) => !name.startsWith(systemPriorityPrefix), refusedWith(systemPriority))
+      .optional(),
+    nodeSelector: labelMap("Labels that a node must have to run the pods.").optional(),
+    tolerations: z.array(toleration).max(16).optional().meta({
+      description: "Tolerations of the pods. Each must name a key.",
+    }),
+    imagePullSecrets: z.array(pullSecret).max(8).optional().meta({
+      description: "Secrets for pulling the sidecar's image.",
+    }),
+  })
+  .meta({
+    description:
+      "Where the relief pods run, and what they reserve. A change replaces them one at a time. `spillway up` ignores it.",
+  });
+
+/** `spec.relief.pods` as it is read. */
+export type ReliefPodOptions = z.output<typeof reliefPods>;
