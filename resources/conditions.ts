@@ -27,7 +27,7 @@ export const conditionReasons = {
   CopiesMissing:
     "For a SessionTier: some of the pods that keep the sessions do not run, or are still copying. Look at the pods that the message names, and at the events of their StatefulSet. For a Demand with durability Copy: a queue is in one pod only. It needs a second pod that keeps running and has free memory.",
   TooFewMachines:
-    "The copies of the sessions are on fewer than three nodes, so the loss of one node may take two copies. Add a node, or find out why the pods that the message names cannot be spread.",
+    "Some relief pods share a node, so its loss would take two or all three replicas of some sessions. Add a node. If one is free already, `spillway status` says which pod to move.",
   ValkeyAway:
     "Some of the pods that connect a SessionTier to Valkey do not run, or cannot reach it. Look at the pods that the message names. Then check the address, the Secret and the network policies.",
   StorageFull:

@@ -19,6 +19,7 @@ import { canRespond, clusterStatus, type ClusterStatus } from "./cluster-status.
 import { refuseMissing } from "./namespace-exists.ts";
 import { placeOfPod } from "./pod-place.ts";
 import { isRunning, type Pod, types } from "./resources.ts";
+import { needlesslySharedNodes } from "./shared-nodes.ts";
 
 /** Which namespace, with whose permissions. */
 export interface NamespaceOptions {
@@ -94,6 +95,7 @@ export class ClusterNamespace {
       capabilities,
       tiers,
       notAsked,
+      sharedNodes: await needlesslySharedNodes(this.#access, pods),
       nowEpochMs,
     });
   }

@@ -44,6 +44,8 @@ export interface ObservedNamespace {
   readonly tiers: readonly ReadStored<StoredSessionTier>[];
   /** Why no sidecar could be asked. */
   readonly notAsked: ClusterError | undefined;
+  /** Messages about relief pods that share a node without need. @default none */
+  readonly sharedNodes?: readonly string[];
   readonly nowEpochMs: number;
 }
 
@@ -104,6 +106,7 @@ export function clusterStatus(seen: ObservedNamespace): ClusterStatus {
       ...demands.flatMap((it) => conditionProblems("Demand", it, finished.demands)),
       ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),
       ...tiers.flatMap((it) => conditionProblems("SessionTier", it, finished.tiers)),
+      ...(seen.sharedNodes ?? []).map((text) => problem("RELIEF_PODS_SHARE_NODE", text)),
     ]),
   };
 }
@@ -364,7 +367,7 @@ function whatIsWrong({ type, status, reason }: Condition): string | undefined {
       // The operator is told to leave it alone.
       return status === "Unknown" ? "is not updated" : undefined;
     case "Redundant":
-      // Who has two machines knows it.
+      // A small cluster is no problem. `shared-nodes.ts` reports pods that could be spread.
       return status === "True" || reason === "TooFewMachines"
         ? undefined
         : "would lose data if a pod were lost";

@@ -43,7 +43,7 @@ export function checkResources(found: readonly FoundResource[]): CheckLine[] {
       object.status?.conditions?.some(({ reason }) => reason === "TooFewMachines"),
     );
     const state = isCrowded
-      ? "all work, but shared sessions are on fewer than three nodes (TooFewMachines)"
+      ? "all work, but some relief pods share a node (TooFewMachines)"
       : "none has a bad condition";
     return [good("resources", `${found.length} found, ${state}; ${items}`)];
   }
@@ -84,6 +84,13 @@ export function checkRoom(events: readonly DatedEvent[], nowEpochMs: number): Ch
     `${names.slice(0, maxNamespaces).join(", ")}. It does not work there until you delete ` +
     "some, or raise its memory limit.";
   return [bad("full namespaces", text)];
+}
+
+/** @returns a line if there are messages about relief pods that share a node; else none. */
+export function checkSharedNodes(messages: readonly string[]): CheckLine[] {
+  if (messages.length === 0) return [];
+  const more = messages.length > maxTold ? [`And ${messages.length - maxTold} more.`] : [];
+  return [bad("relief pods", [...messages.slice(0, maxTold), ...more].join(" "))];
 }
 
 /**

@@ -16,6 +16,8 @@ export interface Pod extends ApiObject {
   readonly spec?: {
     readonly nodeName?: string;
     readonly restartPolicy?: string;
+    readonly nodeSelector?: Readonly<Record<string, string>>;
+    readonly tolerations?: readonly (Taint & { readonly operator?: string })[];
     readonly initContainers?: readonly {
       readonly name?: string;
       readonly restartPolicy?: string;
@@ -31,6 +33,21 @@ export interface Pod extends ApiObject {
       readonly reason?: string;
     }[];
     readonly containerStatuses?: readonly ContainerStatus[];
+  };
+}
+
+/** A taint of a node, or the taint that a toleration names. */
+export interface Taint {
+  readonly key?: string;
+  readonly value?: string;
+  readonly effect?: string;
+}
+
+/** A node of the cluster. Source: Kubernetes API, `core/v1` Node. */
+export interface KubernetesNode extends ApiObject {
+  readonly spec?: { readonly unschedulable?: boolean; readonly taints?: readonly Taint[] };
+  readonly status?: {
+    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
   };
 }
 
@@ -102,6 +119,12 @@ const own = { group: apiGroup, version: "v1alpha1", namespaced: true } as const;
 export const types = {
   pods: resourceType<Pod>({ ...core, plural: "pods", kind: "Pod", namespaced: true }),
   events: resourceType<DatedEvent>({ ...core, plural: "events", kind: "Event", namespaced: true }),
+  nodes: resourceType<KubernetesNode>({
+    ...core,
+    plural: "nodes",
+    kind: "Node",
+    namespaced: false,
+  }),
   namespaces: resourceType({ ...core, plural: "namespaces", kind: "Namespace", namespaced: false }),
   configMaps: resourceType<ConfigMap>({
     ...core,

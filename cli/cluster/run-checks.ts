@@ -23,7 +23,13 @@ import {
 import { checkWay, checkWebhook, type FoundInjection, saidOf, wayOf } from "./injection-checks.ts";
 import { checkNamespaces, checkWords } from "./mark-checks.ts";
 import { refuseMissing } from "./namespace-exists.ts";
-import { checkQueues, checkResources, checkRollouts, checkRoom } from "./resource-checks.ts";
+import {
+  checkQueues,
+  checkResources,
+  checkRollouts,
+  checkRoom,
+  checkSharedNodes,
+} from "./resource-checks.ts";
 import {
   checkPolicy,
   type ExpectedPolicy,
@@ -33,6 +39,7 @@ import {
 } from "./policy-checks.ts";
 import { placeOfPod } from "./pod-place.ts";
 import { type ConfigMap, type InstalledWebhook, isRunning, types } from "./resources.ts";
+import { needlesslySharedNodes } from "./shared-nodes.ts";
 import { checkCommandVersion, checkSidecarVersions } from "./version-checks.ts";
 
 /** What is checked. */
@@ -195,6 +202,7 @@ async function podChecks(
       checkInjection(pods, namespaces, operatorNamespace),
       checkSidecarVersions({ ...seen, pods: running, operator, command: version }),
       checkWords(pods),
+      ...checkSharedNodes(await needlesslySharedNodes(access, pods)),
       ...checkQueues(demands ?? [], pods),
       ...(await allowed("rollouts", async () => {
         if (demands === undefined || demands.length === 0) return [];

@@ -33,6 +33,8 @@ export const problemCodes = [
   "TIER_NOT_SERVING",
   /** The table of a SessionTier is full, so sessions were removed before their end. */
   "SESSIONS_EVICTED",
+  /** Relief pods of a SessionTier share a node, although another node could run one of them. */
+  "RELIEF_PODS_SHARE_NODE",
   /** Two sidecars cannot connect, so a queue has fewer providers. */
   "PEER_NOT_CONNECTED",
   /** A sidecar does not answer, or has no configuration yet. */

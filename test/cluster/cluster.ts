@@ -20,6 +20,7 @@ import {
   controllerManagerProcess,
   etcdProcess,
   type Flags,
+  schedulerProcess,
 } from "./control-plane.ts";
 import { findPrograms } from "./programs.ts";
 import type { ServerProcess } from "./server-process.ts";
@@ -124,6 +125,7 @@ export class Cluster {
   readonly folder: string;
   readonly #plan: ControlPlanePlan;
   readonly #users: User[];
+  #scheduler: ServerProcess | undefined;
 
   constructor({ plan, admin, etcd, apiServer }: ClusterParts) {
     this.#plan = plan;
@@ -200,6 +202,12 @@ export class Cluster {
     });
   }
 
+  /** Starts kube-scheduler. It binds pods to the Node objects that the test creates. */
+  async startScheduler(): Promise<void> {
+    this.#scheduler ??= await schedulerProcess(this.#plan);
+    await this.#scheduler.start();
+  }
+
   /** Makes etcd forget every revision before this one, so that an older watch cannot go on. */
   async compact(): Promise<void> {
     const ask = async (path: string, body: object): Promise<Record<string, unknown>> => {
@@ -221,6 +229,7 @@ export class Cluster {
 
   /** Ends everything and removes its folder. */
   async stop(): Promise<void> {
+    await this.#scheduler?.stop();
     await this.controllerManager?.stop();
     await this.apiServer.stop();
     await this.etcd.stop();

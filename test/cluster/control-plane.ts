@@ -1,4 +1,4 @@
-/** etcd, kube-apiserver and, where asked for, kube-controller-manager, in a folder of their own. */
+/** etcd, kube-apiserver and, where asked for, controllers and scheduler, in a folder of their own. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
@@ -110,13 +110,12 @@ const nodeControllers = [
   "taint-eviction-controller",
 ];
 
-/** kube-controller-manager: ServiceAccounts, Deployments, StatefulSets, garbage collection. */
-export async function controllerManagerProcess(plan: ControlPlanePlan): Promise<ServerProcess> {
-  const { folder, programs, authority, server } = plan;
-  const name = "system:kube-controller-manager";
+/** Writes the kubeconfig of a component into a folder of its own. @returns both paths. */
+async function componentFiles({ folder, authority, server }: ControlPlanePlan, component: string) {
+  const name = `system:kube-${component}`;
   const { certPem, keyPem } = await authority.newClientCert(name);
-  const kubeconfig = join(folder, "controller-manager.kubeconfig");
-  const certificates = join(folder, "controller-manager");
+  const kubeconfig = join(folder, `${component}.kubeconfig`);
+  const certificates = join(folder, component);
   mkdirSync(certificates);
   const files = { crt: join(certificates, "client.crt"), key: join(certificates, "client.key") };
   writeFileSync(files.crt, certPem);
@@ -133,6 +132,32 @@ export async function controllerManagerProcess(plan: ControlPlanePlan): Promise<
     "current-context": "context",
   };
   writeFileSync(kubeconfig, JSON.stringify(config));
+  return { kubeconfig, certificates };
+}
+
+/** kube-scheduler, for the Node objects that a test creates. */
+export async function schedulerProcess(plan: ControlPlanePlan): Promise<ServerProcess> {
+  const { kubeconfig, certificates } = await componentFiles(plan, "scheduler");
+  const port = await freePort();
+  return new ServerProcess({
+    name: "kube-scheduler",
+    program: plan.programs["kube-scheduler"],
+    args: render({
+      kubeconfig,
+      "leader-elect": "false",
+      "bind-address": "127.0.0.1",
+      "secure-port": String(port),
+      "cert-dir": certificates,
+    }),
+    logFile: join(plan.folder, "kube-scheduler.log"),
+    isReady: async () => await listens(port),
+  });
+}
+
+/** kube-controller-manager: ServiceAccounts, Deployments, StatefulSets, garbage collection. */
+export async function controllerManagerProcess(plan: ControlPlanePlan): Promise<ServerProcess> {
+  const { folder, programs } = plan;
+  const { kubeconfig, certificates } = await componentFiles(plan, "controller-manager");
   const port = await freePort();
   return new ServerProcess({
     name: "kube-controller-manager",

@@ -18,6 +18,7 @@ const packages = {
   etcd: "go.etcd.io/etcd/server/v3",
   "kube-apiserver": "k8s.io/kubernetes/cmd/kube-apiserver",
   "kube-controller-manager": "k8s.io/kubernetes/cmd/kube-controller-manager",
+  "kube-scheduler": "k8s.io/kubernetes/cmd/kube-scheduler",
   kubectl: "k8s.io/kubernetes/cmd/kubectl",
 } as const;
 
@@ -31,8 +32,12 @@ const names: readonly ProgramName[] = [
   "etcd",
   "kube-apiserver",
   "kube-controller-manager",
+  "kube-scheduler",
   "kubectl",
 ];
+
+/** The archive that is downloaded has only these. */
+const archived: readonly ProgramName[] = ["etcd", "kube-apiserver", "kubectl"];
 
 /** A download that does not come gives way to the build, ms. */
 const downloadTimeoutMs = 120_000;
@@ -56,8 +61,7 @@ export async function findPrograms(say: (line: string) => void): Promise<Program
   lookIn(buildFolder());
   const [downloaded] = await listCachedVersions({ version: kubernetes.minor });
   lookIn(downloaded?.dir);
-  // The archive has no kube-controller-manager: for that alone nothing is downloaded.
-  if (missing().some((name) => name !== "kube-controller-manager")) lookIn(await download(say));
+  if (missing().some((name) => archived.includes(name))) lookIn(await download(say));
   for (const name of missing()) found.set(name, await build(name, say));
   return Object.fromEntries(found) as Programs;
 }

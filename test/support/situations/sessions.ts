@@ -74,10 +74,17 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "few-machines",
-    what: "The copies of the shared sessions are on fewer than three nodes. If one node fails, two copies may be lost.",
+    what: "The cluster has fewer nodes than the tier has relief pods. If one node fails, sessions may lose two or all three replicas.",
     says: { condition: "Redundant=False TooFewMachines" },
-    next: "Add a node, or find out why the pods of `TIER-relief` are not spread: taints, free memory, or the zones of their disks.",
+    next: "Add a node. `spillway status` then says which pod to move.",
     made: "pods",
+  },
+  {
+    name: "shared-node",
+    what: "Relief pods share a node although another one is free, for example after a drain. If all three share it and it fails, every user is signed out.",
+    says: { status: ["RELIEF_PODS_SHARE_NODE", "share the node"], check: "share the node" },
+    next: "Delete the pod that the message names, and wait until it is ready again. If it comes back to the same node, look at the free CPU and memory of the others, and at the zone of its disk.",
+    made: "three nodes",
   },
   {
     name: "valkey-away",

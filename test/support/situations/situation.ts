@@ -27,6 +27,7 @@ export interface Said {
  * - `pods`, `many resources`, `without role`, `without operator`, `another authority`:
  *   test/pods/what-can-break.test.ts, one after the other;
  * - `folder`: test/integration/up/what-can-break.test.ts;
+ * - `three nodes`: test/cluster/placement.test.ts;
  * - `promtool`: the alert alone tells it, and has its cases in test/chart/alerts;
  * - a test whose whole job it is. Its file has the words that are claimed here.
  */
@@ -37,6 +38,7 @@ export type Maker =
   | "without role"
   | "another authority"
   | "folder"
+  | "three nodes"
   | "promtool"
   | { readonly file: string; readonly test: string };
 
