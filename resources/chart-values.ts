@@ -6,9 +6,9 @@
 import { z } from "zod";
 import { bytes, flag, group, image, interval, port, text, word } from "./chart-fields.ts";
 import { kubernetesList, kubernetesRecord, words } from "./chart-kubernetes-fields.ts";
+import { cpuForm } from "./quantity.ts";
 import { resourceNamePattern } from "./resource.ts";
 
-const cpu = /^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$/;
 const logLevels = ["trace", "debug", "info", "warn", "error", "fatal"] as const;
 
 const namespaceName = z.string().min(1).max(63).regex(resourceNamePattern);
@@ -38,7 +38,7 @@ const operator = group("The operator.", {
   }),
   logLevel: word(logLevels, { description: "Log level.", default: "info" }),
   resources: kubernetesRecord("Requests and limits of the container.", {
-    requests: { cpu: "50m", memory: "192Mi" },
+    requests: { cpu: "50m", memory: "128Mi" },
     limits: { memory: "512Mi" },
   }),
   ports: group("Ports on which it listens.", {
@@ -67,16 +67,17 @@ const sidecar = group(
       "Size of the shared-memory volume. The annotation `spillway.dev/shm-size` of a pod overrides it.",
     ),
     memoryRequest: bytes(
-      "128Mi",
-      "Memory request, without the shared-memory volume. Its size is added.",
+      "96Mi",
+      "Memory request, without the shared-memory volume. Its size is added. Relief pods add their memory for sessions instead.",
     ),
     memoryLimit: bytes(
       "512Mi",
       "Memory limit, without the shared-memory volume. Its size is added. The annotation `spillway.dev/memory-limit` of a pod sets the whole limit.",
     ),
-    cpuRequest: text(cpu, {
-      description: "CPU request. The annotation `spillway.dev/cpu-request` of a pod overrides it.",
-      default: "10m",
+    cpuRequest: text(cpuForm.pattern, {
+      description:
+        "CPU request. The annotation `spillway.dev/cpu-request` of a pod overrides it. Relief pods have their own, in the SessionTier.",
+      default: "100m",
     }),
     logLevel: word(logLevels, {
       description: "Log level. The annotation `spillway.dev/log-level` of a pod overrides it.",

@@ -22,7 +22,7 @@ operator:
   resources:
     requests:
       cpu: 50m
-      memory: 192Mi
+      memory: 128Mi
     limits:
       memory: 512Mi
   # Ports on which it listens.
@@ -68,13 +68,15 @@ sidecar:
     pullPolicy: IfNotPresent
   # Size of the shared-memory volume. The annotation `spillway.dev/shm-size` of a pod overrides it.
   shmSize: 64Mi
-  # Memory request, without the shared-memory volume. Its size is added.
-  memoryRequest: 128Mi
+  # Memory request, without the shared-memory volume. Its size is added. Relief pods add their
+  # memory for sessions instead.
+  memoryRequest: 96Mi
   # Memory limit, without the shared-memory volume. Its size is added. The annotation
   # `spillway.dev/memory-limit` of a pod sets the whole limit.
   memoryLimit: 512Mi
-  # CPU request. The annotation `spillway.dev/cpu-request` of a pod overrides it.
-  cpuRequest: 10m
+  # CPU request. The annotation `spillway.dev/cpu-request` of a pod overrides it. Relief pods have
+  # their own, in the SessionTier.
+  cpuRequest: 100m
   # Log level. The annotation `spillway.dev/log-level` of a pod overrides it.
   logLevel: info
   # Whether sidecars also announce themselves by multicast. They always ask the operator.

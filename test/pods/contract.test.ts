@@ -173,7 +173,7 @@ test("annotations change the sidecar: memory, its limit, CPU, its log", async ()
   );
   const [sidecar] = pod.spec.initContainers;
   expect(sidecar?.resources).toMatchObject({
-    requests: { cpu: "25m", memory: "224Mi" },
+    requests: { cpu: "25m", memory: "192Mi" },
     limits: { memory: "320Mi" },
   });
   const limit = runInside(name, sidecarName, limitCode);

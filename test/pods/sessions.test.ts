@@ -1,7 +1,7 @@
 /** Sessions in a pod: two containers, each with the example's web program, have one table. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { exampleFolder, installChart, optedInNamespace } from "./installed.ts";
 import { runInside } from "./inside-pod.ts";
@@ -52,6 +52,11 @@ beforeAll(() => {
     { apiVersion: "v1", kind: "Pod", metadata, spec: { securityContext, containers } },
   ]);
   kubectl(["-n", namespace, "wait", "pod", pod.name, "--for=condition=Ready", "--timeout=100s"]);
+});
+
+// Its relief pods would reserve CPU that the following files need.
+afterAll(() => {
+  kubectl(["delete", "namespace", namespace, "--wait=false"]);
 });
 
 /** Calls the web program of a container, from inside of it. @returns its answer and its cookie. */

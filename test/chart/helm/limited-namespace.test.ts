@@ -31,7 +31,7 @@ afterAll(async () => {
 /** An application that fits into every namespace of these tests without a sidecar. */
 function pod(annotations: object): object {
   const resources = {
-    requests: { cpu: "100m", memory: "192Mi" },
+    requests: { cpu: "150m", memory: "192Mi" },
     limits: { cpu: "200m", memory: "256Mi" },
   };
   return {
@@ -85,7 +85,7 @@ test("a quota on limits.cpu refuses the sidecar, until a limit range gives it a 
 });
 
 test("a quota on requests and memory counts the sidecar", async () => {
-  const hard = { "requests.cpu": "110m", "requests.memory": "384Mi", "limits.memory": "832Mi" };
+  const hard = { "requests.cpu": "250m", "requests.memory": "352Mi", "limits.memory": "832Mi" };
   const shop = await namespaceWith("counted", "ResourceQuota", { hard });
   expect(await madeIn(shop)).toHaveProperty("sidecar");
   const refusal = "exceeded quota";
@@ -93,7 +93,7 @@ test("a quota on requests and memory counts the sidecar", async () => {
 });
 
 test("a default or a maximum of CPU becomes the sidecar's limit; its requests stay", async () => {
-  const asked = { cpu: "10m", memory: "192Mi" };
+  const asked = { cpu: "100m", memory: "160Mi" };
   const byDefault = await rangeOf("by-default", { default: { cpu: "500m", memory: "256Mi" } });
   expect(await madeIn(byDefault)).toEqual({
     sidecar: { requests: asked, limits: { cpu: "500m", memory: "576Mi" } },
@@ -113,21 +113,21 @@ test("a maximum of memory refuses the sidecar, until an annotation lowers its li
 });
 
 test("a minimum of CPU refuses the sidecar, until an annotation raises its request", async () => {
-  const shop = await rangeOf("minimum", { min: { cpu: "50m" }, default: { cpu: "500m" } });
-  const refusal = "minimum cpu usage per Container is 50m";
+  const shop = await rangeOf("minimum", { min: { cpu: "150m" }, default: { cpu: "500m" } });
+  const refusal = "minimum cpu usage per Container is 150m";
   expect(await madeIn(shop)).toEqual({ refusal: expect.stringContaining(refusal) });
-  const annotations = { "spillway.dev/cpu-request": "50m" };
+  const annotations = { "spillway.dev/cpu-request": "150m" };
   expect(await madeIn(shop, { annotations })).toHaveProperty("sidecar");
 });
 
-test("a ratio refuses the sidecar below 3 for memory, and for CPU while it has no limit", async () => {
+test("a ratio refuses the sidecar below 3.6 for memory, and for CPU while it has no limit", async () => {
   const refusalOf = async (namespace: string) => {
     const made = await madeIn(namespace);
     return "refusal" in made ? made.refusal : "none";
   };
-  const memory = await rangeOf("ratio", { maxLimitRequestRatio: { memory: "2" } });
+  const memory = await rangeOf("ratio", { maxLimitRequestRatio: { memory: "3.5" } });
   expect(await refusalOf(memory)).toContain("memory max limit to request ratio");
-  const enough = await rangeOf("ratio-enough", { maxLimitRequestRatio: { memory: "3" } });
+  const enough = await rangeOf("ratio-enough", { maxLimitRequestRatio: { memory: "3.6" } });
   expect(await refusalOf(enough)).toBe("none");
   const cpu = await rangeOf("ratio-cpu", { maxLimitRequestRatio: { cpu: "50" } });
   expect(await refusalOf(cpu)).toContain("no limit is specified");

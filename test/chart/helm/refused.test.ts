@@ -118,7 +118,7 @@ const unfit: readonly (readonly [string, object, readonly string[]])[] = [
   [
     "a memory limit below the request",
     { sidecar: { memoryLimit: "64Mi" } },
-    ["sidecar.memoryLimit is 64Mi", "128Mi"],
+    ["sidecar.memoryLimit is 64Mi", "96Mi"],
   ],
   [
     "no memory",
