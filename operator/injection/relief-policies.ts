@@ -138,7 +138,7 @@ function filled(value: string | number | boolean): string {
 /** Parts of different samples can be mixed, so this needs a rule. */
 const secretInItsPlace = `object.spec.template.spec.volumes.all(v, !has(v.secret) || object.spec.template.spec.containers[0].volumeMounts.all(m, m.name != v.name || m.mountPath == '${sidecarMounts.secrets.mountPath}'))`;
 
-/** CEL: a field of the pod is absent, is as a person wrote it, or its value `v` meets a condition. */
+/** CEL: a field of the pod is absent or unchanged, or its value `v` meets a condition. */
 function podField(name: string, condition: string): string {
   const [now, before] = ["dyn(object.spec)", "variables.old"].map(
     (spec) => `${spec}[?'template'][?'spec'][?'${name}']`,

@@ -108,8 +108,8 @@ function schedulingOf(options: ReliefPodOptions = {}): JsonObject {
 /**
  * Prefers a node without another pod of the tier, and then such a zone. Topology spread constraints
  * cannot say this: the scheduler ignores a node that lacks any of their keys, so a rule for zones
- * switches the rule for nodes off where nodes have no zone. A required rule would leave pods pending
- * in clusters with fewer nodes than pods.
+ * switches the rule for nodes off where nodes have no zone. A required rule would leave pods
+ * pending in clusters with fewer nodes than pods.
  */
 function antiAffinity(labelSelector: Json): Json {
   const weights = { "kubernetes.io/hostname": 100, "topology.kubernetes.io/zone": 50 };

@@ -57,7 +57,7 @@ export type Value =
 
 /**
  * A comma-separated value with more characters is left as it is. The webhook's response repeats the
- * value, and a stranger could otherwise have it buffer megabytes for each response that is not read.
+ * value, and a stranger could otherwise have it buffer megabytes for each unread response.
  */
 export const maxMergedLength = 2_048;
 
