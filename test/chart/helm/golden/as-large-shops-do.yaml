@@ -229,9 +229,9 @@ data:
   image: spillway-sidecar:1.2.3
   imagePullPolicy: IfNotPresent
   shmSize: 64Mi
-  memoryRequest: 128Mi
+  memoryRequest: 96Mi
   memoryLimit: 512Mi
-  cpuRequest: 10m
+  cpuRequest: 100m
   logLevel: debug
   control: spillway-control.spillway-system.svc:27079
   peerPort: "27077"
@@ -424,7 +424,7 @@ spec:
               memory: 512Mi
             requests:
               cpu: 50m
-              memory: 192Mi
+              memory: 128Mi
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

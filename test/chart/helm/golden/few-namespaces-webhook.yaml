@@ -76,9 +76,9 @@ data:
   image: spillway-sidecar:VERSION
   imagePullPolicy: IfNotPresent
   shmSize: 64Mi
-  memoryRequest: 128Mi
+  memoryRequest: 96Mi
   memoryLimit: 512Mi
-  cpuRequest: 10m
+  cpuRequest: 100m
   logLevel: info
   control: spillway-control.spillway-system.svc:17079
   peerPort: "17077"
@@ -217,7 +217,7 @@ spec:
               memory: 512Mi
             requests:
               cpu: 50m
-              memory: 192Mi
+              memory: 128Mi
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -228,6 +228,8 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
+          matchLabelKeys:
+            - pod-template-hash
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: spillway
@@ -321,7 +323,7 @@ webhooks:
       - name: no-mirror
         expression: "!('kubernetes.io/config.mirror' in object.metadata.?annotations.orValue({}))"
       - name: lacks-parts
-        expression: size(object.spec.containers) <= 2000 && size(object.spec.?initContainers.orValue([])) <= 2000 && size(object.spec.?volumes.orValue([])) <= 2000 && object.spec.containers.all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && object.spec.?initContainers.orValue([]).all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && !('spillway.dev/injected' in object.metadata.?labels.orValue({}) && 'kubectl.kubernetes.io/default-container' in object.metadata.?annotations.orValue({}) && 65532 in object.spec.?securityContext.?supplementalGroups.orValue([]) && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-shm') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-state') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-run') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-token') && object.spec.?initContainers.orValue([]).exists(m, m.name == 'spillway-sidecar') && object.spec.containers.all(c, c.?volumeMounts.orValue([]).exists(m, m.mountPath.matches('^/dev/shm/*$')) && c.?volumeMounts.orValue([]).exists(m, m.mountPath.matches('^/run/spillway/*$')) && c.?env.orValue([]).exists(m, m.name == 'SPILLWAY_SOCKET')))
+        expression: size(object.spec.containers) <= 2000 && size(object.spec.?initContainers.orValue([])) <= 2000 && size(object.spec.?volumes.orValue([])) <= 2000 && object.spec.containers.all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && object.spec.?initContainers.orValue([]).all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && !('spillway.dev/injected' in object.metadata.?labels.orValue({}) && 'kubectl.kubernetes.io/default-container' in object.metadata.?annotations.orValue({}) && (size(object.metadata.?annotations[?'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'].orValue('')) > 2048 || size(['spillway-shm', 'spillway-state', 'spillway-run'].filter(n, !(n in object.metadata.?annotations[?'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'].orValue('').split(',')))) == 0) && 65532 in object.spec.?securityContext.?supplementalGroups.orValue([]) && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-shm') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-state') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-run') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-token') && object.spec.?initContainers.orValue([]).exists(m, m.name == 'spillway-sidecar') && object.spec.containers.all(c, c.?volumeMounts.orValue([]).exists(m, m.mountPath.matches('^/dev/shm/*$')) && c.?volumeMounts.orValue([]).exists(m, m.mountPath.matches('^/run/spillway/*$')) && c.?env.orValue([]).exists(m, m.name == 'SPILLWAY_SOCKET')))
     reinvocationPolicy: IfNeeded
     rules:
       - apiGroups:
@@ -370,7 +372,7 @@ webhooks:
       - name: no-mirror
         expression: "!('kubernetes.io/config.mirror' in object.metadata.?annotations.orValue({}))"
       - name: lacks-parts
-        expression: size(object.spec.containers) <= 2000 && size(object.spec.?initContainers.orValue([])) <= 2000 && size(object.spec.?volumes.orValue([])) <= 2000 && object.spec.containers.all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && object.spec.?initContainers.orValue([]).all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && !('spillway.dev/injected' in object.metadata.?labels.orValue({}) && 'kubectl.kubernetes.io/default-container' in object.metadata.?annotations.orValue({}) && 65532 in object.spec.?securityContext.?supplementalGroups.orValue([]) && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-shm') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-state') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-run') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-token') && object.spec.?initContainers.orValue([]).exists(m, m.name == 'spillway-sidecar') && object.spec.containers.all(c, c.?volumeMounts.orValue([]).exists(m, m.mountPath.matches('^/dev/shm/*$')) && c.?volumeMounts.orValue([]).exists(m, m.mountPath.matches('^/run/spillway/*$')) && c.?env.orValue([]).exists(m, m.name == 'SPILLWAY_SOCKET')))
+        expression: size(object.spec.containers) <= 2000 && size(object.spec.?initContainers.orValue([])) <= 2000 && size(object.spec.?volumes.orValue([])) <= 2000 && object.spec.containers.all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && object.spec.?initContainers.orValue([]).all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && !('spillway.dev/injected' in object.metadata.?labels.orValue({}) && 'kubectl.kubernetes.io/default-container' in object.metadata.?annotations.orValue({}) && (size(object.metadata.?annotations[?'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'].orValue('')) > 2048 || size(['spillway-shm', 'spillway-state', 'spillway-run'].filter(n, !(n in object.metadata.?annotations[?'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'].orValue('').split(',')))) == 0) && 65532 in object.spec.?securityContext.?supplementalGroups.orValue([]) && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-shm') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-state') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-run') && object.spec.?volumes.orValue([]).exists(m, m.name == 'spillway-token') && object.spec.?initContainers.orValue([]).exists(m, m.name == 'spillway-sidecar') && object.spec.containers.all(c, c.?volumeMounts.orValue([]).exists(m, m.mountPath.matches('^/dev/shm/*$')) && c.?volumeMounts.orValue([]).exists(m, m.mountPath.matches('^/run/spillway/*$')) && c.?env.orValue([]).exists(m, m.name == 'SPILLWAY_SOCKET')))
     reinvocationPolicy: IfNeeded
     rules:
       - apiGroups:

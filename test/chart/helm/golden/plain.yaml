@@ -201,9 +201,9 @@ data:
   image: spillway-sidecar:VERSION
   imagePullPolicy: IfNotPresent
   shmSize: 64Mi
-  memoryRequest: 128Mi
+  memoryRequest: 96Mi
   memoryLimit: 512Mi
-  cpuRequest: 10m
+  cpuRequest: 100m
   logLevel: info
   control: spillway-control.spillway-system.svc:17079
   peerPort: "17077"
@@ -380,7 +380,7 @@ spec:
               memory: 512Mi
             requests:
               cpu: 50m
-              memory: 192Mi
+              memory: 128Mi
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -391,6 +391,8 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
+          matchLabelKeys:
+            - pod-template-hash
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: spillway
