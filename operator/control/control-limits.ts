@@ -14,12 +14,14 @@ export const controlLimits = {
   /** One message, either way; the largest there is (2,048 peers) stays below. */
   maxMessageBytes: 1_048_576,
   /**
-   * Memory that one message of a sidecar may take, by estimate. The largest report that fits into a
-   * message takes some 5 MiB: 256 resources of each kind, and 26,000 ids of pods.
+   * Values of one message of a sidecar, its absent fields included. The largest report that fits
+   * into a message has 256 resources of each kind and 26,000 ids of pods.
    */
-  maxDecodedBytes: 8 * 1_048_576,
-  /** … and all of one stream: five reports a second about 256 resources of each kind. */
-  decodedBytesPerSecond: 8 * 1_048_576,
+  maxMessageValues: 150_000,
+  /** … and of one stream: five reports a second about 256 resources of each kind. */
+  valuesPerSecond: 150_000,
+  /** Bytes of one stream: it also takes time to read past what is not decoded. */
+  bytesPerSecond: 2 * 1_048_576,
   /** Demands that a pod is told of; as many Capabilities, and as many SessionTiers. */
   maxResourcesPerKind: 256,
   /** Lost nodes that a sidecar may ask about. */

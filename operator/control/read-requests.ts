@@ -1,6 +1,6 @@
 /**
  * Decodes what sidecars send. A part of two bytes on the wire takes 200 in memory, so messages are
- * measured first: a few of 1 MiB would take more than the operator has.
+ * counted first: a few of 1 MiB would take more than the operator has.
  */
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -13,14 +13,8 @@ import {
   UnreadRequestSchema,
 } from "../../proto/gen/spillway/control/v1/unread_pb.ts";
 import type { Timers } from "../../runtime/index.ts";
-import { decodedSize } from "../../runtime/pure/decoded-size.ts";
+import { countMessage } from "../../runtime/pure/read-message.ts";
 import { controlLimits } from "./control-limits.ts";
-
-/** The largest message of a sidecar is nested five levels deep. */
-const bounds = { maxBytes: controlLimits.maxDecodedBytes, maxDepth: 10 };
-
-/** What a byte on the wire counts at least: to read past it takes time too. */
-const bytesOfWireByte = 4;
 
 /** What messages are read with. */
 export interface ReadRequestsOptions {
@@ -34,7 +28,7 @@ export interface ReadRequestsOptions {
 /**
  * The messages of a stream, one after the other. A large one waits before it is decoded: decoding
  * such messages all the time would take the operator's processor from everybody else.
- * @throws {ConnectError} `InvalidArgument` at one that is none, or would take too much memory.
+ * @throws {ConnectError} `InvalidArgument` at one that is none, or has too many values.
  */
 export async function* readRequests(
   unread: AsyncIterable<UnreadRequest>,
@@ -45,10 +39,13 @@ export async function* readRequests(
     const wireBytes = receivedBytes() - before;
     before += wireBytes;
     const binary = toBinary(UnreadRequestSchema, request);
-    const { excess, bytes } = decodedSize(AttachRequestSchema, binary, bounds);
+    const { maxMessageValues, valuesPerSecond, bytesPerSecond } = controlLimits;
+    const { excess, values } = countMessage(AttachRequestSchema, binary, maxMessageValues);
     if (excess !== undefined) throw new ConnectError(`a message ${excess}`, Code.InvalidArgument);
-    const workBytes = Math.max(bytes, wireBytes * bytesOfWireByte);
-    const waitMs = Math.floor((workBytes * 1_000) / controlLimits.decodedBytesPerSecond);
+    const readBytes = Math.max(wireBytes, binary.length);
+    const waitMs = Math.floor(
+      1_000 * Math.max(values / valuesPerSecond, readBytes / bytesPerSecond),
+    );
     if (waitMs > 0) await new Promise<void>((resolve) => timers.after(waitMs, resolve));
     if (signal.aborted) return;
     yield orInvalid(() => fromBinary(AttachRequestSchema, binary, { readUnknownFields: false }));

@@ -8,8 +8,8 @@ import { readMessage } from "../../runtime/pure/read-message.ts";
 /** Bytes of one encoded FileDescriptorSet at most. */
 export const maxDescriptorSetBytes = 256 * 1024;
 
-/** Memory that it may take when it is decoded, by estimate. */
-const maxDecodedSetBytes = 32 * 1_048_576;
+/** Its values, with absent fields: some 35 for each declaration that a contract may have. */
+const maxSetValues = 600_000;
 
 /** Why a contract cannot be used. A closed list. */
 export type ContractFailureCode =
@@ -40,7 +40,7 @@ export function readDescriptorSet(bytes: Uint8Array): RegistryResult {
     return refuse("DESCRIPTOR_SET_TOO_LARGE", `${String(bytes.length)} bytes; ${bound}`);
   }
   try {
-    const decoded = readMessage(FileDescriptorSetSchema, bytes, maxDecodedSetBytes);
+    const decoded = readMessage(FileDescriptorSetSchema, bytes, maxSetValues);
     const excess = descriptorExcess(decoded);
     if (excess !== undefined) return refuse("DESCRIPTOR_SET_TOO_LARGE", excess);
     const ordered = importsFirst(decoded.file);
@@ -55,7 +55,7 @@ export function readDescriptorSet(bytes: Uint8Array): RegistryResult {
 
 /** Names that a descriptor set declares; it was read before. */
 export function declarationsIn(bytes: Uint8Array): number {
-  return countDeclarations(readMessage(FileDescriptorSetSchema, bytes, maxDecodedSetBytes));
+  return countDeclarations(readMessage(FileDescriptorSetSchema, bytes, maxSetValues));
 }
 
 function refuse(

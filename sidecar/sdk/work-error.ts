@@ -2,7 +2,7 @@
  * What a capability function throws to say how an item ended. Any other error is a failed attempt
  * that may be tried again: a bug or a lost database should not lose the item.
  */
-import { valueDeeperThan } from "../../runtime/pure/json-depth.ts";
+import { jsonExcess } from "../../runtime/pure/value-count.ts";
 import type { ApplicationErrorView } from "../work/work-service.ts";
 
 /** Options of an error that a worker throws. */
@@ -115,7 +115,8 @@ function encodeDetails(details: unknown): { readonly text: string; readonly note
         `they have ${sizeBytes} bytes, but at most ${bounds.detailsBytes} are allowed`,
       );
     }
-    return valueDeeperThan(JSON.parse(text), bounds.detailsDepth)
+    const limits = { maxDepth: bounds.detailsDepth, maxValues: Infinity };
+    return jsonExcess(Buffer.from(text), limits) !== undefined
       ? leftOut(`they have more than ${bounds.detailsDepth} levels`)
       : { text, note: "" };
   } catch {

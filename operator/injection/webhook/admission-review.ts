@@ -2,7 +2,7 @@
  * AdmissionReview `admission.k8s.io/v1`: bytes in, bytes out.
  * Source: Kubernetes, "Dynamic Admission Control".
  */
-import { jsonExcess } from "../../../runtime/pure/json-depth.ts";
+import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { isObject, type Json, type JsonObject } from "../index.ts";
 import { webhookLimits } from "./webhook-limits.ts";
 
@@ -32,8 +32,7 @@ const kind = "AdmissionReview";
 
 /** Reads a request. @param body anything. */
 export function readReview(body: Uint8Array): ReadReview {
-  const { maxDepth, maxParsedBytes: maxBytes } = webhookLimits;
-  const excess = jsonExcess(body, { maxDepth, maxBytes });
+  const excess = jsonExcess(body, webhookLimits);
   if (excess !== undefined) return malformed(`it ${excess}`);
   const review = parsed(body);
   if (!isObject(review)) return malformed("it is not a JSON object");

@@ -7,11 +7,10 @@ export const webhookLimits = {
   maxBodyBytes: 4 * 1_048_576,
   /** Levels of nesting of a review. Pods have about ten. */
   maxDepth: 100,
-  /**
-   * Bytes that a parsed review may take, by estimate: some 120,000 objects and lists, or 30,000
-   * annotations.
-   */
-  maxParsedBytes: 32 * 1_048_576,
+  /** Values of a review, which a stranger may send: a pod with 50,000 environment variables. */
+  maxValues: 160_000,
+  /** Members of one object, such as the annotations of a pod. Each takes microseconds. */
+  maxMembers: 32_768,
   /** Bytes of all the bodies that are on their way; beyond, the oldest of them is refused. */
   maxBytesAtOnce: 12 * 1_048_576,
   /** From a request's headers to its last byte. The API server sends both at once. */

@@ -4,12 +4,12 @@
  */
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import { parseDuration } from "../../../runtime/duration.ts";
-import { jsonExcess } from "../../../runtime/pure/json-depth.ts";
+import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import type { CarriedOutcome, EncodedMessage, SystemError } from "../outcome.ts";
 import type { Delivery } from "../work-backend.ts";
 import type { HttpAnswer } from "./sidecar-http.ts";
 
-/** Levels of nesting of JSON: those of a payload (`maxJsonDepth`), inside those of an item. */
+/** Levels of nesting of JSON: two for each level of a payload, inside those of an item. */
 const maxAnswerDepth = 210;
 
 /** A field of an answer, undefined when the value is no object or has no such field. */
@@ -116,7 +116,7 @@ export function deliveryOf(answer: HttpAnswer): Delivery | undefined {
  */
 export function parseData(data: Buffer | string): unknown {
   const bytes = typeof data === "string" ? Buffer.from(data) : data;
-  if (jsonExcess(bytes, { maxDepth: maxAnswerDepth, maxBytes: Infinity }) !== undefined)
+  if (jsonExcess(bytes, { maxDepth: maxAnswerDepth, maxValues: Infinity }) !== undefined)
     return undefined;
   try {
     return JSON.parse(data.toString());

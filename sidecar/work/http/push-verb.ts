@@ -4,7 +4,7 @@
  * no connection releases, and so does a missing route, see push-delivery.ts.
  */
 import type { PayloadCodec } from "../../contract/contract.ts";
-import { jsonExcess } from "../../../runtime/pure/json-depth.ts";
+import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { exactJsonText, parseExactJson } from "../../contract/exact-json.ts";
 import { jsonMediaType, mediaTypeOf } from "../../http/media-type.ts";
 import { payloadOfBytes, withoutQuotation } from "../../http/payload.ts";
@@ -16,7 +16,7 @@ const maxCodeLength = 64;
 const maxMessageLength = 4_096;
 const maxDetailsLength = 16 * 1024;
 /** Levels of nesting; an answer that is deeper is taken as no JSON. */
-const maxErrorDepth = 100;
+const errorLimits = { maxDepth: 100, maxValues: 100_000 };
 /** Longest delay that a `Retry-After` can ask for: a day. */
 const maxDelayMs = 24 * 3_600_000;
 
@@ -119,7 +119,7 @@ function errorOfBody(
 }
 
 function parsed(text: string): unknown {
-  if (jsonExcess(Buffer.from(text), { maxDepth: maxErrorDepth }) !== undefined) return undefined;
+  if (jsonExcess(Buffer.from(text), errorLimits) !== undefined) return undefined;
   try {
     return parseExactJson(text);
   } catch {

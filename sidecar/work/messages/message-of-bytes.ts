@@ -2,16 +2,13 @@
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { readMessage } from "../../../runtime/pure/read-message.ts";
 
-/** A payload of 16 MiB, and what is beside it. */
-const payloadMemoryBytes = 64 * 1_048_576;
-
 /** @returns undefined if the bytes cannot be decoded. Payloads are views of `bytes`. */
 export function messageOfBytes<Schema extends DescMessage>(
   schema: Schema,
   bytes: Uint8Array,
 ): MessageShape<Schema> | undefined {
   try {
-    return readMessage(schema, bytes, payloadMemoryBytes);
+    return readMessage(schema, bytes);
   } catch {
     return undefined;
   }

@@ -285,7 +285,7 @@ describe("a stream is refused", () => {
     await eventually(() => expect(plane.streamCount).toBe(1));
     const demands = Array.from({ length: 20_000 }, () => ({}));
     attached.sendKind({ case: "report", value: { demands } });
-    const excess = "would take more than 8 MiB of memory";
+    const excess = "values, but at most";
     await eventually(() => expect(attached.refusal?.message).toContain(excess));
   });
 

@@ -27,7 +27,7 @@ async function read(bytes: Uint8Array): Promise<AttachRequest | undefined> {
   return (await readRequests(stream(), { timers: atOnce, signal, receivedBytes }).next()).value;
 }
 
-const tooLarge = "a message would take more than 8 MiB of memory";
+const tooLarge = /a message has \d+ values, but at most/;
 const { maxResourcesPerKind } = controlLimits;
 const resource = { uid: "u".repeat(63), generation: 1n };
 

@@ -5,7 +5,7 @@ import { readMessage } from "../../../../runtime/pure/read-message.ts";
 
 test("a message of many small parts is refused before it takes memory", () => {
   const emptyValues = Buffer.alloc(1_048_576, Buffer.from([0x0a, 0]));
-  expect(() => readMessage(ListValueSchema, emptyValues)).toThrow(/more than 16 MiB of memory/);
+  expect(() => readMessage(ListValueSchema, emptyValues)).toThrow(/values, but at most/);
   expect(readMessage(ListValueSchema, emptyValues.subarray(0, 20_000)).values).toHaveLength(10_000);
 });
 

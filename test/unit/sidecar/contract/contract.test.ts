@@ -43,7 +43,7 @@ describe("resolveContract", () => {
     const bomb = toBinary(FileDescriptorSetSchema, create(FileDescriptorSetSchema, { file }));
     expect(codeOf(bomb)).toMatch(/^DESCRIPTOR_SET_TOO_LARGE: .* longer than 512 characters/);
     const emptyFiles = Buffer.alloc(maxDescriptorSetBytes, Buffer.from([0x0a, 0]));
-    expect(codeOf(emptyFiles)).toMatch(/^DESCRIPTOR_SET_MALFORMED: .* than 32 MiB of memory/);
+    expect(codeOf(emptyFiles)).toMatch(/^DESCRIPTOR_SET_MALFORMED: .* values, but at most/);
   });
 
   test("refuses bytes that are no descriptor set", () => {

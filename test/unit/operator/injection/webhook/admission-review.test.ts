@@ -48,7 +48,7 @@ describe("a request", () => {
     const review = JSON.stringify(podReview({}, { spec: "PAD" }));
     const body = Buffer.from(review.replace('"PAD"', `[${"{},".repeat(1_300_000)}{}]`));
     const startedMs = performance.now();
-    const sentence = "it would take more than 32 MiB of memory";
+    const sentence: unknown = expect.stringMatching(/^it has \d+ values, but at most/);
     expect(readReview(body)).toEqual({ type: "malformed", sentence });
     // Parsing takes ten times as long, and 80 MB.
     expect(performance.now() - startedMs).toBeLessThan(100);
@@ -58,7 +58,7 @@ describe("a request", () => {
     const annotations = Object.fromEntries(Array.from({ length: 100_000 }, (_, at) => [at, ""]));
     expect(readReview(bytesOf(podReview({}, { metadata: { annotations } })))).toEqual({
       type: "malformed",
-      sentence: "it would take more than 32 MiB of memory",
+      sentence: expect.stringMatching(/^it has 100000 members in one object/),
     });
   });
 

@@ -220,7 +220,7 @@ describe("work messages by hand", () => {
     const startedBytes = process.memoryUsage().heapUsed;
     expect(decode(Buffer.concat([head, body]))).toEqual({
       ok: false,
-      reason: expect.stringContaining("would take more than 16 MiB of memory"),
+      reason: expect.stringContaining("values, but at most"),
     });
     expect(process.memoryUsage().heapUsed - startedBytes).toBeLessThan(50 * 1_048_576);
   });
