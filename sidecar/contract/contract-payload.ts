@@ -1,44 +1,32 @@
 /**
- * Payloads of one message type: JSON ↔ binary by the protobuf JSON mapping, and the check that
- * every payload passes before it is accepted. What was accepted can always be read as JSON later.
+ * Payloads of one message type: the check that each passes before it is accepted, and the
+ * conversion between JSON and protobuf by the protobuf JSON mapping.
+ *
+ * A payload is never decoded into objects. What objects take depends on the engine and on the shape
+ * of the data: an empty message of a type with 100 fields takes 3,000 times its two bytes, and the
+ * map `{"1000": 1}` takes 12 KB. No limit that a user can work out would keep a visitor's payload
+ * from ending the sidecar. So the value counter validates the bytes where they are, and both
+ * conversions write their output while they read their input. Memory follows the size in bytes, and
+ * time follows the number of values. Tests compare both conversions with those of protobuf-es.
+ *
+ * Every valid message within the limits is accepted as protobuf, and is passed on unchanged. Not
+ * every one has a JSON form: an `Any` may be of a type that the contract does not declare, and a
+ * Timestamp of the year 20,000. Such a payload is refused only where somebody asks for its JSON.
  * Source: protobuf.dev/programming-guides/json.
  */
-import {
-  type DescMessage,
-  fromBinary,
-  type JsonValue,
-  type MessageShape,
-  type Registry,
-  toBinary,
-} from "@bufbuild/protobuf";
+import { isUtf8 } from "node:buffer";
+import { hash } from "node:crypto";
+import type { DescMessage, Registry } from "@bufbuild/protobuf";
 import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";
-import { reflect, type ReflectMessage } from "@bufbuild/protobuf/reflect";
-import { reachableFrom } from "./contract-hash.ts";
-import { decodeJson } from "./decode-json.ts";
-import { parseExactJson } from "./exact-json.ts";
-import {
-  type DecodedBounds,
-  decodedExcess,
-  decodedJsonExcess,
-} from "../../runtime/pure/decoded-size.ts";
-import { jsonExcess, valueDeeperThan } from "../../runtime/pure/json-depth.ts";
-import { consumeToJson } from "./message-json.ts";
 import { errorText } from "../../runtime/error-text.ts";
-
-/** Levels of nesting that a JSON payload may have; the binary decoder has the same limit. */
-export const maxPayloadDepth = 100;
-
-/**
- * Levels of JSON that a binary payload may come to: two for each message that is in a list. An Any
- * could hold more, for the binary decoder does not look into it.
- */
-export const maxJsonDepth = 2 * maxPayloadDepth;
-
-/**
- * Memory that a decoded payload may take, by estimate. A sidecar's heap has about 290 MB, and
- * nothing else runs while a payload is checked: half a second at this size.
- */
-export const maxDecodedBytes = 64 * 1_048_576;
+import { jsonExcess } from "../../runtime/pure/value-count.ts";
+import { fieldOf, type WireLayout, WireLayouts } from "../../runtime/pure/wire-layout.ts";
+import { binaryToJson } from "./binary-to-json.ts";
+import { canonicalPayload } from "./canonical-payload.ts";
+import { reachableFrom } from "./contract-hash.ts";
+import { jsonToBinary } from "./json-to-binary.ts";
+import { type FoundField, PayloadReader, type Spans } from "./payload-reader.ts";
+import { errorAt, PayloadError, payloadLimits } from "./payload-rules.ts";
 
 /** Why a payload is refused: the answer INVALID_PAYLOAD is made of it. */
 export interface PayloadFailure {
@@ -58,17 +46,14 @@ export type PayloadResult<T> =
 /** Converts and checks the payloads of one message type. */
 export interface PayloadCodec {
   readonly typeName: string;
-  /** @param json UTF-8 text. @returns a checked binary payload. */
+  /** @param json UTF-8. @returns a checked binary payload. */
   encodeJsonText(json: Uint8Array): PayloadResult<Uint8Array>;
-  /**
-   * @param json a parsed JSON value, nested at most 100 levels; whole numbers may be bigints.
-   * @returns a checked binary payload.
-   */
-  encodeJson(json: unknown): PayloadResult<Uint8Array>;
-  /** @returns the JSON value of a binary payload. */
-  decodeToJson(binary: Uint8Array): PayloadResult<JsonValue>;
-  /** @returns undefined when the binary payload may be accepted. */
+  /** @returns the JSON of a binary payload, as UTF-8. */
+  decodeToJson(binary: Uint8Array): PayloadResult<Buffer>;
+  /** @returns undefined when the binary payload fits the type and the limits. */
   check(binary: Uint8Array): PayloadFailure | undefined;
+  /** @returns a digest that is the same for all encodings of one message. */
+  digest(binary: Uint8Array): string;
 }
 
 /**
@@ -79,166 +64,85 @@ export function createPayloadCodec(schema: DescMessage, registry: Registry): Pay
   return new SchemaCodec(schema, registry);
 }
 
-/** Nobody reads fields that the contract does not know. */
-const withoutUnknown = { readUnknownFields: false };
-
-const utf8 = new TextDecoder("utf-8", { fatal: true });
-
 class SchemaCodec implements PayloadCodec {
   readonly typeName: string;
-  readonly #schema: DescMessage;
-  readonly #registry: Registry;
-  readonly #bounds: DecodedBounds;
+  readonly #types: WireLayouts;
+  readonly #layout: WireLayout;
   readonly #hasRequired: boolean;
-  readonly #jsonCanFail: boolean;
-  readonly #hasAny: boolean;
 
   constructor(schema: DescMessage, registry: Registry) {
     this.typeName = schema.typeName;
-    this.#schema = schema;
-    this.#registry = registry;
-    this.#bounds = {
-      registry,
-      maxDepth: maxJsonDepth,
-      maxBytes: maxDecodedBytes,
-      becomesJson: true,
-    };
-    const messages = [...reachableFrom([schema]).messages.values()];
-    this.#hasRequired = messages.some((message) => message.fields.some(isRequired));
-    // Binary forms of the well-known types can hold what their JSON forms cannot (a Timestamp of
-    // the year 20,000, an Any of an unknown type); other messages always have a JSON form.
-    this.#jsonCanFail = messages.some((each) => each.typeName.startsWith("google.protobuf."));
-    this.#hasAny = messages.some((each) => each.typeName === "google.protobuf.Any");
+    this.#types = new WireLayouts(registry);
+    this.#layout = this.#types.of(schema);
+    const extended = [...registry].flatMap((it) => (it.kind === "extension" && it.message) || []);
+    this.#hasRequired = [...reachableFrom([schema, ...extended]).messages.values()].some(
+      ({ fields }) => fields.some((it) => it.presence === FeatureSet_FieldPresence.LEGACY_REQUIRED),
+    );
   }
 
   encodeJsonText(json: Uint8Array): PayloadResult<Uint8Array> {
-    const excess = jsonExcess(json, { maxDepth: maxPayloadDepth });
-    if (excess !== undefined) return this.#fail("", excess);
-    let parsed: unknown;
-    try {
-      parsed = parseExactJson(utf8.decode(json));
-    } catch (error) {
-      return this.#fail("", `is not valid JSON: ${messageOf(error)}`);
-    }
-    return this.encodeJson(parsed);
+    return this.#attempt(() => {
+      const excess = jsonExcess(json, payloadLimits);
+      if (excess !== undefined) throw new PayloadError(excess);
+      if (!isUtf8(json)) throw new PayloadError("is not valid JSON: it is not UTF-8");
+      const binary = jsonToBinary(json, this.#layout, this.#types);
+      this.#checked(binary);
+      return binary;
+    });
   }
 
-  encodeJson(json: unknown): PayloadResult<Uint8Array> {
-    const tooMuch = decodedJsonExcess(this.#schema, json, this.#bounds);
-    if (tooMuch !== undefined) return this.#fail("", tooMuch);
-    const options = { registry: this.#registry };
-    const decoded = decodeJson(this.#schema, json as JsonValue, options);
-    if (!decoded.ok) return this.#fail(decoded.failure.fieldPath, decoded.failure.rule);
-    const failure = this.#checkRules(decoded.value);
-    if (failure !== undefined) return { ok: false, failure };
-    try {
-      const value = toBinary(this.#schema, decoded.value);
-      const excess = decodedExcess(this.#schema, value, this.#bounds);
-      return excess === undefined ? { ok: true, value } : this.#fail("", excess);
-    } catch (error) {
-      return this.#fail("", messageOf(error));
-    }
-  }
-
-  decodeToJson(binary: Uint8Array): PayloadResult<JsonValue> {
-    const decoded = this.#decode(binary);
-    if (!decoded.ok) return decoded;
-    try {
-      const options = { registry: this.#registry };
-      return { ok: true, value: consumeToJson(this.#schema, decoded.value, options) };
-    } catch (error) {
-      return this.#fail("", `cannot be written as JSON: ${messageOf(error)}`);
-    }
+  decodeToJson(binary: Uint8Array): PayloadResult<Buffer> {
+    return this.#attempt(() => binaryToJson(this.#checked(binary), this.#layout));
   }
 
   check(binary: Uint8Array): PayloadFailure | undefined {
-    const decoded = this.#decode(binary);
-    return decoded.ok
-      ? (this.#checkRules(decoded.value) ?? this.#checkJsonForm(decoded.value))
-      : decoded.failure;
+    const checked = this.#attempt(() => this.#checked(binary));
+    return checked.ok ? undefined : checked.failure;
   }
 
-  #decode(binary: Uint8Array): PayloadResult<MessageShape<DescMessage>> {
-    const excess = decodedExcess(this.#schema, binary, this.#bounds);
-    if (excess !== undefined) return this.#fail("", excess);
+  digest(binary: Uint8Array): string {
+    const canonical = this.#attempt(() =>
+      canonicalPayload(new PayloadReader(binary, this.#layout, this.#types), this.#layout),
+    );
+    return hash("sha256", canonical.ok ? canonical.value : binary, "base64url");
+  }
+
+  #checked(binary: Uint8Array): PayloadReader {
+    const payload = new PayloadReader(binary, this.#layout, this.#types);
+    if (this.#hasRequired) checkRequired(payload, this.#layout, payload.whole);
+    return payload;
+  }
+
+  #attempt<T>(convert: () => T): PayloadResult<T> {
     try {
-      return { ok: true, value: fromBinary(this.#schema, binary, withoutUnknown) };
+      return { ok: true, value: convert() };
     } catch (error) {
-      return this.#fail("", `cannot be decoded: ${messageOf(error)}`);
+      const fieldPath = error instanceof PayloadError ? error.path.replace(/^\./, "") : "";
+      return { ok: false, failure: { typeName: this.typeName, fieldPath, rule: errorText(error) } };
     }
   }
+}
 
-  /** The rules that a decoded message must keep. Constraints of protovalidate belong here. */
-  #checkRules(message: MessageShape<DescMessage>): PayloadFailure | undefined {
-    if (!this.#hasRequired) return undefined;
-    const fieldPath = missingRequired(reflect(this.#schema, message), "");
-    return fieldPath === undefined
-      ? undefined
-      : { typeName: this.typeName, fieldPath, rule: "is required and missing" };
-  }
-
-  /** Consumes the message. What came from JSON has a JSON form and need not be asked. */
-  #checkJsonForm(message: MessageShape<DescMessage>): PayloadFailure | undefined {
-    if (!this.#jsonCanFail) return undefined;
+/** @throws {PayloadError} at the first required field that is missing, depth first. */
+function checkRequired(payload: PayloadReader, layout: WireLayout, spans: Spans): void {
+  const found = payload.fields(layout, spans);
+  const missing = layout.required.find((it) => !found.some(({ field }) => field === it));
+  if (missing) throw errorAt(new PayloadError("is required and missing"), missing.jsonName);
+  for (const each of found) {
     try {
-      const json = consumeToJson(this.#schema, message, { registry: this.#registry });
-      if (!this.#hasAny || !valueDeeperThan(json, maxJsonDepth)) return undefined;
-      return this.#fail("", `is nested deeper than ${String(maxJsonDepth)} levels of JSON`).failure;
+      checkRequiredIn(payload, each);
     } catch (error) {
-      return this.#fail("", `cannot be written as JSON: ${messageOf(error)}`).failure;
-    }
-  }
-
-  #fail(fieldPath: string, rule: string): { readonly ok: false; readonly failure: PayloadFailure } {
-    return { ok: false, failure: { typeName: this.typeName, fieldPath, rule } };
-  }
-}
-
-function isRequired(field: { readonly presence: FeatureSet_FieldPresence }): boolean {
-  return field.presence === FeatureSet_FieldPresence.LEGACY_REQUIRED;
-}
-
-/** @returns the path of the first required field that is not set, depth first. */
-function missingRequired(message: ReflectMessage, path: string): string | undefined {
-  for (const field of message.fields) {
-    const fieldPath = path === "" ? field.jsonName : `${path}.${field.jsonName}`;
-    if (!message.isSet(field)) {
-      if (isRequired(field)) return fieldPath;
-      continue;
-    }
-    const missing = missingInParts(partsOf(message, field), fieldPath);
-    if (missing !== undefined) return missing;
-  }
-  return undefined;
-}
-
-type Part = readonly [suffix: string, message: ReflectMessage];
-
-function* partsOf(
-  message: ReflectMessage,
-  field: ReflectMessage["fields"][number],
-): Iterable<Part> {
-  if (field.fieldKind === "message") {
-    yield ["", message.get(field)];
-  } else if (field.fieldKind === "list" && field.listKind === "message") {
-    for (const [index, item] of message.get(field).entries()) {
-      yield [`[${String(index)}]`, item as ReflectMessage];
-    }
-  } else if (field.fieldKind === "map" && field.mapKind === "message") {
-    for (const [key, item] of message.get(field)) {
-      yield [`[${JSON.stringify(String(key))}]`, item as ReflectMessage];
+      throw errorAt(error, each.field.jsonName);
     }
   }
 }
 
-function missingInParts(parts: Iterable<Part>, path: string): string | undefined {
-  for (const [suffix, part] of parts) {
-    const missing = missingRequired(part, `${path}${suffix}`);
-    if (missing !== undefined) return missing;
-  }
-  return undefined;
-}
-
-function messageOf(error: unknown): string {
-  return errorText(error);
+function checkRequiredIn(payload: PayloadReader, found: FoundField): void {
+  const { kind, message } = found.field;
+  const layout = kind === "map" && message ? fieldOf(message(), 2).message?.() : message?.();
+  if (layout === undefined) return;
+  const check = (spans: Spans): void => checkRequired(payload, layout, spans);
+  if (kind === "single") check(found.spans);
+  else if (kind === "list") payload.eachElement(found, check);
+  else payload.eachEntry(found, (_entry, _key, value) => check(value));
 }

@@ -26,7 +26,7 @@ export function invalidPayload(failure: PayloadFailure, at = ""): Refusal {
 }
 
 /** From there on a detail may quote the payload. */
-const quotation = /(expected [^,:]*|is not valid JSON|cannot be (?:decoded|written))[^]*|["'][^]*/;
+const quotation = /(expected [^,:]*)[^]*|["'][^]*/;
 
 /** A refused payload in words for people who may not see it: type, field and rule. */
 export function withoutQuotation({ detail }: Refusal): string {
@@ -47,9 +47,13 @@ function withinBound(payload: Uint8Array, at: string): Result<Uint8Array> {
   return { ok: false, refusal };
 }
 
-/** A parsed JSON value as a checked binary payload. `at` as in `invalidPayload`. */
-export function payloadOfJson(codec: PayloadCodec, json: unknown, at: string): Result<Uint8Array> {
-  const encoded = codec.encodeJson(json);
+/** JSON as a checked binary payload. `at` as in `invalidPayload`. */
+export function payloadOfJson(
+  codec: PayloadCodec,
+  json: Uint8Array,
+  at: string,
+): Result<Uint8Array> {
+  const encoded = codec.encodeJsonText(json);
   return encoded.ok
     ? withinBound(encoded.value, at)
     : { ok: false, refusal: invalidPayload(encoded.failure, at) };
@@ -72,12 +76,8 @@ export function payloadOfBytes(
       const failure = codec.check(bytes);
       return failure === undefined ? bounded : { ok: false, refusal: invalidPayload(failure) };
     }
-    case jsonMediaType: {
-      const encoded = codec.encodeJsonText(bytes);
-      return encoded.ok
-        ? withinBound(encoded.value, "")
-        : { ok: false, refusal: invalidPayload(encoded.failure) };
-    }
+    case jsonMediaType:
+      return payloadOfJson(codec, bytes, "");
     default:
       return { ok: false, refusal: unsupportedMediaType(contentType) };
   }

@@ -2,6 +2,7 @@
 import type { AppRoutes } from "../http/app-server.ts";
 import { batchRoute } from "../work/http/batch-route.ts";
 import { takeBytes, takeJson, takePayloads } from "../http/body-parsers.ts";
+import { parseBatchBody } from "../http/json-body.ts";
 import { capabilityRoutes } from "../work/http/capability-routes.ts";
 import { contractRoutes } from "../work/http/contract-routes.ts";
 import { discardItemsRoute, redriveItemsRoute } from "../work/http/dead-item-routes.ts";
@@ -26,7 +27,7 @@ export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
       completeRoute(payloads, context, presences);
     });
     await app.register(async (batches) => {
-      takeJson(batches, context);
+      takeJson(batches, context, parseBatchBody);
       batchRoute(batches, context);
     });
     await app.register(async (sessions) => {

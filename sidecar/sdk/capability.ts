@@ -56,8 +56,8 @@ export class Capability<Req extends Message, Res extends Message> {
     host: Host = thisProgram,
   ) {
     const { request, response } = options;
-    this.#request = messageCodec(request);
-    this.#response = messageCodec(response);
+    this.#request = messageCodec(request, [request, response]);
+    this.#response = messageCodec(response, [request, response]);
     this.#function = work;
     this.name = checkName(options.name ?? defaultName(request.typeName));
     this.#spec = {

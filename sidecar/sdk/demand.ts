@@ -91,8 +91,8 @@ export class Demand<Req extends Message, Res extends Message> {
    */
   constructor(options: DemandOptions<Req, Res>, host: Host = thisProgram) {
     const { request, response } = options;
-    this.#request = messageCodec(request);
-    this.#response = messageCodec(response);
+    this.#request = messageCodec(request, [request, response]);
+    this.#response = messageCodec(response, [request, response]);
     this.name = checkName(options.name ?? defaultName(request.typeName));
     this.#spec = {
       name: this.name,

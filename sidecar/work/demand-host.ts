@@ -2,7 +2,6 @@
  * One Demand of this node: its queue, driven by real time, its links, and the calls that wait for
  * its answers.
  */
-import { hash } from "node:crypto";
 import type { Result } from "../http/refusal.ts";
 import type {
   AddOptions,
@@ -92,7 +91,7 @@ export class DemandHost implements LinkOwner {
         // Asked each time, for a running demand may get another contract.
         results: { check: (result) => sentenceOf(this.#prepared.contract, result) },
         judgeContracts,
-        digestOf: (request) => hash("sha256", request, "base64url"),
+        digestOf: (request) => this.#prepared.contract.resolved.request.digest(request),
       },
     );
     this.outcomes = new OutcomeStreams({

@@ -17,7 +17,8 @@ import { closedObject, nameSchema } from "../../http/schemas.ts";
 import { itemStateSchema } from "./item-schemas.ts";
 
 interface BatchEntry {
-  readonly request: unknown;
+  /** Its JSON, as `parseBatchBody` leaves it. */
+  readonly request: Uint8Array;
   readonly options?: AddOptionsInput;
 }
 

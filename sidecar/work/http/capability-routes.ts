@@ -1,7 +1,7 @@
 /** What a provider calls to get items: capabilities, pull, presence. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
-import type { ResolvedContract } from "../../contract/contract.ts";
+import type { PayloadFailure, ResolvedContract } from "../../contract/contract.ts";
 import { waitOf } from "./add-options.ts";
 import { type StreamingContext, type WorkContext, contractOf } from "./work-context.ts";
 import { clientGone, UnreadAnswers } from "../../http/client-gone.ts";
@@ -10,7 +10,7 @@ import { jsonBytes } from "../../http/json-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { pageOf, type PageQuery } from "../../http/page.ts";
 import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
-import { invalidPayload, turnAfter } from "../../http/payload.ts";
+import { invalidPayload, turnAfter, withoutQuotation } from "../../http/payload.ts";
 import type { PulledItem } from "../work-service.ts";
 import type { PresenceBook } from "./presence-book.ts";
 import { sendProblem } from "../../http/problem.ts";
@@ -250,15 +250,13 @@ async function sendPulled(
 ): Promise<FastifyReply> {
   const protobufType = preferredProtobufType(request);
   if (protobufType === undefined) {
-    // As texts, which take a tenth of the memory of values.
     const texts: Buffer[] = [];
     for (const item of items) {
       if (texts.reduce((sum, { length }) => sum + length, 0) > apiLimits.pullJsonLength) {
         release(context, presences, item.lease, "the answer of the pull had no room for it");
         continue;
       }
-      const { length } = item.request;
-      texts.push(...pulledJson(context, contract, item).map((json) => jsonBytes(json, length)));
+      texts.push(...pulledJson(context, contract, item).map((json) => jsonBytes(json)));
       await turnAfter(item.request);
     }
     const listed = texts.flatMap((text) => [comma, text]).slice(1);
@@ -267,6 +265,11 @@ async function sendPulled(
   }
   const [item] = items;
   if (item === undefined) return reply.code(204).send();
+  const failure = contract.request.check(item.request);
+  if (failure !== undefined) {
+    rejectPayload(context, item, failure);
+    return reply.code(204).send();
+  }
   const { deadlineMs, traceparent } = item;
   return reply
     .headers({
@@ -281,16 +284,22 @@ async function sendPulled(
     .send(item.request);
 }
 
+/** Rejects an item that was accepted under an earlier contract, or that has no JSON form. */
+function rejectPayload(context: WorkContext, item: PulledItem, failure: PayloadFailure): void {
+  const refusal = invalidPayload(failure);
+  const message = withoutQuotation(refusal);
+  const error = { code: refusal.code, message, retryable: false, details: "" };
+  void context.node.work.settle(item.lease, { verb: "reject", error }).catch((err: unknown) => {
+    context.logger.error({ ticket: item.ticket, err }, "an item could not be rejected");
+  });
+}
+
 /** An item as JSON; none when its payload has no JSON form: it is rejected, nobody can do it. */
 function pulledJson(context: WorkContext, contract: ResolvedContract, item: PulledItem): object[] {
   const decoded = contract.request.decodeToJson(item.request);
   const { ticket, lease, attempt, deadlineMs, traceparent } = item;
   if (!decoded.ok) {
-    const { code, detail } = invalidPayload(decoded.failure);
-    const error = { code, message: detail, retryable: false, details: "" };
-    void context.node.work.settle(lease, { verb: "reject", error }).catch((err: unknown) => {
-      context.logger.error({ ticket, err }, "an item could not be rejected");
-    });
+    rejectPayload(context, item, decoded.failure);
     return [];
   }
   return [

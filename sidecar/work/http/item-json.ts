@@ -1,7 +1,7 @@
 /** Items and outcomes as JSON: results by the contract of their demand. */
-import { jsonExcess } from "../../../runtime/pure/json-depth.ts";
+import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { jsonBytes } from "../../http/json-bytes.ts";
-import { parsePrintableJson } from "../../contract/exact-json.ts";
+import { exactJsonText, parseExactJson } from "../../contract/exact-json.ts";
 import type {
   ApplicationErrorView,
   DeadLetterView,
@@ -35,7 +35,7 @@ export interface ItemJson {
   /** Of a dead item: the path whose `POST` starts its next run. */
   readonly redrive?: string;
   /** Of a dead item that was read by its ticket, as the two below. */
-  readonly request?: unknown;
+  readonly request?: Uint8Array;
   /** Base64, when the contract is no longer configured or the JSON would be too long. */
   readonly requestProtobuf?: string;
   readonly errors?: DeadLetterView["errors"];
@@ -44,8 +44,8 @@ export interface ItemJson {
 /** What a run came to: `result`, `error` or `system` is there. */
 export interface OutcomeJson {
   readonly run: number;
-  /** The response message by the protobuf JSON mapping. */
-  readonly result?: unknown;
+  /** The response message by the protobuf JSON mapping, as UTF-8. */
+  readonly result?: Uint8Array;
   /** The same of the result. */
   readonly resultProtobuf?: string;
   readonly error?: ApplicationErrorJson;
@@ -72,14 +72,9 @@ export function itemJsonText(item: ItemView, contracts: Contracts): Buffer {
 }
 
 function newText(item: ItemView, contracts: Contracts): Buffer {
-  const text = jsonBytes(itemJson(item, contracts), payloadBytesOf(item));
+  const text = jsonBytes(itemJson(item, contracts));
   if (text.length <= longestText) return text;
-  return jsonBytes(itemJson(item, { contractOf: () => undefined }), payloadBytesOf(item));
-}
-
-function payloadBytesOf({ outcome, deadLetter }: ItemView): number {
-  const resultBytes = outcome?.kind === "result" ? outcome.result.length : 0;
-  return resultBytes + (deadLetter?.request.length ?? 0);
+  return jsonBytes(itemJson(item, { contractOf: () => undefined }));
 }
 
 /** @returns the JSON form. Cost: decodes the result, or a dead item's request. */
@@ -143,13 +138,13 @@ function applicationErrorJson(error: ApplicationErrorView): ApplicationErrorJson
 }
 
 /** Levels of nesting that `JSON.stringify` writes without running out of stack. */
-const maxDetailsDepth = 100;
+const detailsLimits = { maxDepth: 100, maxValues: Infinity };
 
 /** Details come from another program: what is no JSON, or too deep, is shown as the text it is. */
 function parsedOrText(details: string): unknown {
-  if (jsonExcess(Buffer.from(details), { maxDepth: maxDetailsDepth }) !== undefined) return details;
+  if (jsonExcess(Buffer.from(details), detailsLimits) !== undefined) return details;
   try {
-    return parsePrintableJson(details);
+    return Buffer.from(exactJsonText(parseExactJson(details)));
   } catch {
     return details;
   }

@@ -13,7 +13,6 @@ import {
 import type { PayloadCodec } from "../../contract/contract.ts";
 import type { ApiMetrics } from "../../http/metrics.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
-import { jsonBytes } from "../../http/json-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { jsonMediaType } from "../../http/media-type.ts";
 import { invalidPayload, turnAfter, withoutQuotation } from "../../http/payload.ts";
@@ -314,7 +313,7 @@ export class PushDelivery {
       const { code } = refusal;
       return { verb: "reject", error: { code, message, retryable: false, details: "" } };
     }
-    const answering = this.#post(item, jsonBytes(body.value, item.request.length), use);
+    const answering = this.#post(item, body.value, use);
     return this.#judge(item.ticket, answering, response);
   }
 

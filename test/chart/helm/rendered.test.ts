@@ -237,7 +237,7 @@ test("the contract of helm test resolves, and its messages are what the test sen
   const result = resolveContract(names, Buffer.from(schema.descriptorSet, "base64"));
   if (!result.ok) throw new Error(result.failure.message);
   for (const message of [result.contract.request, result.contract.response]) {
-    expect(message.encodeJson({ text: "item" })).toMatchObject({ ok: true });
+    expect(message.encodeJsonText(Buffer.from('{"text":"item"}'))).toMatchObject({ ok: true });
   }
   const capability = await object("plain", "Capability spillway-helm-test/spillway-helm-test");
   expect(capability.spec.contract).toEqual(spec.contract);

@@ -1,227 +1,358 @@
-import { create, toBinary } from "@bufbuild/protobuf";
+/** The codec of payloads, held equal to protobuf-es wherever that has an answer. */
+import {
+  createFileRegistry,
+  type DescField,
+  type DescMessage,
+  fromBinary,
+  fromJson,
+  type JsonValue,
+  ScalarType,
+  toBinary,
+  toJson,
+} from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
-import { anyPack, AnySchema, FieldMaskSchema, TimestampSchema } from "@bufbuild/protobuf/wkt";
+import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import fc from "fast-check";
-import { beforeAll, describe, expect, test } from "vitest";
-import { type PayloadCodec } from "../../../../sidecar/contract/contract-payload.ts";
-import { resolveContract } from "../../../../sidecar/contract/contract.ts";
+import { describe, expect, test } from "vitest";
+import {
+  createPayloadCodec,
+  type PayloadCodec,
+} from "../../../../sidecar/contract/contract-payload.ts";
 import { compileProto } from "../../../support/compile-proto.ts";
 
-const proto3 = `syntax = "proto3";
-package t;
-import "google/protobuf/any.proto";
-import "google/protobuf/timestamp.proto";
-import "google/protobuf/wrappers.proto";
+const keys =
+  "string bool int32 uint32 sint32 fixed32 sfixed32 int64 uint64 sint64 fixed64 sfixed64";
+const wellKnown =
+  "Any Timestamp Duration FieldMask Struct Value ListValue Empty BytesValue Int64Value";
+const types = [
+  ...`${keys} bytes double float Colour All`.split(" "),
+  ...`${wellKnown} NullValue`.split(" ").map((name) => `google.protobuf.${name}`),
+];
+const imports = "any timestamp duration field_mask struct empty wrappers".split(" ");
+const fieldsOf = (prefix: (type: string) => string, name: string, first: number, of = types) =>
+  of.map((type, at) => `${prefix(type)} ${name}_${at} = ${first + at};`).join(" ");
+
+const proto3 = `syntax = "proto3"; package t;
+${imports.map((name) => `import "google/protobuf/${name}.proto";`).join(" ")}
+enum Colour { NONE = 0; RED = 1; BELOW = -1; }
+message All {
+  ${fieldsOf((type) => `repeated ${type}`, "list", 100)}
+  ${fieldsOf((type) => type, "one", 1)}
+  ${fieldsOf((type) => `optional ${type}`, "maybe", 200)}
+  ${fieldsOf((type) => `map<string, ${type}>`, "map", 300)}
+  ${fieldsOf((type) => `map<${type}, string>`, "by", 400, keys.split(" "))}
+  oneof either { ${fieldsOf((type) => type, "case", 500)} }
+}
 message Plain {
   string name = 1; repeated Plain children = 2; map<string, Plain> by_key = 3; int64 big = 4;
-  bytes blob = 5; int32 width = 6;
-}
-message Wrapped { google.protobuf.Timestamp at = 1; google.protobuf.Any any = 2; }
-message Wide {
-  int64 one = 1; repeated uint64 list = 2; map<int64, string> by_key = 3; map<string, sint64> map = 4;
-  google.protobuf.Int64Value value = 5;
-}
-`;
-const proto2 = `syntax = "proto2";
-package old;
+  bytes blob = 5; int32 width = 6; google.protobuf.Any any = 7; google.protobuf.Timestamp at = 8;
+  google.protobuf.Value free = 9; double size = 10; repeated int32 numbers = 11; Colour colour = 12;
+  oneof side { string left = 13; string right = 14; } float ratio = 15; uint64 count = 16;
+}`;
+const proto2 = `syntax = "proto2"; package old;
+enum Closed { FIRST = 1; SECOND = 2; }
 message Old {
   required int32 id = 1; optional Old child = 2; repeated Old list = 3; map<string, Old> map = 4; }
-`;
+message Open {
+  optional string text = 1; repeated int32 numbers = 2; optional Closed closed = 3;
+  repeated group Part = 4 { optional int32 width = 1; optional Open open = 2; }
+  optional Open child = 5; extensions 100 to 199; }
+extend Open { optional bytes blob = 100; repeated sint64 wide = 101; optional Open more = 102; }`;
 
-let plain: PayloadCodec;
-let wrapped: PayloadCodec;
-let old: PayloadCodec;
+const registry = createFileRegistry(
+  fromBinary(FileDescriptorSetSchema, compileProto({ "t.proto": proto3, "old.proto": proto2 })),
+);
+const typeOf = (name: string) => registry.getMessage(name) as DescMessage;
+const codecOf = (name: string) => createPayloadCodec(typeOf(name), registry);
+const [plain, old] = [codecOf("t.Plain"), codecOf("old.Old")];
 
-function codecOf(set: Uint8Array, typeName: string): PayloadCodec {
-  const result = resolveContract({ request: typeName, response: typeName }, set);
-  if (!result.ok) throw new Error(result.failure.message);
-  return result.contract.request;
-}
-
-beforeAll(() => {
-  const set = compileProto({ "t.proto": proto3, "old.proto": proto2 });
-  plain = codecOf(set, "t.Plain");
-  wrapped = codecOf(set, "t.Wrapped");
-  old = codecOf(set, "old.Old");
-});
-
-const text = (json: string): Uint8Array => new TextEncoder().encode(json);
+const encode = (codec: PayloadCodec, json: unknown) =>
+  codec.encodeJsonText(Buffer.from(typeof json === "string" ? json : JSON.stringify(json)));
 
 function binaryOf(codec: PayloadCodec, json: unknown): Uint8Array {
-  const result = codec.encodeJson(json);
+  const result = encode(codec, json);
   if (!result.ok) throw new Error(JSON.stringify(result.failure));
   return result.value;
 }
 
-describe("JSON and binary", () => {
-  test("JSON comes back as it was, 64-bit numbers as strings", () => {
-    const json = { name: "a", big: "9007199254740993", children: [{ name: "b" }], blob: "AAE=" };
-    expect(plain.decodeToJson(binaryOf(plain, json))).toEqual({ ok: true, value: json });
-  });
+function jsonOf(codec: PayloadCodec, binary: Uint8Array): unknown {
+  const result = codec.decodeToJson(binary);
+  if (!result.ok) throw new Error(JSON.stringify(result.failure));
+  return JSON.parse(result.value.toString());
+}
 
-  test("an Any of a type of the same descriptor set is resolved", () => {
-    const json = { any: { "@type": "type.googleapis.com/t.Plain", name: "inside" } };
-    expect(wrapped.decodeToJson(binaryOf(wrapped, json))).toEqual({ ok: true, value: json });
-  });
+const field = (number: number, ...parts: Uint8Array[]) =>
+  new BinaryWriter().tag(number, WireType.LengthDelimited).bytes(Buffer.concat(parts)).finish();
+const anyOf = (name: string, value: Uint8Array) =>
+  field(7, field(1, Buffer.from(`x/${name}`)), field(2, value));
 
-  test("every JSON value is either taken or refused with a rule, never thrown at", () => {
-    fc.assert(
-      fc.property(fc.jsonValue({ maxDepth: 6 }), (json) => {
-        for (const codec of [plain, wrapped, old]) {
-          const result = codec.encodeJson(json);
-          if (result.ok) expect(codec.check(result.value)).toBeUndefined();
-          else expect(result.failure.rule).not.toBe("");
-        }
-      }),
+const string = fc.oneof(fc.string({ unit: "binary" }), fc.string({ size: "large" }));
+
+function scalarJson(type: ScalarType): fc.Arbitrary<unknown> {
+  const name = ScalarType[type];
+  if (name === "STRING") return string;
+  if (name === "BOOL") return fc.boolean();
+  if (name === "BYTES") return fc.uint8Array().map((it) => Buffer.from(it).toString("base64"));
+  if (name === "DOUBLE" || name === "FLOAT") {
+    return fc.float().map((it) => (Number.isFinite(it) ? it + 0 : String(it)));
+  }
+  const bits = BigInt(name.slice(-2));
+  const min = /^[UF]/.test(name) ? 0n : -(2n ** (bits - 1n));
+  const number = fc.oneof(fc.constant(0n), fc.bigInt(min, min + 2n ** bits - 1n));
+  return number.map((it) => (bits === 32n ? Number(it) : String(it)));
+}
+
+const free = fc.jsonValue({ maxDepth: 2 }).map((it): unknown => JSON.parse(JSON.stringify(it)));
+const wellKnownJson: Record<string, fc.Arbitrary<unknown>> = {
+  Timestamp: fc.constantFrom("1970-01-01T00:00:00Z", "2026-12-01T10:00:00.25+01:00"),
+  Duration: fc.constantFrom("0s", "-0.5s", "86400.000000001s"),
+  FieldMask: fc.constantFrom("", "a", "userName,photo.largeSize"),
+  Struct: fc.dictionary(string, free, { maxKeys: 2 }),
+  Value: free,
+  ListValue: fc.array(free, { maxLength: 2 }),
+  Empty: fc.constant({}),
+  BytesValue: scalarJson(ScalarType.BYTES),
+  Int64Value: scalarJson(ScalarType.INT64),
+};
+
+const made = new Map<string, fc.Arbitrary<unknown>>();
+
+/** Any valid JSON of a type. */
+function messageJson(schema: DescMessage, depth: number): fc.Arbitrary<unknown> {
+  const key = `${schema.typeName} ${depth}`;
+  const json = made.get(key) ?? wellKnownJson[schema.name] ?? newMessageJson(schema, depth);
+  made.set(key, json);
+  return json;
+}
+
+function newMessageJson(schema: DescMessage, depth: number): fc.Arbitrary<unknown> {
+  if (depth === 0) return fc.constant({});
+  if (schema.name === "Any") {
+    const names = ["t.All", "old.Open", "google.protobuf.Struct", "google.protobuf.Any"];
+    const packed = names.map((name) =>
+      messageJson(typeOf(name), depth - 1).map((value) => ({
+        ...(name.startsWith("google") ? { value } : (value as object)),
+        "@type": `type.googleapis.com/${name}`,
+      })),
     );
+    return fc.oneof(...packed);
+  }
+  const extensions = [...registry].filter(
+    (it) => it.kind === "extension" && it.extendee === schema,
+  );
+  const members = [...schema.fields, ...(extensions as unknown as DescField[])].map((it) =>
+    fieldJson(it, depth - 1).map((value) => ({ of: it, value })),
+  );
+  const selector = ({ of }: { of: DescField }) => of.oneof ?? of;
+  return fc
+    .uniqueArray(fc.oneof(...members), { selector, maxLength: 8 })
+    .map((all) => Object.fromEntries(all.map(({ of, value }) => [of.jsonName, value])));
+}
+
+function fieldJson(of: DescField, depth: number): fc.Arbitrary<unknown> {
+  const names = of.enum?.values.map(({ name }) => (name === "NULL_VALUE" ? null : name));
+  const one = of.message
+    ? messageJson(of.message, depth)
+    : names
+      ? fc.constantFrom(...names)
+      : scalarJson(of.scalar as ScalarType);
+  if (of.fieldKind === "list") return fc.array(one, { maxLength: 3 });
+  if (of.fieldKind !== "map") return one;
+  return fc.dictionary(scalarJson(of.mapKey).map(String), one, { maxKeys: 3 });
+}
+
+describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
+  const [schema, codec] = [typeOf(name), codecOf(name)];
+  const messages = messageJson(schema, 3) as fc.Arbitrary<JsonValue>;
+  const theirBinary = (json: JsonValue) => toBinary(schema, fromJson(schema, json, { registry }));
+  const theirJson = (binary: Uint8Array) =>
+    toJson(schema, fromBinary(schema, binary), { registry });
+  const runs = { numRuns: 500 };
+
+  test("is converted as protobuf-es converts it, with its extensions and each Any", () => {
+    const property = fc.property(messages, fc.nat(1), (json, indent) => {
+      const ours = binaryOf(codec, JSON.stringify(json, undefined, indent));
+      const theirs = theirBinary(json);
+      expect(theirJson(ours)).toEqual(theirJson(theirs));
+      expect(jsonOf(codec, theirs)).toEqual(theirJson(theirs));
+      expect(codec.digest(ours)).toBe(codec.digest(theirs));
+    });
+    fc.assert(property, runs);
   });
 
-  test("what is accepted as binary always has a JSON form", () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
-        for (const codec of [plain, wrapped, old]) {
-          if (codec.check(bytes) === undefined) expect(codec.decodeToJson(bytes).ok).toBe(true);
-        }
-      }),
-      { numRuns: 2_000 },
-    );
+  test("may be concatenated with another, and the two read as one", () => {
+    const property = fc.property(messages, messages, (first, second) => {
+      const binary = Buffer.concat([first, second, first].map(theirBinary));
+      expect(codec.check(binary)).toBeUndefined();
+      expect(jsonOf(codec, binary)).toEqual(theirJson(binary));
+      expect(codec.digest(binary)).toBe(codec.digest(toBinary(schema, fromBinary(schema, binary))));
+    });
+    fc.assert(property, runs);
+  });
+
+  test("has the digest of another only if it is the same", () => {
+    const property = fc.property(messages, messages, (first, second) => {
+      const [a, b] = [binaryOf(codec, first), binaryOf(codec, second)];
+      if (codec.digest(a) === codec.digest(b)) expect(theirJson(a)).toEqual(theirJson(b));
+    });
+    fc.assert(property);
+  });
+
+  test("with one byte changed is refused, or is what protobuf-es reads", () => {
+    const changed = (bytes: Uint8Array, at: number, byte: number) =>
+      bytes.map((it, index) => (index === at % bytes.length ? byte : it));
+    const property = fc.property(messages, fc.nat(), fc.nat(127), (json, at, byte) => {
+      const binary = changed(theirBinary(json), at, byte);
+      if (codec.decodeToJson(binary).ok) expect(jsonOf(codec, binary)).toEqual(theirJson(binary));
+      const text = Buffer.from(changed(Buffer.from(JSON.stringify(json)), at, byte));
+      const encoded = codec.encodeJsonText(text);
+      if (encoded.ok) expect(() => JSON.parse(text.toString())).not.toThrow();
+    });
+    fc.assert(property, runs);
   });
 });
 
-describe("a refusal names type, field and rule", () => {
-  test("of JSON", () => {
-    expect(plain.encodeJson({ children: [{}, { width: "wide" }] })).toMatchObject({
-      ok: false,
-      failure: { typeName: "t.Plain", fieldPath: "children[1].width" },
-    });
-    expect(plain.encodeJson({ colour: 1 })).toMatchObject({
-      failure: { fieldPath: "colour", rule: expect.stringContaining("t.Plain") },
-    });
-    expect(plain.encodeJsonText(text("{"))).toMatchObject({
-      failure: { fieldPath: "", rule: expect.stringMatching(/^is not valid JSON/) },
-    });
-    expect(plain.encodeJsonText(new Uint8Array([0x22, 0xff, 0x22]))).toMatchObject({ ok: false });
-    expect(plain.encodeJson(undefined).ok).toBe(false);
+describe("JSON", () => {
+  const id = "1234567890123456789";
+
+  test.each<[string, unknown]>([
+    [`{"big":${id},"count":18446744073709551615}`, { big: id, count: "18446744073709551615" }],
+    [`{"size":${id},"free":[${id}]}`, { size: Number(id), free: [Number(id)] }],
+    [
+      '{"width":"7","big":1e3,"size":"-0","colour":9}',
+      { width: 7, big: "1000", size: -0, colour: 9 },
+    ],
+    ['\ufeff { "by_key" : { "a" : {}, "a": {"width":1.0} } }\n', { byKey: { a: { width: 1 } } }],
+    ['{"name":null,"children":null,"left":null,"right":"","free":null}', { right: "", free: null }],
+    ['{"blob":"-_8","n\\u0061me":"\\ud83d\\ude00\\n"}', { blob: "+/8=", name: "😀\n" }],
+    ['{"blob":"AAEC\\nAw==\\n","any":{}}', { blob: "AAECAw==", any: {} }],
+  ])("%s is accepted", (json, expected) => {
+    expect(jsonOf(plain, binaryOf(plain, json))).toEqual(expected);
   });
 
-  test("of binary", () => {
-    expect(plain.check(new Uint8Array([0x0a, 0x05, 0x61]))).toMatchObject({
-      typeName: "t.Plain",
-      rule: expect.stringMatching(/^cannot be decoded/),
-    });
-    expect(plain.check(new Uint8Array())).toBeUndefined();
+  test.each([
+    ['{"children":[{},{"width":"wide"}]}', "children[1].width", /int32.*"wide"/],
+    ['{"byKey":{"a b":{"shade":1}}}', 'byKey["a b"].shade', /t.Plain has no such field/],
+    ['{"width":2147483648}', "width", /int32/],
+    ['{"width":1.5}', "width", /int32/],
+    ['{"width":""}', "width", /int32/],
+    ['{"big":9223372036854775808}', "big", /int64/],
+    ['{"count":-1}', "count", /uint64/],
+    ['{"ratio":1e39}', "ratio", /float/],
+    ['{"name":7}', "name", /string/],
+    ['{"name":"\\ud83d"}', "name", /surrogate/],
+    ['{"blob":"A"}', "blob", /base64/],
+    ['{"blob":"A*AA"}', "blob", /base64/],
+    ['{"colour":"GREEN"}', "colour", /t.Colour/],
+    ['{"numbers":[1,null]}', "numbers[1]", /null/],
+    ['{"at":"today"}', "at", /Timestamp/],
+    ['{"byKey":{},"by_key":{}}', "by_key", /twice/],
+    ['{"left":"","right":""}', "right", /oneof/],
+    ['{"any":{"name":"a"}}', "any", /@type/],
+    ['{"any":{"@type":"x/other.Event"}}', "any", /other\.Event/],
+    ["[]", "", /object/],
+    ["", "", /^is not valid JSON/],
+    ["{} {}", "", /^is not valid JSON/],
+    ['{"width":01}', "width", /^is not valid JSON/],
+  ])("%s is refused with its field and the rule", (json, fieldPath, rule) => {
+    const failure = { typeName: "t.Plain", fieldPath, rule: expect.stringMatching(rule) };
+    expect(encode(plain, json)).toEqual({ ok: false, failure });
   });
 
-  test("of a missing required part, wherever it is", () => {
-    expect(old.encodeJson({})).toMatchObject({
-      failure: { fieldPath: "id", rule: expect.stringContaining("required") },
-    });
-    expect(old.encodeJson({ id: 1, child: {} })).toMatchObject({
-      failure: { fieldPath: "child.id" },
-    });
-    expect(old.encodeJson({ id: 1, list: [{ id: 2 }, {}] })).toMatchObject({
-      failure: { fieldPath: "list[1].id" },
-    });
-    expect(old.encodeJson({ id: 1, map: { "a b": {} } })).toMatchObject({
-      failure: { fieldPath: 'map["a b"].id' },
-    });
-    expect(old.check(new Uint8Array())).toMatchObject({ fieldPath: "id" });
-    expect(old.check(binaryOf(old, { id: 1, child: { id: 2 } }))).toBeUndefined();
+  test("that is not UTF-8 is refused", () => {
+    expect(plain.encodeJsonText(Buffer.from('{"name":"\xff"}', "latin1")).ok).toBe(false);
   });
 
-  test("of a binary value that JSON cannot say", () => {
-    // A Timestamp far beyond the year 9999.
-    const seconds = [0x0a, 0x0a, 0x08, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f];
-    expect(wrapped.check(new Uint8Array([...seconds, 0x00]))).toBeDefined();
-    const unknownAny = [0x12, 0x05, 0x0a, 0x03, 0x2f, 0x6e, 0x6f];
-    expect(wrapped.check(new Uint8Array(unknownAny))).toMatchObject({
-      rule: expect.stringMatching(/^cannot be written as JSON/),
-    });
+  test("with a number of millions of digits is refused: to convert it would take minutes", () => {
+    const refused = encode(plain, { big: "7".repeat(10_000_000) });
+    expect(JSON.stringify(refused)).toMatch(/^\{"ok":false.{1,400}$/);
   });
 });
 
-describe("depth", () => {
-  test("a JSON text nested beyond the bound is refused before anything recursive sees it", () => {
-    const deep = '{"children":['.repeat(200_000);
-    expect(plain.encodeJsonText(text(deep))).toMatchObject({
-      failure: { rule: expect.stringContaining("100 levels") },
-    });
+test("a missing required field is named, wherever it is", () => {
+  const pathOf = (json: object) => {
+    const result = encode(old, json);
+    return result.ok ? undefined : result.failure.fieldPath;
+  };
+  expect(pathOf({})).toBe("id");
+  expect(pathOf({ id: 1, child: {} })).toBe("child.id");
+  expect(pathOf({ id: 1, list: [{ id: 2 }, {}] })).toBe("list[1].id");
+  expect(pathOf({ id: 1, map: { "a b": {} } })).toBe('map["a b"].id');
+  expect(old.check(new Uint8Array())).toMatchObject({ fieldPath: "id" });
+  const inLaterPart = Buffer.concat([field(2), binaryOf(old, { id: 1, child: { id: 2 } })]);
+  expect(old.check(inLaterPart)).toBeUndefined();
+});
+
+test.each([
+  ["an Any of another type", anyOf("other.Event", Uint8Array.of(1)), "any", /other\.Event/],
+  ["an Any with other bytes", anyOf("t.Plain", Uint8Array.of(8, 1)), "any", /another type/],
+  ["the year 20,000", field(8, Uint8Array.of(8, 255, 255, 255, 255, 255, 127)), "at", /9999/],
+  ["a Value without a kind", field(9), "free", /kind/],
+])("%s is accepted as bytes, and refused only as JSON", (_what, binary, fieldPath, rule) => {
+  expect(plain.check(binary)).toBeUndefined();
+  expect(plain.digest(binary)).not.toBe(plain.digest(new Uint8Array()));
+  const failure = { fieldPath, rule: expect.stringMatching(rule) };
+  expect(plain.decodeToJson(binary)).toMatchObject({ failure });
+});
+
+test.each([0, 10, 10_000])(
+  "a payload of an earlier contract with %d bytes is no garbage",
+  (size) => {
+    // `width` was a string.
+    const binary = field(6, Buffer.alloc(size, Buffer.from([0x20, 1])));
+    const failure = { rule: expect.stringContaining("t.Plain.width has another type") };
+    expect(plain.check(binary)).toMatchObject(failure);
+    expect(plain.decodeToJson(binary)).toMatchObject({ failure });
+  },
+);
+
+test("a string that is not UTF-8 is not delivered with other characters", () => {
+  const binary = field(1, Uint8Array.of(0xfc));
+  expect(plain.check(binary)?.rule).toMatch("UTF-8");
+  expect(codecOf("old.Open").check(binary)).toBeUndefined();
+  expect(codecOf("old.Open").decodeToJson(binary).ok).toBe(false);
+});
+
+test("the digest does not depend on the order of a map, also in an Any, but on unknown fields", () => {
+  const digestOf = (byKey: object, ...more: Uint8Array[]) => {
+    const any = { "@type": "x/t.Plain", byKey, free: byKey };
+    return plain.digest(Buffer.concat([binaryOf(plain, { byKey, any }), ...more]));
+  };
+  const first = digestOf({ a: { width: 1 }, b: {} });
+  expect(digestOf({ b: {}, a: { width: 1 } })).toBe(first);
+  expect(digestOf({ b: { width: 1 }, a: {} })).not.toBe(first);
+  expect(digestOf({ a: { width: 1 }, b: {} }, field(99))).not.toBe(first);
+});
+
+describe("limits", () => {
+  const tooDeep = { rule: "is nested deeper than 100 levels" };
+
+  test("what is accepted at the greatest depth can be read again", () => {
+    const nested = (levels: number) =>
+      `{"free":${'{"a":'.repeat(levels)}1${"}".repeat(levels + 1)}`;
+    expect(jsonOf(plain, binaryOf(plain, nested(99)))).toEqual(JSON.parse(nested(99)));
+    expect(encode(plain, nested(100))).toMatchObject({ failure: tooDeep });
+    expect(encode(plain, '{"children":['.repeat(200_000))).toMatchObject({ failure: tooDeep });
   });
 
-  test("a binary payload nested beyond the decoder's bound is refused", () => {
-    let bytes: number[] = [];
-    for (let level = 0; level < 110; level++) {
-      const length =
-        bytes.length < 128 ? [bytes.length] : [(bytes.length & 127) | 128, bytes.length >> 7];
-      bytes = [0x12, ...length, ...bytes];
+  test("messages in each other without end are refused, also through an Any", () => {
+    let [direct, packed] = [new Uint8Array(), new Uint8Array()];
+    for (let level = 0; level < 500; level++) {
+      [direct, packed] = [field(2, direct), anyOf("t.Plain", packed)];
     }
-    expect(plain.check(new Uint8Array(bytes))?.rule).toMatch(/recursion/);
+    expect(plain.check(direct)).toMatchObject(tooDeep);
+    expect(plain.decodeToJson(packed)).toMatchObject({ failure: tooDeep });
   });
 
-  test("a binary payload that is deep only inside of an Any is refused", () => {
-    const anything = codecOf(compileProto({ "t.proto": proto3 }), AnySchema.typeName);
-    const packed = (levels: number): Uint8Array => {
-      let any = anyPack(TimestampSchema, create(TimestampSchema));
-      for (let level = 1; level < levels; level++) any = anyPack(AnySchema, any);
-      return toBinary(AnySchema, any);
-    };
-    expect(anything.check(packed(200))).toBeUndefined();
-    expect(anything.check(packed(201))?.rule).toBe("is nested deeper than 200 levels of JSON");
+  test("the values in every Any count together when the payload is read as JSON", () => {
+    const half = field(2, anyOf("t.Plain", field(11, Buffer.alloc(1_000_000, 1))));
+    const rule = expect.stringMatching(/has 20000\d\d values, but at most 2000000/);
+    expect(plain.decodeToJson(Buffer.concat([half, half]))).toMatchObject({ failure: { rule } });
   });
-});
 
-test("a number of 64 bits is a text of 100 characters at most: millions would take minutes", () => {
-  const wide = codecOf(compileProto({ "t.proto": proto3 }), "t.Wide");
-  const whole = (text: string): object[] => [
-    { one: text },
-    { list: ["1", text] },
-    { byKey: { [text]: "x" } },
-    { map: { a: text } },
-    { value: text },
-  ];
-  for (const json of whole("7")) expect(wide.encodeJson(json)).toMatchObject({ ok: true });
-  const rule = "has a number of more than 100 characters";
-  for (const json of whole("7".repeat(101))) {
-    expect(wide.encodeJson(json)).toMatchObject({ ok: false, failure: { rule } });
-  }
-});
-
-test("so is one in an extension, and in an Any of a type that writes its fields", () => {
-  const source = `syntax = "proto2";
-package x;
-import "google/protobuf/any.proto";
-import "google/protobuf/descriptor.proto";
-message Open { optional google.protobuf.Any any = 1; extensions 100; }
-extend Open { optional int64 big = 100; }
-extend google.protobuf.FieldOptions { optional int64 note = 50000; }
-`;
-  const open = codecOf(compileProto({ "x.proto": source }), "x.Open");
-  const inAny = (type: string, fields: object): object => {
-    return { any: { "@type": `type.googleapis.com/google.protobuf.${type}`, ...fields } };
-  };
-  const whole = (text: string): object[] => [
-    { "[x.big]": text },
-    inAny("UninterpretedOption", { positiveIntValue: text }),
-    inAny("FieldOptions", { "[x.note]": text }),
-  ];
-  for (const json of whole("7")) expect(open.encodeJson(json)).toMatchObject({ ok: true });
-  const rule = "has a number of more than 100 characters";
-  for (const json of whole("7".repeat(101))) {
-    expect(open.encodeJson(json)).toMatchObject({ ok: false, failure: { rule } });
-  }
-  expect(open.encodeJson(inAny("Any", {}))).toMatchObject({ ok: true });
-});
-
-test("a field mask has 2 MiB at most: JSON of more would take a sidecar's memory", () => {
-  const source = `syntax = "proto3"; package m; import "google/protobuf/field_mask.proto";
-message Masked { google.protobuf.FieldMask mask = 1; }`;
-  const masked = codecOf(compileProto({ "m.proto": source }), "m.Masked");
-  const binary = (paths: string[]): Uint8Array => {
-    const mask = toBinary(FieldMaskSchema, create(FieldMaskSchema, { paths }));
-    return new BinaryWriter().tag(1, WireType.LengthDelimited).bytes(mask).finish();
-  };
-  expect(masked.check(binary(["a_b", "c"]))).toBeUndefined();
-  const rule = "would take more than 64 MiB of memory";
-  expect(masked.check(binary(["_a".repeat(1_048_576)]))).toMatchObject({ rule });
-  expect(masked.encodeJson({ mask: ",".repeat(2_097_152) })).toMatchObject({ failure: { rule } });
+  test("JSON that would be many times as long as the payload ends at its limit", () => {
+    const rule = expect.stringContaining("more than 67108864 bytes");
+    const controlCharacters = field(1, Buffer.alloc(12_000_000, 1));
+    expect(plain.decodeToJson(controlCharacters)).toMatchObject({ failure: { rule } });
+  });
 });

@@ -1,5 +1,9 @@
 import { fromBinary } from "@bufbuild/protobuf";
-import { FileDescriptorSetSchema, StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
+import {
+  AnySchema,
+  FileDescriptorSetSchema,
+  StringValueSchema as Text,
+} from "@bufbuild/protobuf/wkt";
 import { describe, expect, test } from "vitest";
 import { NodeConfigSchema } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { descriptorSetOf, messageCodec } from "../../../../sidecar/contract/message-codec.ts";
@@ -11,6 +15,16 @@ describe("messageCodec", () => {
     const message = codec.create({ nodeId: "a" });
     expect(message.clusterId).toBe("");
     expect(codec.fromBinary(codec.toBinary(message))).toEqual(message);
+  });
+
+  test("refuses a field of another type, and does not read it as garbage", () => {
+    expect(() => messageCodec(Text).fromBinary(Uint8Array.of(0x08, 0))).toThrow("another type");
+  });
+
+  test("reads an Any of a type that the files of the contract declare", () => {
+    const json = { "@type": `type.googleapis.com/${Text.typeName}`, value: "a" };
+    const { value } = messageCodec(AnySchema, [AnySchema, Text]).fromJson(json);
+    expect(fromBinary(Text, value).value).toBe("a");
   });
 
   test("takes a message as it is", () => {

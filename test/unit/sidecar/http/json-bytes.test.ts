@@ -1,25 +1,17 @@
 import fc from "fast-check";
-import { expect, onTestFinished, test, vi } from "vitest";
-import { parsePrintableJson } from "../../../../sidecar/contract/exact-json.ts";
+import { expect, test } from "vitest";
 import { jsonBytes } from "../../../../sidecar/http/json-bytes.ts";
 
-test("JSON in pieces is what JSON.stringify writes", () => {
-  const exact = parsePrintableJson("18446744073709551615");
+test("plain data is written as JSON.stringify writes it", () => {
   fc.assert(
-    fc.property(fc.jsonValue({ stringUnit: "binary" }), (json) => {
-      const value = { absent: undefined, json, exact };
-      expect(jsonBytes(value, Infinity).toString()).toBe(JSON.stringify(value));
+    fc.property(fc.jsonValue(), (value) => {
+      expect(jsonBytes(value).toString()).toBe(JSON.stringify(value));
     }),
   );
 });
 
-test("a long text is never converted at once, and is the same wherever it is cut", () => {
-  const text = '😀"\u0001€\\'.repeat(100_003).concat("a", "😀".repeat(100_000));
-  const value = { [text]: [text, `a${text}`] };
-  const stringify = vi.spyOn(JSON, "stringify");
-  onTestFinished(() => stringify.mockRestore());
-  const bytes = jsonBytes(value, Infinity);
-  const lengths = stringify.mock.results.map((it) => String(it.value).length);
-  expect(Math.max(...lengths)).toBeLessThan(text.length / 4);
-  expect(JSON.parse(bytes.toString())).toEqual(value);
+test("a payload that is JSON already is inserted as it is", () => {
+  const result = Buffer.from('{"id":18446744073709551615,"name":"ü"}');
+  const bytes = jsonBytes({ before: 1, absent: undefined, outcome: { result }, after: [] });
+  expect(bytes.toString()).toBe(`{"before":1,"outcome":{"result":${String(result)}},"after":[]}`);
 });

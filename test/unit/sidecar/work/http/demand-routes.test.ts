@@ -165,7 +165,7 @@ describe("items of a demand", () => {
     for (let n = 0; n < 3; n++) await finish(fixture, "a");
     const contract = fixture.node.contractOf("demand", "pictures");
     if (contract === undefined) throw new Error("the Demand has no contract");
-    const value = "x".repeat(9 * 1024 * 1024);
+    const value = Buffer.from(`"${"x".repeat(9 * 1024 * 1024)}"`);
     const decoded = vi
       .spyOn(contract.response, "decodeToJson")
       .mockReturnValue({ ok: true, value });

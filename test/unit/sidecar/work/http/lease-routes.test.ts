@@ -54,8 +54,8 @@ describe("complete", () => {
     ['{"width":"a secret"}', "field width: expected number (uint32)"],
     ['{"width":-4711}', "field width: expected number (uint32)"],
     ['{"breadth":4711}', "field breadth: pictures.Picture has no such field"],
-    ['"a secret"', "the payload"],
-    ["a secret", "the payload: is not valid JSON"],
+    ['"a secret"', "the payload: expected object"],
+    ["a secret", "the payload: is not valid JSON: byte 1 is not allowed there"],
   ])("tells why the result %s was refused, and nothing of its values", async (payload, why) => {
     const fixture = await apiFixture();
     const url = `/v1/leases/${await leased(fixture)}/complete`;

@@ -1,0 +1,164 @@
+/** Reads JSON token by token, without making objects of it. Source: RFC 8259. */
+import { PayloadError } from "./payload-rules.ts";
+
+/** What the next value is, by its first character. */
+export type JsonKind = "object" | "array" | "string" | "number" | "boolean" | "null";
+
+const literal = /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)$/;
+const [quote, comma, colon, backslash] = [0x22, 0x2c, 0x3a, 0x5c];
+
+/** Its methods throw a `PayloadError` at what is no JSON. Check the depth first. */
+export class JsonReader {
+  /** Offset of the next byte. */
+  at = 0;
+  readonly #bytes: Buffer;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    const hasByteOrderMark = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
+    if (hasByteOrderMark) this.at = 3;
+  }
+
+  /** Steps to the beginning of the next value. */
+  kind(): JsonKind {
+    const byte = this.#peek();
+    if (byte === quote) return "string";
+    if (byte === 0x7b) return "object";
+    if (byte === 0x5b) return "array";
+    if (byte === 0x6e) return "null";
+    return byte === 0x74 || byte === 0x66 ? "boolean" : "number";
+  }
+
+  /** Reads an object. `member` must read the value. */
+  object(member: (name: string) => void): void {
+    this.#expect(0x7b);
+    if (this.#take(0x7d)) return;
+    do {
+      const name = this.string();
+      this.#expect(colon);
+      member(name);
+    } while (this.#take(comma));
+    this.#expect(0x7d);
+  }
+
+  /** Reads an array. `element` must read the value. @returns its length. */
+  array(element: (index: number) => void): number {
+    this.#expect(0x5b);
+    let length = 0;
+    if (this.#take(0x5d)) return length;
+    do element(length++);
+    while (this.#take(comma));
+    this.#expect(0x5d);
+    return length;
+  }
+
+  string(): string {
+    this.#expect(quote);
+    const start = this.at;
+    if (this.#stepOverString()) return this.#unescaped(start);
+    return this.#decoded(start, this.at - 1);
+  }
+
+  /** Reads a number, a boolean or null. @returns it as it is written, with all its digits. */
+  literal(): string {
+    this.#peek();
+    const start = this.at;
+    let end = start;
+    while (isOfLiteral(this.#bytes[end] ?? 0)) end += 1;
+    const source = this.#decoded(start, end);
+    if (!literal.test(source)) throw this.#unexpected();
+    this.at = end;
+    return source;
+  }
+
+  /** Steps over a value. @param onMember is called in front of the value of each member in it. */
+  skip(onMember?: (name: string, objectAt: number) => void): void {
+    const kind = this.kind();
+    const { at } = this;
+    if (kind === "object") {
+      this.object((name) => {
+        onMember?.(name, at);
+        this.skip(onMember);
+      });
+    } else if (kind === "array") {
+      this.array(() => this.skip(onMember));
+    } else if (this.#take(quote)) {
+      this.#stepOverString();
+    } else {
+      this.literal();
+    }
+  }
+
+  /** Nothing but white space may follow. */
+  end(): void {
+    if (this.#peek() !== undefined) throw this.#unexpected();
+  }
+
+  /** @returns whether it has escapes. */
+  #stepOverString(): boolean {
+    const bytes = this.#bytes;
+    let hasEscapes = false;
+    let { at } = this;
+    for (let byte = bytes[at] ?? 0; byte !== quote && byte >= 0x20; byte = bytes[at] ?? 0) {
+      hasEscapes ||= byte === backslash;
+      at += byte === backslash ? 2 : 1;
+    }
+    this.at = at;
+    if (bytes[at] !== quote) throw this.#unexpected();
+    this.at += 1;
+    return hasEscapes;
+  }
+
+  #decoded(start: number, end: number): string {
+    // For a few characters, a loop is faster than a call into Node.
+    let ascii = "";
+    let at = start;
+    for (; end - start < 12 && at < end && (this.#bytes[at] ?? 0) < 0x80; at++) {
+      ascii += String.fromCharCode(this.#bytes[at] ?? 0);
+    }
+    return at === end ? ascii : this.#bytes.toString("utf8", start, end);
+  }
+
+  #unescaped(start: number): string {
+    let value: string;
+    try {
+      value = String(JSON.parse(this.#bytes.toString("utf8", start - 1, this.at)));
+    } catch {
+      throw new PayloadError(`is not valid JSON: the string at byte ${start} has a wrong escape`);
+    }
+    if (value.isWellFormed()) return value;
+    throw new PayloadError("has half of a surrogate pair, which UTF-8 cannot encode");
+  }
+
+  #peek(): number | undefined {
+    let byte = this.#bytes[this.at];
+    while (byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09) {
+      byte = this.#bytes[++this.at];
+    }
+    return byte;
+  }
+
+  #take(byte: number): boolean {
+    const isThere = this.#peek() === byte;
+    if (isThere) this.at += 1;
+    return isThere;
+  }
+
+  #expect(byte: number): void {
+    if (!this.#take(byte)) throw this.#unexpected();
+  }
+
+  #unexpected(): PayloadError {
+    const isOver = this.at >= this.#bytes.length;
+    const what = isOver ? "it ends too early" : `byte ${this.at + 1} is not allowed there`;
+    return new PayloadError(`is not valid JSON: ${what}`);
+  }
+}
+
+/** Digits, letters and `+-.`. */
+function isOfLiteral(byte: number): boolean {
+  const isLetter = (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a;
+  return (
+    isLetter || (byte >= 0x30 && byte <= 0x39) || byte === 0x2b || byte === 0x2d || byte === 0x2e
+  );
+}

@@ -1,0 +1,42 @@
+/** The limits of a payload, and the error for one that breaks a rule. */
+import { errorText } from "../../runtime/error-text.ts";
+
+/**
+ * With the limit in bytes, all that a payload must keep. docs/decisions/work.md has the
+ * measurements.
+ */
+export const payloadLimits = { maxDepth: 100, maxValues: 2_000_000 } as const;
+
+/** JSON that is made of a payload. It repeats names, and a control character takes six bytes. */
+export const maxJsonBytes = 64 * 1_048_576;
+
+/** The message is the rule that is broken, one clause without a full stop. */
+export class PayloadError extends Error {
+  /** In JSON names, for example `.images[2].width`. It grows while the error passes outward. */
+  path = "";
+}
+
+/**
+ * Adds a step to the front of the path of an error.
+ * @param step the name of a field, an index, or the key of a map.
+ */
+export function errorAt(error: unknown, step: string | number | { key: string }): PayloadError {
+  const located = error instanceof PayloadError ? error : new PayloadError(errorText(error));
+  const key = typeof step === "object" ? JSON.stringify(shortened(step.key)) : step;
+  located.path = `${typeof step === "string" ? `.${shortened(step)}` : `[${key}]`}${located.path}`;
+  return located;
+}
+
+/** The refusal of an `Any` whose content cannot be converted. */
+export function unknownTypeError(typeUrl: string): PayloadError {
+  const name = shortened(typeUrl.slice(typeUrl.lastIndexOf("/") + 1));
+  return new PayloadError(
+    `is an Any of the type ${name}, which the files of the contract do not declare. ` +
+      "Import its file into the contract, or use protobuf in place of JSON",
+  );
+}
+
+/** A part of a payload as an error may show it. */
+export function shortened(part: string): string {
+  return part.length > 200 ? `${part.slice(0, 200).toWellFormed()}…` : part;
+}
