@@ -4,8 +4,7 @@
  * smallest part that cannot be decoded is named.
  */
 import { fromJson, type DescField, type DescMessage, type MessageShape } from "@bufbuild/protobuf";
-import type { JsonObject, JsonReadOptions, JsonValue } from "@bufbuild/protobuf";
-import { withDoubles } from "./exact-json.ts";
+import type { JsonObject, JsonValue } from "@bufbuild/protobuf";
 import { errorText } from "../../runtime/error-text.ts";
 
 /** Where and why a JSON value is not the message it should be. */
@@ -26,60 +25,28 @@ export type JsonDecodeResult<M> =
 
 /**
  * Decodes a value by the protobuf JSON mapping; unknown fields are refused.
- * @param json nested at most a few hundred levels: the decoder is recursive. Whole numbers may be
- *   bigints, see exact-json.ts.
- * @param options of protobuf-es, for example the registry that resolves `google.protobuf.Any`.
+ * @param json a configuration, not a payload: each level decodes again what is below it.
  * Cost: one decode when the value is right; one per nested part when it is wrong.
  * Source: protobuf.dev/programming-guides/json.
  */
 export function decodeJson<Desc extends DescMessage>(
   schema: Desc,
   json: JsonValue,
-  options: Partial<JsonReadOptions> = {},
 ): JsonDecodeResult<MessageShape<Desc>> {
-  const decoded = tryDecode(schema, json, options);
+  const decoded = tryDecode(schema, json);
   if (decoded.ok) {
     return decoded;
   }
-  const rounded = withDoubles(schema, json, options.registry) as JsonValue;
-  const again = tryDecode(schema, rounded, options);
-  if (again.ok) {
-    return again;
-  }
-  const levels = Math.min(maxLevels, Math.ceil(maxDecodedParts / partsIn(rounded)));
-  const failure = locate(schema, rounded, "", { ...options, levels }) ?? {
-    fieldPath: "",
-    rule: again.failure.rule,
-  };
+  const failure = locate(schema, json, "") ?? decoded.failure;
   return { ok: false, failure };
-}
-
-type Options = Partial<JsonReadOptions> & {
-  /** Levels in which the part that is wrong is looked for: each decodes again what is below it. */
-  readonly levels?: number;
-};
-
-/** Below these the path ends … */
-const maxLevels = 16;
-/** … and sooner in a long value: to decode this many parts again takes some 20 ms. */
-const maxDecodedParts = 100_000;
-
-/** Values in a value, itself included; a long text counts as several. */
-function partsIn(json: JsonValue): number {
-  if (typeof json === "string") return 1 + json.length / 16;
-  if (typeof json !== "object" || json === null) return 1;
-  let count = 1;
-  for (const part of Array.isArray(json) ? json : Object.values(json)) count += partsIn(part);
-  return count;
 }
 
 function tryDecode<Desc extends DescMessage>(
   schema: Desc,
   json: JsonValue,
-  options: Options,
 ): JsonDecodeResult<MessageShape<Desc>> {
   try {
-    return { ok: true, value: fromJson(schema, json, options) };
+    return { ok: true, value: fromJson(schema, json) };
   } catch (error) {
     return { ok: false, failure: { fieldPath: "", rule: ruleOf(error) } };
   }
@@ -92,12 +59,7 @@ function ruleOf(error: unknown): string {
   return mark < 0 ? message : message.slice(mark + "from JSON: ".length);
 }
 
-function locate(
-  schema: DescMessage,
-  json: JsonValue,
-  path: string,
-  options: Options,
-): JsonDecodeFailure | undefined {
+function locate(schema: DescMessage, json: JsonValue, path: string): JsonDecodeFailure | undefined {
   // Well-known types have their own JSON forms ("15s"): they are leaves here.
   if (schema.typeName.startsWith("google.protobuf.") || !isObject(json)) {
     return undefined;
@@ -108,11 +70,11 @@ function locate(
     if (field === undefined) {
       return { fieldPath, rule: `${schema.typeName} has no such field` };
     }
-    const nested = locateInField(field, value, fieldPath, options);
+    const nested = locateInField(field, value, fieldPath);
     if (nested !== undefined) {
       return nested;
     }
-    const alone = tryDecode(schema, { [key]: value }, options);
+    const alone = tryDecode(schema, { [key]: value });
     if (!alone.ok) {
       return { fieldPath, rule: alone.failure.rule };
     }
@@ -124,10 +86,9 @@ function locateInField(
   field: DescField,
   value: JsonValue,
   path: string,
-  options: Options,
 ): JsonDecodeFailure | undefined {
   if (field.fieldKind === "message") {
-    return locatePart(field.message, value, path, options);
+    return locatePart(field.message, value, path);
   }
   const element =
     field.fieldKind === "list" || field.fieldKind === "map" ? field.message : undefined;
@@ -136,12 +97,12 @@ function locateInField(
   }
   if (Array.isArray(value)) {
     return firstFailure(value.entries(), (index, part) =>
-      locatePart(element, part, `${path}[${index}]`, options),
+      locatePart(element, part, `${path}[${index}]`),
     );
   }
   return isObject(value)
     ? firstFailure(Object.entries(value), (key, part) =>
-        locatePart(element, part, `${path}[${JSON.stringify(key)}]`, options),
+        locatePart(element, part, `${path}[${JSON.stringify(key)}]`),
       )
     : undefined;
 }
@@ -163,16 +124,12 @@ function locatePart(
   schema: DescMessage,
   json: JsonValue,
   path: string,
-  options: Options,
 ): JsonDecodeFailure | undefined {
-  const decoded = tryDecode(schema, json, options);
+  const decoded = tryDecode(schema, json);
   if (decoded.ok) {
     return undefined;
   }
-  const { levels = maxLevels } = options;
-  const inner =
-    levels > 1 ? locate(schema, json, path, { ...options, levels: levels - 1 }) : undefined;
-  return inner ?? { fieldPath: path, rule: decoded.failure.rule };
+  return locate(schema, json, path) ?? { fieldPath: path, rule: decoded.failure.rule };
 }
 
 function isObject(json: JsonValue): json is JsonObject {
