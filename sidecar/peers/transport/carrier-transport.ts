@@ -51,7 +51,7 @@ export interface TransportOptions {
   readonly timing?: Partial<SessionTiming>;
   /** Memory for what peers sent and nobody has taken, over all sessions. @default 64 MiB */
   readonly receiveBudgetBytes?: number;
-  /** Memory for messages that wait for credit, over all sessions. @default 128 MiB */
+  /** Memory for messages that wait for credit, over all sessions. @default 256 MiB */
   readonly sendBudgetBytes?: number;
   /** Connections at a time, those that are still opening included. @default 1,024 */
   readonly maxSessions?: number;

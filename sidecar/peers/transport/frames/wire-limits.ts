@@ -45,7 +45,7 @@ export const wireLimits: WireLimits = checkWireLimits({
 export const receiveBudgetBytes = 64 * 1024 * 1024;
 
 /** Memory for messages that wait for credit, over all peers of a node. */
-export const sendBudgetBytes = 128 * 1024 * 1024;
+export const sendBudgetBytes = 256 * 1024 * 1024;
 
 /** Frames before the negotiation is done: HELLO and GOODBYE need no more. */
 export const openingFrameBytes = 64 * 1024;

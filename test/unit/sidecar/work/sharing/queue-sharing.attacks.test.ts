@@ -82,7 +82,7 @@ test("a burst of requests for a large item of another pod is served completely",
   await ask({ case: "records", value: create(RecordsSchema, { copy: 1, isWhole: true, records }) });
   await ask({ case: "give", value: create(GiveSchema, { copy: 1 }) });
 
-  const looks = Array.from({ length: 80 }, () => evil.node.sharing.items.item(ticket));
+  const looks = Array.from({ length: 100 }, () => evil.node.sharing.items.item(ticket));
   for (const look of looks) expect(await cluster.after(look, 20_000)).toMatchObject({ ok: true });
 });
 
