@@ -115,6 +115,35 @@ export function checkLeader(
   return good(subject, `${holderIdentity} is the leader, last seen ${ageSeconds} s ago`);
 }
 
+/** The labels of the operator's pods, as the chart sets them. */
+export const operatorPodSelector =
+  "app.kubernetes.io/name=spillway,app.kubernetes.io/component=operator";
+
+/**
+ * Completes the line of a leader that renews its Lease. An operator does that even if it is not
+ * ready, for example while it cannot list the resources. Its Service then has no endpoint for it.
+ */
+export function checkOperatorPods(
+  leader: CheckLine,
+  pods: readonly Pod[],
+  namespace: string,
+): CheckLine {
+  const living = pods.filter((it) => !hasEnded(it) && it.metadata.deletionTimestamp === undefined);
+  if (living.length === 0) {
+    const text = `${leader.text}, but namespace ${namespace} has no pod with the labels ${operatorPodSelector}, so it is not known whether it is ready.`;
+    return { ...leader, verdict: "skipped", text };
+  }
+  const unready = living.filter(
+    ({ status }) => !status?.conditions?.some((it) => it.type === "Ready" && it.status === "True"),
+  );
+  const [first] = unready;
+  if (first === undefined) return leader;
+  return bad(
+    leader.subject,
+    `is not ready in ${unready.length} of ${living.length} pods: ${told(unready)}. If this lasts, read the log: kubectl logs ${first.metadata.name} -n ${namespace}`,
+  );
+}
+
 /** The authorities that sidecars trust. @param config undefined: it is not there. */
 export function checkTrust(
   config: ConfigMap | undefined,

@@ -1,6 +1,7 @@
 /** The way to a cluster with a person's own kubeconfig: requests, and where they go. */
 import {
   ApiClient,
+  ApiError,
   type ApiObject,
   type Credentials,
   kubeconfigCredentials,
@@ -22,6 +23,9 @@ const maxObjects = 5_000;
 
 /** For each request with its repetitions; a person waits for it, ms. */
 const timeoutMs = 6_000;
+
+/** The API server waits up to 30 s for a webhook, and then says which one did not respond. */
+const admissionTimeoutMs = 35_000;
 
 /** Where the client library goes when no kubeconfig is there at all. */
 const nowhere = "http://localhost:8080";
@@ -80,6 +84,20 @@ export class ClusterAccess {
       throw this.#translated(error);
     }
     return objects;
+  }
+
+  /**
+   * Creates an object as a dry run, which stores nothing.
+   * @returns the object as admission has changed it, or the API server's refusal.
+   */
+  async dryRun<T extends ApiObject>(type: ResourceType<T>, object: T): Promise<T | ApiError> {
+    try {
+      const options = { dryRun: true, timeoutMs: admissionTimeoutMs };
+      return await this.#client.create(type, object, options);
+    } catch (error) {
+      if (error instanceof ApiError && error.status !== undefined) return error;
+      throw this.#translated(error);
+    }
   }
 
   /** Any other request. */

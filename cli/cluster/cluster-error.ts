@@ -116,6 +116,11 @@ export function forbiddenError(said: string, likely?: Permission): ClusterError 
   });
 }
 
+/** Whether RBAC refused a request. An admission policy or a quota responds with 403 too. */
+export function isMissingPermission({ code, message }: ApiError): boolean {
+  return code === "FORBIDDEN" && permissionIn(message) !== undefined;
+}
+
 function permissionIn(said: string): Permission | undefined {
   const [, user, verb, resource, group = "", namespace] = forbidden.exec(said) ?? [];
   if (user === undefined || verb === undefined || resource === undefined) return undefined;

@@ -1,7 +1,7 @@
 /**
  * A namespace of a cluster as `spillway` sees it: its sidecars through port forwards, its
  * resources, the health of the installation; all with the permissions of the person who asks.
- * Invariant: writes nothing to the cluster; no permission but those of the kubeconfig.
+ * Invariant: stores nothing in the cluster; no permission but those of the kubeconfig.
  * Imported by cli.
  */
 export { type CheckLine, checkText } from "./check-line.ts";

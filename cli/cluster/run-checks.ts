@@ -17,9 +17,12 @@ import {
   checkDefinition,
   checkInjection,
   checkLeader,
+  checkOperatorPods,
+  operatorPodSelector,
   checkTrust,
   checkVersion,
 } from "./checks.ts";
+import { checkDryRun } from "./dry-run-check.ts";
 import { checkWay, checkWebhook, type FoundInjection, saidOf, wayOf } from "./injection-checks.ts";
 import { checkNamespaces, checkWords } from "./mark-checks.ts";
 import { refuseMissing } from "./namespace-exists.ts";
@@ -77,6 +80,7 @@ export async function runChecks(options: CheckOptions): Promise<CheckLine[]> {
     const lines = await Promise.all([
       ...definitionChecks(access),
       admissionChecks({ access, version, injection, options }),
+      dryRunCheck(access, injection, options),
       ...operatorChecks(access, injection, options),
       podChecks(access, injection, options),
       resourceChecks(access, options),
@@ -165,6 +169,22 @@ function policyCheck(
   });
 }
 
+async function dryRunCheck(
+  access: ClusterAccess,
+  injection: Injection,
+  { namespace, operatorNamespace }: CheckOptions,
+): Promise<CheckLine[]> {
+  const config = await injection.catch(() => "unreadable" as const);
+  // Nothing is installed in this namespace, and the line `certificates` says so.
+  if (config === undefined) return [];
+  const scope = {
+    namespace,
+    operatorNamespace,
+    config: config === "unreadable" ? undefined : config,
+  };
+  return allowed("new pods", () => checkDryRun(access, scope));
+}
+
 function operatorChecks(
   access: ClusterAccess,
   injection: Injection,
@@ -173,7 +193,10 @@ function operatorChecks(
   return [
     allowed("operator", async () => {
       const lease = await access.find(types.leases, { namespace, name: ownObjects.lease });
-      return [checkLeader(lease, namespace, nowEpochMs)];
+      const leader = checkLeader(lease, namespace, nowEpochMs);
+      if (leader.verdict !== "ok") return [leader];
+      const pods = await access.list(types.pods, { namespace, labelSelector: operatorPodSelector });
+      return [checkOperatorPods(leader, pods ?? [], namespace)];
     }),
     allowed("certificates", async () => [checkTrust(await injection, namespace, nowEpochMs)]),
     allowed("command", async () => [checkCommandVersion(version, versionIn(await injection))]),

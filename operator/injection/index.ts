@@ -18,7 +18,7 @@ export {
 } from "./lacks-sidecar.ts";
 export { misplacedIn } from "./misplaced.ts";
 export { sidecarArgument, sidecarName, trustBundleVariable } from "./sidecar-program.ts";
-export type { InjectionScope } from "./injection-scope.ts";
+export { type InjectionScope, leftAlone } from "./injection-scope.ts";
 export { type PodPlace, podPlaces } from "./pod-places.ts";
 export { injectionPolicy, sidecarPolicy } from "./injection-policy.ts";
 export { markPolicies } from "./mark-policies.ts";

@@ -341,6 +341,7 @@ test("check is content with an installation that works", async () => {
       "parameters.spillway.dev (mutating)",
     ].map((name) => `ok ${name} installed, and right for this version`),
     "ok injection by policy",
+    "ok new pods get a sidecar in a dry run in shop",
     expect.stringMatching(/^ok operator 127\.0\.0\.1:\d+ is the leader, last seen \d+ s ago$/),
     expect.stringMatching(/^ok certificates the authority is valid until \d{4}-\d\d-\d\d$/),
     expect.stringMatching(/^ok command \d+\.\d+\.\d+, the same as the operator$/),
@@ -354,6 +355,41 @@ test("check is content with an installation that works", async () => {
     "",
   ]);
   expect(checked.stderr).toBe("");
+});
+
+/** Runs `check` until it has a line that matches: admission takes a moment to see a change. */
+async function checkSays(line: RegExp, ...args: readonly string[]): Promise<Ended> {
+  const says = async () => {
+    const ended = await spillway(cluster.admin, "check", ...args);
+    return line.test(ended.stdout.replace(/ +/g, " ")) ? ended : undefined;
+  };
+  return await eventually(says, { what: line.source });
+}
+
+test("check is not content with an operator that leads and is not ready", async () => {
+  const path = "/api/v1/namespaces/spillway-system/pods/spillway-operator-0/status";
+  const setReady = (status: string) =>
+    cluster.admin.api.merge(path, { status: { conditions: [{ type: "Ready", status }] } });
+  await setReady("False");
+  const checked = await spillway(cluster.admin, "check", "-n", namespace);
+  await setReady("True");
+  expect(checked.stdout).toMatch(/^bad +operator +is not ready .*spillway-operator-0/m);
+  expect(checked.code).toBe(1);
+});
+
+test("check finds a namespace whose rules refuse the sidecar, and stores no pod", async () => {
+  await cluster.addNamespace("narrow");
+  const restricted = "pod-security.kubernetes.io/enforce=restricted";
+  await cluster.admin.kubectl(["label", "namespace", "narrow", "spillway.dev/inject=true"]);
+  await cluster.admin.kubectl(["label", "namespace", "narrow", restricted]);
+  await checkSays(/^ok new pods .* in narrow$/m);
+  const limits = [{ type: "Container", max: { memory: "100Mi" } }];
+  const range = { apiVersion: "v1", kind: "LimitRange", metadata: { name: "small" } };
+  await cluster.admin.kubectl(["-n", "narrow", "apply", "-f", "-"], { ...range, spec: { limits } });
+  const checked = await checkSays(/^bad new pods in namespace narrow, .* refused: .*100Mi/m);
+  expect(checked.code).toBe(1);
+  expect((await cluster.admin.api.get("/api/v1/namespaces/narrow/pods"))["items"]).toEqual([]);
+  await cluster.admin.kubectl(["label", "namespace", "narrow", "spillway.dev/inject-"]);
 });
 
 test("check finds what is wrong, a line each", async () => {
@@ -425,6 +461,7 @@ test("check finds what is wrong, a line each", async () => {
       /shm-sise is not known, did you mean spillway.dev\/shm-size.*shop\/typo-0/,
     ),
   );
+  expect(lines).toContainEqual(expect.stringMatching(/^bad new pods in namespace shop, /));
   for (const name of ["pods", "injection-settings", "inject"]) {
     const missing = new RegExp(`^bad ${name}\\.spillway\\.dev .*is not installed: .* Apply `);
     expect(lines).toContainEqual(expect.stringMatching(missing));
@@ -455,6 +492,7 @@ test("check says what a person may not look at", async () => {
   expect(lines).toContain(
     "skipped operator ann may not get leases.coordination.k8s.io in namespace spillway-system.",
   );
+  expect(lines).toContainEqual(expect.stringMatching(/^skipped new pods .* may not create pods/));
 });
 
 test("a sidecar that no operator has configured says so", async () => {

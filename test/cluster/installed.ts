@@ -37,7 +37,11 @@ export async function createOperatorPod(cluster: Cluster, name: string): Promise
   const pod = await createPod(cluster.admin.api, {
     ...operatorIdentity,
     name,
-    labels: { app: "spillway-operator" },
+    labels: {
+      app: "spillway-operator",
+      "app.kubernetes.io/name": "spillway",
+      "app.kubernetes.io/component": "operator",
+    },
     injected: false,
   });
   const token = await podToken(cluster.admin.api, pod, { audience: apiAudience });

@@ -27,6 +27,16 @@ const absence: readonly Situation[] = [
     made: "without operator",
   },
   {
+    name: "not-ready",
+    what: "An operator is the leader, but its pod is not ready, so sidecars cannot reach it.",
+    says: { check: "is not ready in" },
+    next: "Read its log. It cannot list a kind of resource, or it waits for its certificate authority.",
+    made: {
+      file: "test/cluster/command-line.test.ts",
+      test: "check is not content with an operator that leads and is not ready",
+    },
+  },
+  {
     name: "leaderless",
     what: "Operators run, but none of them is the leader.",
     says: { alert: "SpillwayNobodyLeads" },
