@@ -123,7 +123,7 @@ export class Operator {
       bundlePem,
       operatorNamespace: config.namespace,
       watchNamespaces: config.watchNamespaces,
-      memoryBytes: memoryLimitBytes(),
+      namespaceQuotaBytes: memoryLimitBytes() / 8,
     });
     this.#injection = new Injection(config, {
       client: this.#client,

@@ -25,6 +25,7 @@ import { type CachedPod, tierKeptBy } from "./cluster-objects.ts";
 import { KindAssignments } from "./kind-assignments.ts";
 import { assignedPod } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
+import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { byUid } from "./reported.ts";
 import { sharingOf } from "./sharing.ts";
 import type { World } from "./world.ts";
@@ -33,8 +34,9 @@ import type { World } from "./world.ts";
 export interface AssignmentsComponents {
   readonly world: Pick<
     World,
-    "selecting" | "unreadIn" | "keeperPodsOf" | "podsSelectedBy" | "ringOf" | "count"
+    "selecting" | "unreadIn" | "keeperPodsOf" | "podsSelectedBy" | "ringOf"
   >;
+  readonly quota: Pick<NamespaceQuota, "charge">;
   readonly sidecars: Pick<Sidecars, "assign" | "release">;
 }
 
@@ -50,18 +52,18 @@ export class Assignments {
   readonly capabilities: KindAssignments<Capability, DesiredCapability>;
   readonly tiers: KindAssignments<SessionTier, DesiredTier>;
   readonly #components: AssignmentsComponents;
-  /** What the assignment of each pod takes of its namespace's room, by uid. */
+  /** What the assignment of each pod takes of its namespace's quota, by uid. */
   readonly #countedBytes = new Map<string, number>();
 
   constructor(components: AssignmentsComponents) {
-    const { world } = components;
+    const { quota } = components;
     this.#components = components;
-    this.demands = new KindAssignments({ told: desiredDemand, kept: keptDemand }, world);
+    this.demands = new KindAssignments({ told: desiredDemand, kept: keptDemand }, quota);
     this.capabilities = new KindAssignments(
       { told: desiredCapability, kept: keptCapability },
-      world,
+      quota,
     );
-    this.tiers = new KindAssignments({ told: desiredTier, kept: keptTier }, world);
+    this.tiers = new KindAssignments({ told: desiredTier, kept: keptTier }, quota);
   }
 
   /** Tells the control stream what selects a pod, once all that may select it was looked at. */
@@ -122,7 +124,7 @@ export class Assignments {
   }
 
   #count({ metadata: { namespace = "", uid = "" } }: CachedPod, sizeBytes: number): void {
-    this.#components.world.count(namespace, sizeBytes - (this.#countedBytes.get(uid) ?? 0));
+    this.#components.quota.charge(namespace, sizeBytes - (this.#countedBytes.get(uid) ?? 0));
     if (sizeBytes === 0) this.#countedBytes.delete(uid);
     else this.#countedBytes.set(uid, sizeBytes);
   }

@@ -1,12 +1,5 @@
-/** The caches of everything that the loops watch. Each namespace has its room in them. */
-import {
-  type ApiClient,
-  NamespaceRoom,
-  type ObjectMeta,
-  type RuntimeMetrics,
-  ScopedCache,
-  type Surroundings,
-} from "../kubernetes/index.ts";
+/** The caches of everything that the loops watch. Their objects count in the namespace's quota. */
+import type { ApiObject, ObjectMeta, ScopedCache } from "../kubernetes/index.ts";
 import { labels } from "../manifests/index.ts";
 import {
   type CachedAny,
@@ -28,23 +21,13 @@ import {
   slimContractMap,
   slimPod,
 } from "./cluster-objects.ts";
-import { keptBytes } from "./kept-bytes.ts";
+import { NamespaceQuota, type NamespaceQuotaComponents } from "./quota/namespace-quota.ts";
 import { type CachedReliefSet, reliefSetsOf } from "./relief-sets.ts";
 
-/** Of the operator's memory, for the objects of one namespace. */
-const namespaceShare = 1 / 8;
-
 /** What the caches work with. */
-export interface CachesComponents {
-  readonly client: ApiClient;
-  readonly surroundings: Surroundings;
-  readonly metrics: RuntimeMetrics;
+export interface CachesComponents extends NamespaceQuotaComponents {
   /** Namespaces that are followed; an empty list is every one. */
   readonly watchNamespaces: readonly string[];
-  /** What the operator may use in all. */
-  readonly memoryBytes: number;
-  /** Told again and again while a namespace has no room. */
-  readonly onFull: (namespace: string) => void;
 }
 
 const inNamespace = (object: { readonly metadata: ObjectMeta }) => [
@@ -60,76 +43,61 @@ export class Caches {
   readonly contracts: ScopedCache<ContractMap>;
   /** StatefulSets whose pods keep sessions. */
   readonly reliefSets: ScopedCache<CachedReliefSet>;
-  readonly room: NamespaceRoom;
+  readonly quota: NamespaceQuota;
 
   constructor(components: CachesComponents) {
-    const room = new NamespaceRoom(components.memoryBytes * namespaceShare, keptBytes);
-    const scope = { namespaces: components.watchNamespaces, room, onFull: components.onFull };
-    this.room = room;
-    this.demands = new ScopedCache<CachedDemand>(
-      {
-        resource: demands,
-        ...scope,
-        transform: keepDemand,
-        indexes: {
-          namespace: inNamespace,
-          contract: (it) => listed(it.kept?.facts?.contractMap),
-          route: (it) => listed(it.kept?.facts?.route),
-          unread: (it) => (isReadable(it) ? [] : inNamespace(it)),
-        },
+    const quota = new NamespaceQuota(components);
+    const namespaces = components.watchNamespaces;
+    this.quota = quota;
+    this.demands = quota.cache<CachedDemand>({
+      resource: demands,
+      namespaces,
+      transform: keepDemand,
+      indexes: {
+        namespace: inNamespace,
+        contract: (it) => listed(it.kept?.facts?.contractMap),
+        route: (it) => listed(it.kept?.facts?.route),
+        unread: (it) => (isReadable(it) ? [] : inNamespace(it)),
       },
-      components,
-    );
-    this.capabilities = new ScopedCache<CachedCapability>(
-      {
-        resource: capabilities,
-        ...scope,
-        transform: keepCapability,
-        indexes: {
-          namespace: inNamespace,
-          contract: (it) => listed(it.kept?.facts?.contractMap),
-          scaledIn: (it) => (scales(it) ? inNamespace(it) : []),
-          route: (it) => listed(it.kept?.facts?.route),
-          scalesBy: (it) => (scales(it) ? listed(it.kept?.facts?.route) : []),
-          scaleTarget: (it) => listed(it.kept?.facts?.scaleTarget),
-          unread: (it) => (isReadable(it) ? [] : inNamespace(it)),
-        },
+    });
+    this.capabilities = quota.cache<CachedCapability>({
+      resource: capabilities,
+      namespaces,
+      transform: keepCapability,
+      indexes: {
+        namespace: inNamespace,
+        contract: (it) => listed(it.kept?.facts?.contractMap),
+        scaledIn: (it) => (scales(it) ? inNamespace(it) : []),
+        route: (it) => listed(it.kept?.facts?.route),
+        scalesBy: (it) => (scales(it) ? listed(it.kept?.facts?.route) : []),
+        scaleTarget: (it) => listed(it.kept?.facts?.scaleTarget),
+        unread: (it) => (isReadable(it) ? [] : inNamespace(it)),
       },
-      components,
-    );
-    this.tiers = new ScopedCache<CachedTier>(
-      {
-        resource: sessionTiers,
-        ...scope,
-        transform: keepTier,
-        indexes: {
-          namespace: inNamespace,
-          unread: (it) => (isReadable(it) ? [] : inNamespace(it)),
-        },
+    });
+    this.tiers = quota.cache<CachedTier>({
+      resource: sessionTiers,
+      namespaces,
+      transform: keepTier,
+      indexes: {
+        namespace: inNamespace,
+        unread: (it) => (isReadable(it) ? [] : inNamespace(it)),
       },
-      components,
-    );
-    this.pods = new ScopedCache<CachedPod>(
-      {
-        resource: pods,
-        ...scope,
-        labelSelector: `${labels.injected}=true`,
-        transform: slimPod,
-        indexes: { namespace: inNamespace, uid: ({ metadata }) => [metadata.uid ?? ""] },
-      },
-      components,
-    );
-    this.contracts = new ScopedCache<ContractMap>(
-      {
-        resource: contractMaps,
-        ...scope,
-        name: "contracts",
-        labelSelector: `${labels.contract}=true`,
-        transform: slimContractMap,
-      },
-      components,
-    );
-    this.reliefSets = reliefSetsOf(components, room);
+    });
+    this.pods = quota.cache<CachedPod>({
+      resource: pods,
+      namespaces,
+      labelSelector: `${labels.injected}=true`,
+      transform: slimPod,
+      indexes: { namespace: inNamespace, uid: ({ metadata }) => [metadata.uid ?? ""] },
+    });
+    this.contracts = quota.cache<ContractMap>({
+      resource: contractMaps,
+      namespaces,
+      name: "contracts",
+      labelSelector: `${labels.contract}=true`,
+      transform: slimContractMap,
+    });
+    this.reliefSets = reliefSetsOf(quota, namespaces);
   }
 
   /** Every cache. */
@@ -138,14 +106,12 @@ export class Caches {
     return [demands, capabilities, tiers, pods, contracts, reliefSets] as const;
   }
 
-  /** Counts what the loops keep for a namespace in its room. A negative size gives it back. */
-  count(namespace: string, sizeBytes: number): void {
-    this.pods.count(namespace, sizeBytes);
-  }
-
-  /** Whether objects of a namespace were left out. What is missing there may well exist. */
-  isFull(namespace: string): boolean {
-    return this.caches.some((cache) => cache.isFull(namespace));
+  /** Any resource or pod of a namespace, for an event about the namespace as a whole. */
+  objectIn(namespace: string): ApiObject | undefined {
+    const { demands, capabilities, tiers, pods } = this;
+    return [demands, capabilities, tiers, pods]
+      .map((cache) => cache.byIndex("namespace", namespace)[0])
+      .find((it) => it !== undefined);
   }
 }
 

@@ -9,13 +9,12 @@ import type { DescriptorSetBytes } from "../control/index.ts";
 import { labels } from "../manifests/index.ts";
 import { ApiError } from "../kubernetes/index.ts";
 import { type Contract, maxDescriptorSetBytes, nearestName } from "../../resources/index.ts";
-import { RateBucket } from "../../runtime/pure/rate-bucket.ts";
 import { RecentMap } from "../../runtime/pure/recent-map.ts";
 import { readDescriptorSet } from "../../sidecar/contract/contract-descriptors.ts";
 import { ByteBoundedMap } from "./byte-bounded-map.ts";
 import type { ContractMap } from "./cluster-objects.ts";
-import { LaterError } from "./later-error.ts";
-import { maxServedBytes, type ServedSets } from "./served-sets.ts";
+import type { DecodingTime } from "./quota/decoding-time.ts";
+import { maxServedBytes, type ServedSets } from "./quota/served-sets.ts";
 
 /** What the resolver reads. */
 export interface ContractSources {
@@ -68,17 +67,6 @@ const entryBytes = 512;
 const nameBytes = 64;
 /** ConfigMaps that are kept whole for those who ask next. */
 const maxRecentMaps = 4;
-/**
- * Time that is spent on decoding new sets of a namespace, ms: for its first ones, and in each
- * second after them. One may take a tenth of a second, in which no other namespace is served.
- */
-const decoding = { burst: 5_000, perSecond: 100 } as const;
-/** What one set is taken to have cost at most. */
-const mostDecodingMs = 200;
-/** When a resource comes again whose set has to wait. */
-const laterMs = { least: 5_000, spread: 30_000 } as const;
-/** Namespaces whose time is remembered. */
-const maxNamespaces = 1_000;
 /** When a contract that there was no room for is looked at again. */
 const noRoomAgainMs = 60_000;
 
@@ -149,12 +137,12 @@ export class ContractResolver {
   readonly #verdicts = new ByteBoundedMap<Verdict>(maxRememberedBytes);
   /** By hash. */
   readonly #sets = new ByteBoundedMap<KnownSet>(maxRecentSetBytes);
-  /** Time for decoding, by namespace. */
-  readonly #decoding = new RecentMap<string, RateBucket>(maxNamespaces);
+  readonly #decodingTime: DecodingTime;
   /** Read last: hundreds of resources may name keys of one that has changed. */
   readonly #recent = new RecentMap<string, KeptConfigMap>(maxRecentMaps);
 
-  constructor(sources: ContractSources) {
+  constructor(sources: ContractSources, decodingTime: DecodingTime) {
+    this.#decodingTime = decodingTime;
     this.#sources = sources;
   }
 
@@ -248,31 +236,11 @@ export class ContractResolver {
     const hash = createHash("sha256").update(content).digest("hex");
     const known = this.#sets.get(hash);
     if (known !== undefined) return known;
-    const set = { descriptorSet: { hash, content }, ...this.#decode(namespace, content) };
+    const decoded = this.#decodingTime.spend(namespace, content, messagesOf);
+    const set = { descriptorSet: { hash, content }, ...decoded };
     const namesBytes = set.messages.reduce((sum, name) => sum + nameBytes + name.length, 0);
     this.#sets.set(hash, set, entryBytes + content.length + namesBytes);
     return set;
-  }
-
-  #decode(namespace: string, content: Uint8Array): Omit<KnownSet, "descriptorSet"> {
-    const time = this.#timeOf(namespace);
-    const beganMs = this.#sources.nowMs();
-    if (time.waitMs(beganMs) > 0) {
-      // Spread, so that thousands do not come back together.
-      const afterMs = laterMs.least + ((content.at(-1) ?? 0) / 256) * laterMs.spread;
-      throw new LaterError("many contracts of this namespace have changed lately", afterMs);
-    }
-    const found = messagesOf(content);
-    // The machine may have stood still meanwhile.
-    const tookMs = Math.min(this.#sources.nowMs() - beganMs, mostDecodingMs);
-    for (let ms = 0; ms < tookMs; ms += 1) time.take(beganMs, Infinity);
-    return found;
-  }
-
-  #timeOf(namespace: string): RateBucket {
-    const time = this.#decoding.get(namespace) ?? new RateBucket(decoding);
-    this.#decoding.set(namespace, time);
-    return time;
   }
 
   /** @throws {ApiError} `NOT_FOUND`: the text has gone since the last look; the next one tells. */

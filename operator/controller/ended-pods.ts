@@ -8,6 +8,7 @@ import { type CachedPod, isReady } from "./cluster-objects.ts";
 import type { Sidecars } from "./ports.ts";
 import { observedPod } from "./pod-view.ts";
 import { record } from "./resource-loop.ts";
+import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import type { World } from "./world.ts";
 
 /** A pod whose machine is away, or that was deleted by force, may work on for so long, ms. */
@@ -17,7 +18,8 @@ const remembered = 10_000;
 
 /** What it works with. */
 export interface EndedPodsComponents {
-  readonly world: Pick<World, "podOf" | "gonePod" | "selecting" | "nowMs" | "isFull">;
+  readonly world: Pick<World, "podOf" | "gonePod" | "selecting" | "nowMs">;
+  readonly quota: Pick<NamespaceQuota, "isFull">;
   readonly sidecars: Pick<Sidecars, "stateOf" | "tellEnded">;
   readonly recorder: Pick<EventRecorder, "record">;
   readonly clock: Clock;
@@ -38,7 +40,7 @@ export class EndedPods {
     const { sidecars } = this.#components;
     const asked = sidecars.stateOf(podUid)?.report?.lostNodes ?? [];
     const namespace = this.#known(podUid)?.metadata.namespace;
-    if (this.#components.world.isFull(namespace ?? "")) return;
+    if (this.#components.quota.isFull(namespace ?? "")) return;
     const ended = asked.filter((uid) => {
       // Of pods elsewhere nobody is told anything, nor their names.
       const isElsewhere = (this.#known(uid)?.metadata.namespace ?? namespace) !== namespace;

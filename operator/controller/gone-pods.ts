@@ -4,7 +4,7 @@
  * while they may still work.
  */
 import { goneAfterMs } from "../reconcile/index.ts";
-import { keptBytes } from "./kept-bytes.ts";
+import { estimatedBytes } from "./quota/estimated-bytes.ts";
 import type { Hosting } from "./reported.ts";
 
 /** About 7,000 usual pods. */
@@ -49,7 +49,7 @@ export class GonePods {
     this.#namespaces.set(namespace, own);
     this.#all.set(uid, gone);
     own.pods.set(uid, gone);
-    const bytes = keptBytes(gone.cached);
+    const bytes = estimatedBytes(gone.cached);
     own.bytes += bytes;
     this.#bytes += bytes;
     while (this.#bytes > maxGoneBytes) {
@@ -66,7 +66,7 @@ export class GonePods {
     if (cached === undefined || own === undefined) return;
     this.#all.delete(uid);
     own.pods.delete(uid);
-    const bytes = keptBytes(cached);
+    const bytes = estimatedBytes(cached);
     own.bytes -= bytes;
     this.#bytes -= bytes;
     if (own.pods.size === 0) this.#namespaces.delete(namespace);

@@ -2,11 +2,11 @@
 import type { DescriptorSetBytes, ResolvedResource, UnresolvedResource } from "../control/index.ts";
 import type { StoredMetadata } from "../../resources/index.ts";
 import type { KeptSpec } from "./cached-resource.ts";
-import type { Caches } from "./caches.ts";
 import type { CachedPod } from "./cluster-objects.ts";
 import { doesSelect } from "./pod-view.ts";
 import type { Specified } from "./resource-loop.ts";
-import { ServedSets } from "./served-sets.ts";
+import type { NamespaceQuota } from "./quota/namespace-quota.ts";
+import { ServedSets } from "./quota/served-sets.ts";
 
 /** A resource was looked at. What its pods get is made when the first pod is to get it. */
 interface Decided<Resource extends Specified, Desired> {
@@ -37,9 +37,9 @@ export class KindAssignments<Resource extends Specified, Desired> {
   /** What its resources are served with. */
   readonly served: ServedSets;
 
-  constructor(making: Making<Resource, Desired>, room: Pick<Caches, "count">) {
+  constructor(making: Making<Resource, Desired>, quota: Pick<NamespaceQuota, "charge">) {
     this.#making = making;
-    this.served = new ServedSets(room);
+    this.served = new ServedSets(quota);
   }
 
   /** Whether this process has told a resource. */

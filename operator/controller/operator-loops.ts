@@ -32,7 +32,7 @@ import {
   sessionTiers,
 } from "./cached-resource.ts";
 import { type CachedPod, contractMaps, type ContractMap } from "./cluster-objects.ts";
-import { ContractResolver } from "./contract-resolver.ts";
+import { ContractResolver, type ContractSources } from "./contract-resolver.ts";
 import { EndedPods } from "./ended-pods.ts";
 import { type Followed, FollowedKind } from "./followed-kind.ts";
 import type { InjectionSettingsCache } from "./injection-settings.ts";
@@ -50,7 +50,6 @@ import { servedDemands } from "./served-kinds.ts";
 import { ServedLoop } from "./served-loop.ts";
 import { StatusWrites } from "./status-writes.ts";
 import { TierLoop } from "./tier-loop.ts";
-import { WithRoom } from "./with-room.ts";
 import { World } from "./world.ts";
 
 /** What the loops work with. */
@@ -70,8 +69,8 @@ export interface OperatorLoopsComponents {
   readonly operatorNamespace: string;
   /** Namespaces that they look at; an empty list is every one. */
   readonly watchNamespaces: readonly string[];
-  /** What the operator may use in all. */
-  readonly memoryBytes: number;
+  /** The memory that one namespace may use. */
+  readonly namespaceQuotaBytes: number;
 }
 
 /** Keys of one kind worked on at once. */
@@ -107,7 +106,6 @@ interface Following<Cached extends Followed<Status>, Status extends WritableStat
 export class OperatorLoops {
   readonly #components: OperatorLoopsComponents;
   readonly #world: World;
-  readonly #withRoom: WithRoom;
   readonly #assignments: Assignments;
   readonly #demands: FollowedKind<CachedDemand, DemandStatus>;
   readonly #capabilities: FollowedKind<CachedCapability, CapabilityStatus>;
@@ -122,15 +120,10 @@ export class OperatorLoops {
     const { surroundings, sidecars } = components;
     this.#components = components;
     this.#refusals = new RefusalLog(surroundings);
-    const world = new World({
-      ...components,
-      onFull: (namespace) => {
-        if (this.#isActing) this.#withRoom.tell(namespace);
-      },
-    });
+    const world = new World(components);
+    const { quota } = world;
     this.#world = world;
-    this.#withRoom = new WithRoom(world, components.recorder);
-    this.#assignments = new Assignments({ world, sidecars });
+    this.#assignments = new Assignments({ world, quota, sidecars });
     const shared = this.#shared();
     this.#demands = this.#followDemands(shared);
     this.#capabilities = this.#followCapabilities(shared);
@@ -141,7 +134,7 @@ export class OperatorLoops {
       controller: (name, tell) =>
         this.#controller(
           name,
-          this.#withRoom.only(world.pods, tell, (pod) => this.#assignments.recount(pod)),
+          quota.unlessFull(world.pods, tell, (pod) => this.#assignments.recount(pod)),
         ),
     });
     this.#listen();
@@ -170,6 +163,8 @@ export class OperatorLoops {
     this.#leaderSinceMs = this.#world.nowMs();
     await Promise.all(this.#world.caches.map((cache) => cache.synced()));
     this.#isActing = true;
+    const { recorder } = this.#components;
+    this.#world.quota.lead({ recorder, objectIn: (namespace) => this.#world.objectIn(namespace) });
     for (const part of this.#acting()) part.start();
   }
 
@@ -177,6 +172,7 @@ export class OperatorLoops {
   async stop(): Promise<void> {
     await Promise.all(this.#acting().map((part) => part.stop()));
     this.#refusals.end();
+    this.#world.quota.stop();
     await Promise.all(this.#world.caches.map((cache) => cache.stop()));
   }
 
@@ -268,7 +264,7 @@ export class OperatorLoops {
     return new FollowedKind<Cached, Status>({
       ...rest,
       statuses,
-      reconcile: this.#withRoom.only(rest.cache, reconcile),
+      reconcile: this.#world.quota.unlessFull(rest.cache, reconcile),
       controller: (run) => this.#controller(name, run),
       tellSelected: (object) => {
         this.#pods.addSelected(object);
@@ -284,12 +280,13 @@ export class OperatorLoops {
 
   #contracts(): ContractResolver {
     const { client, surroundings } = this.#components;
-    return new ContractResolver({
+    const sources: ContractSources = {
       watched: (key) => this.#world.contracts.get(key)?.metadata.resourceVersion,
       read: (place, signal) => client.get(contractMaps, place, { signal }),
       readInline: (owner, signal) => readInlineSet(client, owner, signal),
       nowMs: () => surroundings.clock.nowMs(),
-    });
+    };
+    return new ContractResolver(sources, this.#world.quota.decodingTime);
   }
 
   #listen(): void {
@@ -319,6 +316,7 @@ export class OperatorLoops {
       this.#tiers.enqueue(this.#world.tiers.list().filter(isShared));
     });
     const ended = new EndedPods({
+      quota: this.#world.quota,
       ...{ world: this.#world, sidecars, recorder: this.#components.recorder },
       clock: this.#components.surroundings.clock,
       leaderSinceMs: () => this.#leaderSinceMs,

@@ -10,15 +10,14 @@ import {
   type ApiClient,
   ApiError,
   type ApiObject,
-  type NamespaceRoom,
   type ReconcileAnswer,
   resourceType,
   type ResourceType,
-  ScopedCache,
+  type ScopedCache,
 } from "../kubernetes/index.ts";
 import type { StoredMetadata } from "../../resources/index.ts";
 import type { CachedTier } from "./cached-resource.ts";
-import type { CachesComponents } from "./caches.ts";
+import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 import type { World } from "./world.ts";
 
@@ -45,14 +44,12 @@ export interface CachedReliefSet extends ApiObject {
 
 /** What of them is there. */
 export function reliefSetsOf(
-  components: CachesComponents,
-  room: NamespaceRoom,
+  quota: NamespaceQuota,
+  namespaces: readonly string[],
 ): ScopedCache<CachedReliefSet> {
   const options = {
     resource: statefulSets,
-    namespaces: components.watchNamespaces,
-    room,
-    onFull: components.onFull,
+    namespaces,
     labelSelector: labels.relief,
     transform: ({ metadata }: ApiObject): CachedReliefSet => {
       const marks = { [labels.relief]: metadata.labels?.[labels.relief] ?? "" };
@@ -60,7 +57,7 @@ export function reliefSetsOf(
       return { metadata: { ...slimMetadata(metadata), labels: marks }, ring };
     },
   };
-  return new ScopedCache<CachedReliefSet>(options, components);
+  return quota.cache<CachedReliefSet>(options);
 }
 
 /** The numbers of a ring in the order of its fields. */
@@ -93,7 +90,7 @@ const cacheRetryMs = 250;
 
 /** What stands in the cluster since it was written. */
 interface Written {
-  /** Of the objects: their text has 4 KiB, which the room of a namespace does not count. */
+  /** Of the objects: their text has 4 KiB, which the quota of a namespace does not count. */
   readonly digest: string;
   readonly generation: number | undefined;
 }

@@ -66,8 +66,6 @@ export type {
 export { RuntimeMetrics } from "./metrics.ts";
 export { realSurroundings, silentLog } from "./surroundings.ts";
 export type { Log, LogLine, Surroundings } from "./surroundings.ts";
-export { NamespaceRoom } from "./core/namespace-room.ts";
-export { listAgainMs } from "./full-namespaces.ts";
 export { dropBookkeeping, ResourceCache } from "./resource-cache.ts";
 export type {
   ChangeHandler,

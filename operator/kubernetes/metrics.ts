@@ -129,8 +129,8 @@ function reflectorMetrics(registers: Registry[]) {
     handlerErrors: counter("reflector_handler_errors_total", "Change handlers that threw."),
     full: new Gauge({
       name: "reflector_namespace_full",
-      help: "1 while the cache has no room for all objects of a namespace.",
-      labelNames: [...labelNames, "full_namespace"],
+      help: "1 while the objects of a namespace exceed its quota of memory.",
+      labelNames: ["full_namespace"],
       registers,
     }),
     items: new Gauge({

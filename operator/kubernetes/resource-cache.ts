@@ -11,9 +11,7 @@ import {
   type ListWatchInput,
   type ListWatchOptions,
 } from "./core/list-watch.ts";
-import type { NamespaceRoom } from "./core/namespace-room.ts";
 import { ObjectStore, type Indexes, type StoreChange } from "./core/object-store.ts";
-import { FullNamespaces } from "./full-namespaces.ts";
 import type { RuntimeMetrics } from "./metrics.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
@@ -32,10 +30,11 @@ export interface ResourceCacheOptions<T extends ApiObject> extends Selection, Li
   readonly transform?: (object: T, known: T | undefined) => T;
   /** Values under which objects are found with `byIndex`. @default none */
   readonly indexes?: Indexes<T>;
-  /** What does not fit into it is left out, and `isFull` says so. @default everything fits */
-  readonly room?: NamespaceRoom;
-  /** Told when a namespace becomes full, and every 30 s while it is. @default nobody */
-  readonly onFull?: (namespace: string) => void;
+  /**
+   * Decides whether an object is stored, after `transform`. If not, the version before it stays,
+   * and only `reload` or its next change brings it. @default every object is stored
+   */
+  readonly admit?: (object: T) => boolean;
 }
 
 /** What a cache works with. */
@@ -47,6 +46,13 @@ export interface ResourceCacheComponents {
 
 /** Told of each change after it is in the cache, in order. What it throws is logged, no more. */
 export type ChangeHandler<T extends ApiObject> = (change: StoreChange<T>) => void;
+
+/** A list of one namespace that is in flight. */
+interface Reload {
+  readonly request: AbortController;
+  /** Objects that were removed meanwhile. Its pages may still contain them. */
+  readonly removedUids: Set<string | undefined>;
+}
 
 /** The server ends a watch after 5 to 10 minutes, so that load spreads over its replicas. */
 const watchSeconds = { least: 300, most: 600 } as const;
@@ -84,7 +90,7 @@ export class ResourceCache<T extends ApiObject> {
   readonly #transform: (object: T, known: T | undefined) => T;
   readonly #listWatch: ListWatch<T>;
   readonly #store: ObjectStore<T>;
-  readonly #full: FullNamespaces<T>;
+  readonly #reloads = new Map<string, Reload>();
   readonly #scheduler: Scheduler;
   readonly #handlers: ChangeHandler<T>[] = [];
   readonly #synced = Promise.withResolvers<undefined>();
@@ -102,15 +108,7 @@ export class ResourceCache<T extends ApiObject> {
     this.#transform = options.transform ?? dropBookkeeping;
     const { random, clock, timers } = components.surroundings;
     this.#listWatch = new ListWatch(options, random);
-    this.#store = new ObjectStore(options.indexes, options.room);
-    this.#full = new FullNamespaces({
-      timers,
-      isWatching: () => this.#listWatch.stateName === "watching",
-      list: (query, signal) => this.#page(query, signal),
-      upsert: (object) => this.#upsert(object),
-      isExceeded: (namespace) => options.room?.isExceeded(namespace) ?? false,
-      onChange: (namespace, isFull) => this.#reportRoom(namespace, isFull),
-    });
+    this.#store = new ObjectStore(options.indexes);
     this.#scheduler = new Scheduler({
       clock,
       timers,
@@ -146,19 +144,35 @@ export class ResourceCache<T extends ApiObject> {
     await this.#synced.promise;
   }
 
-  /** Whether objects of a namespace may be missing or old, because they had no room. */
-  isFull(namespace: string): boolean {
-    return this.#full.has(namespace);
-  }
-
   /**
-   * Counts memory that the caller keeps for a namespace in its room, which may make it full.
-   * @param sizeBytes negative: it is given back.
+   * Lists one namespace again, to get the objects that `admit` has refused. Call it once at a time
+   * for a namespace. It gives up at the first object that is refused again.
+   * @returns whether the cache now has every object of the namespace.
    */
-  count(namespace: string, sizeBytes: number): void {
-    const { room } = this.#options;
-    room?.add(namespace, sizeBytes);
-    if (room?.isExceeded(namespace) === true) this.#full.leftOut(namespace);
+  async reload(namespace: string): Promise<boolean> {
+    // Without a watch the cache misses removals, and a page could bring back what is gone.
+    if (this.#listWatch.stateName !== "watching") return false;
+    const reload: Reload = { request: new AbortController(), removedUids: new Set() };
+    const { signal } = reload.request;
+    this.#reloads.set(namespace, reload);
+    let limit = 256;
+    let continueToken: string | undefined;
+    while (!signal.aborted) {
+      try {
+        const page = await this.#page({ namespace, limit, continueToken }, signal);
+        for (const object of page.items) {
+          if (!signal.aborted && !reload.removedUids.has(object.metadata.uid)) this.#upsert(object);
+        }
+        continueToken = page.continueToken;
+        if (continueToken === undefined) break;
+      } catch (error) {
+        const isTooLarge = error instanceof ApiError && error.code === "ANSWER_TOO_LARGE";
+        if (!isTooLarge || limit === 1) reload.request.abort();
+        limit = Math.ceil(limit / 8);
+      }
+    }
+    this.#reloads.delete(namespace);
+    return !signal.aborted;
   }
 
   /** @returns the object of a key (`namespace/name`, or `name`). Not to be changed. */
@@ -197,7 +211,7 @@ export class ResourceCache<T extends ApiObject> {
     this.#stopped = true;
     this.#tell({ type: "stop" });
     this.#scheduler.close();
-    this.#full.stop();
+    this.#abortReloads();
     this.#synced.reject(new ApiError("ABORTED", `cache of ${this.#name}: stopped`));
     await this.#running;
   }
@@ -222,7 +236,7 @@ export class ResourceCache<T extends ApiObject> {
         this.#request.abort();
         break;
       case "beginReplace":
-        this.#full.interrupt();
+        this.#abortReloads();
         this.#store.beginReplace();
         break;
       case "endReplace":
@@ -232,8 +246,7 @@ export class ResourceCache<T extends ApiObject> {
         this.#upsert(effect.object);
         break;
       case "remove":
-        this.#full.removed(effect.object);
-        this.#changed(this.#store.remove(this.#kept(effect.object)));
+        this.#remove(effect.object);
         break;
       case "synced":
         this.#synced.resolve(undefined);
@@ -251,15 +264,21 @@ export class ResourceCache<T extends ApiObject> {
   #upsert(object: T): void {
     const known = this.#store.get(keyOf(object));
     const kept = this.#transform(object, known);
-    const fits = this.#options.room?.fits(kept, known) ?? true;
-    if (!fits) this.#full.leftOut(object.metadata.namespace ?? "");
+    const isAdmitted = this.#options.admit?.(kept) ?? true;
+    if (!isAdmitted) this.#reloads.get(object.metadata.namespace ?? "")?.request.abort();
     // The old version is named again, or a list would take it for removed.
-    const next = fits ? kept : known;
+    const next = isAdmitted ? kept : known;
     if (next !== undefined) this.#changed(this.#store.upsert(next));
   }
 
-  #kept(object: T): T {
-    return this.#transform(object, this.#store.get(keyOf(object)));
+  #remove(object: T): void {
+    const { namespace = "", uid } = object.metadata;
+    this.#reloads.get(namespace)?.removedUids.add(uid);
+    this.#changed(this.#store.remove(this.#transform(object, this.#store.get(keyOf(object)))));
+  }
+
+  #abortReloads(): void {
+    for (const { request } of this.#reloads.values()) request.abort();
   }
 
   #ask(effect: Extract<ListWatchEffect<T>, { type: "list" | "watch" }>): void {
@@ -336,23 +355,6 @@ export class ResourceCache<T extends ApiObject> {
       const { name, namespace } = change.object.metadata;
       const fields = { cache: this.#name, object: name, namespace, error };
       surroundings.log.error(fields, "an error in a change handler. The cache continues");
-    }
-  }
-
-  #reportRoom(namespace: string, isFull: boolean): void {
-    const { metrics, surroundings } = this.#components;
-    const labels = { name: this.#name, full_namespace: namespace };
-    const fields = { cache: this.#name, namespace, maxBytes: this.#options.room?.maxBytes };
-    if (isFull) {
-      this.#options.onFull?.(namespace);
-      metrics.reflector.full.set(labels, 1);
-      surroundings.log.error(
-        fields,
-        "the objects of a namespace need too much memory. Delete some",
-      );
-    } else {
-      metrics.reflector.full.remove(labels);
-      surroundings.log.info(fields, "the objects of a namespace fit again");
     }
   }
 

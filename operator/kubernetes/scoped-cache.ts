@@ -66,14 +66,10 @@ export class ScopedCache<T extends ApiObject> {
     await Promise.all(this.#all.map((cache) => cache.synced()));
   }
 
-  /** Whether objects of a namespace may be missing or old, because they had no room. */
-  isFull(namespace: string): boolean {
-    return this.#all.some((cache) => cache.isFull(namespace));
-  }
-
-  /** As `ResourceCache.count`. */
-  count(namespace: string, sizeBytes: number): void {
-    (this.#byNamespace.get("") ?? this.#byNamespace.get(namespace))?.count(namespace, sizeBytes);
+  /** As `ResourceCache.reload`. */
+  async reload(namespace: string): Promise<boolean> {
+    const cache = this.#byNamespace.get("") ?? this.#byNamespace.get(namespace);
+    return (await cache?.reload(namespace)) ?? true;
   }
 
   /** @returns the object of a key (`namespace/name`). Not to be changed. */

@@ -108,7 +108,7 @@ export async function controllerRig(
     bundlePem: () => trust.bundlePem,
     operatorNamespace: namespace,
     watchNamespaces,
-    memoryBytes,
+    namespaceQuotaBytes: memoryBytes / 8,
   });
   return {
     ...rig,

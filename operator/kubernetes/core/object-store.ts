@@ -3,7 +3,6 @@
  * object: what it did not name when it ends is removed, so memory never holds the collection twice.
  */
 import { keyOf, type ApiObject } from "../resource-type.ts";
-import type { NamespaceRoom } from "./namespace-room.ts";
 
 /** Values under which an object is found, for each index. */
 export type Indexes<T> = Readonly<Record<string, (object: T) => readonly string[]>>;
@@ -24,12 +23,9 @@ export class ObjectStore<T extends ApiObject> {
   readonly #objects = new Map<string, Stored<T>>();
   readonly #indexes: Indexes<T>;
   readonly #byIndex = new Map<string, Map<string, Set<string>>>();
-  readonly #room: NamespaceRoom | undefined;
   #round = 0;
 
-  /** @param room is told of each change. */
-  constructor(indexes: Indexes<T> = {}, room?: NamespaceRoom) {
-    this.#room = room;
+  constructor(indexes: Indexes<T> = {}) {
     this.#indexes = indexes;
     for (const name of Object.keys(indexes)) this.#byIndex.set(name, new Map());
   }
@@ -95,7 +91,6 @@ export class ObjectStore<T extends ApiObject> {
     }
     this.#objects.set(key, { object, round: this.#round });
     this.#index(key, previous, object);
-    this.#room?.replace(previous, object);
     return { type: "upserted", object, previous };
   }
 
@@ -116,7 +111,6 @@ export class ObjectStore<T extends ApiObject> {
   #take(key: string, object: T): void {
     this.#objects.delete(key);
     this.#index(key, object, undefined);
-    this.#room?.replace(object, undefined);
   }
 
   /** Most changes leave the values as they are. */

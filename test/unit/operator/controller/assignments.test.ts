@@ -20,10 +20,10 @@ function rig(tiers: CachedTier[] = []) {
       selecting: () => ({ demands: [demand], capabilities: [capability], tiers }),
       keeperPodsOf: () => keepers,
       ringOf: () => undefined,
-      count: () => {},
       podsSelectedBy,
       unreadIn: () => ({ demands: [], capabilities: [], tiers: [] }),
     },
+    quota: { charge: () => {} },
     sidecars: { release: () => {}, assign: (it) => told.push(it) },
   });
   return { assignments, told, podsSelectedBy };

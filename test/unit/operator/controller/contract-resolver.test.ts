@@ -12,7 +12,8 @@ import {
   type ContractSources,
 } from "../../../../operator/controller/contract-resolver.ts";
 import { LaterError } from "../../../../operator/controller/later-error.ts";
-import { maxServedBytes, ServedSets } from "../../../../operator/controller/served-sets.ts";
+import { DecodingTime } from "../../../../operator/controller/quota/decoding-time.ts";
+import { maxServedBytes, ServedSets } from "../../../../operator/controller/quota/served-sets.ts";
 import { ApiError } from "../../../../operator/kubernetes/index.ts";
 import type { Contract } from "../../../../resources/index.ts";
 import { FakeClock } from "../../../support/fake-clock.ts";
@@ -73,7 +74,7 @@ function rig(): Rig {
     nowMs: () => clock.nowMs(),
   };
   const it: Rig = {
-    resolver: new ContractResolver(sources),
+    resolver: resolverOf(sources),
     clock,
     reads,
     watched: undefined,
@@ -85,7 +86,11 @@ function rig(): Rig {
 
 const { signal } = new AbortController();
 /** Nothing is served yet. */
-const look = { served: new ServedSets({ count: () => {} }), signal };
+function resolverOf(sources: ConstructorParameters<typeof ContractResolver>[0]): ContractResolver {
+  return new ContractResolver(sources, new DecodingTime(sources));
+}
+
+const look = { served: new ServedSets({ charge: () => {} }), signal };
 const owner = { kind: "Demand", namespace: "shop", name: "thumbnails" };
 
 /** As the cache keeps a contract whose descriptors stand in the resource. */
@@ -239,7 +244,7 @@ describe("a contract", () => {
 
   test("that could not be asked for is no refusal", async () => {
     const clock = new FakeClock();
-    const resolver = new ContractResolver({
+    const resolver = resolverOf({
       watched: () => undefined,
       read: () => Promise.reject(new ApiError("UNREACHABLE", "gone")),
       readInline: () => Promise.reject(new ApiError("UNREACHABLE", "gone")),
@@ -279,7 +284,7 @@ describe("a contract", () => {
 
   test("that is served is not read again, however many there are", async () => {
     const it = rig();
-    const served = new ServedSets({ count: () => {} });
+    const served = new ServedSets({ charge: () => {} });
     const contracts = Array.from({ length: 300 }, (_, index) => setOfSize(200_000, index));
     const resolveAll = async (): Promise<string[]> => {
       const problems: string[] = [];
@@ -336,7 +341,7 @@ test("who changes dear contracts again and again gets a tenth of the operator's 
     readInline: () => Promise.resolve(text),
     nowMs: () => (nowMs += 25),
   };
-  const resolver = new ContractResolver(sources);
+  const resolver = resolverOf(sources);
   const change = async (namespace: string, index: number): Promise<string> => {
     const changed = setOfSize(1_000, index);
     text = Buffer.from(changed).toString("base64");

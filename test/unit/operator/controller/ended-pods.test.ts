@@ -36,6 +36,7 @@ function rig(
   const told: string[] = [];
   const notes: string[] = [];
   const ended = new EndedPods({
+    quota: { isFull: () => isFull },
     world: {
       podOf: (uid) => pods.get(uid),
       gonePod: (uid) =>
@@ -43,7 +44,6 @@ function rig(
           ? undefined
           : { cached: { metadata: { namespace, name: "web-1" } }, goneAtMs },
       selecting: () => ({ demands: [{ kind: "Demand", ...demand }], capabilities: [], tiers: [] }),
-      isFull: () => isFull,
       nowMs: () => clock.nowMs(),
     },
     sidecars: {

@@ -1,6 +1,6 @@
 /** A namespace tries to make the operator keep what its room does not count. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ServedSets } from "../../../../operator/controller/served-sets.ts";
+import { ServedSets } from "../../../../operator/controller/quota/served-sets.ts";
 import { World } from "../../../../operator/controller/world.ts";
 import {
   controllerRig,

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { keptBytes } from "../../../../operator/controller/kept-bytes.ts";
+import { estimatedBytes } from "../../../../operator/controller/quota/estimated-bytes.ts";
 import { Packer } from "../../../../operator/controller/packed.ts";
 import { collectGarbage } from "../../../support/collect-garbage.ts";
 
@@ -131,7 +131,7 @@ test("a value takes the same room if another namespace has filled the book", () 
   const sizeWith = (packer: Packer<object>) => {
     for (const ready of [1, 2, 3]) packer.pack(status(ready));
     const object = { metadata: { name: "carts" }, shown: packer.pack(status(4)) };
-    return keptBytes(object);
+    return estimatedBytes(object);
   };
   expect(sizeWith(outdated().packer)).toBe(sizeWith(new Packer()));
 });

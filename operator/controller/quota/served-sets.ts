@@ -2,8 +2,8 @@
  * Descriptor sets that resources of one kind are served with. They are kept for as long as that, so
  * that one namespace must not fill the operator with them.
  */
-import type { DescriptorSetBytes } from "../control/index.ts";
-import type { Caches } from "./caches.ts";
+import type { DescriptorSetBytes } from "../../control/index.ts";
+import type { NamespaceQuota } from "./namespace-quota.ts";
 
 /** Different descriptor sets of the resources of one kind and namespace, together. */
 export const maxServedBytes = 16 * 1_024 * 1_024;
@@ -14,13 +14,13 @@ interface NamespaceSets {
   bytes: number;
 }
 
-/** See the head of the file. */
+/** Shares equal descriptor sets within a namespace, and charges each to its quota once. */
 export class ServedSets {
   readonly #namespaces = new Map<string, NamespaceSets>();
-  readonly #room: Pick<Caches, "count">;
+  readonly #quota: Pick<NamespaceQuota, "charge">;
 
-  constructor(room: Pick<Caches, "count">) {
-    this.#room = room;
+  constructor(quota: Pick<NamespaceQuota, "charge">) {
+    this.#quota = quota;
   }
 
   /** Whether one more resource may be served with a set. */
@@ -48,7 +48,7 @@ export class ServedSets {
     sets.all.set(set.hash, { set, users: 1 });
     sets.bytes += set.content.length;
     this.#namespaces.set(namespace, sets);
-    this.#room.count(namespace, set.content.length);
+    this.#quota.charge(namespace, set.content.length);
     return set;
   }
 
@@ -61,7 +61,7 @@ export class ServedSets {
     if (known.users > 0) return;
     sets.all.delete(hash);
     sets.bytes -= content.length;
-    this.#room.count(namespace, -content.length);
+    this.#quota.charge(namespace, -content.length);
     if (sets.all.size === 0) this.#namespaces.delete(namespace);
   }
 

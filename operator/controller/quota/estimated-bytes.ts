@@ -1,6 +1,6 @@
 /** An estimate of the operator's memory for an object in a cache. */
-import type { ApiObject } from "../kubernetes/index.ts";
-import { Packed } from "./packed.ts";
+import type { ApiObject } from "../../kubernetes/index.ts";
+import { Packed } from "../packed.ts";
 
 /** Its places in indexes and queues, and what the loops remember of it. */
 const objectBytes = 2_560;
@@ -18,7 +18,7 @@ const usualBytes = 6_144;
  * Measured: 4 KiB for a usual Demand, and 75 KiB with the largest selector. What is more than usual
  * counts twice: the heap holds all of it, and the process takes up to twice as much as its heap.
  */
-export function keptBytes(object: ApiObject): number {
+export function estimatedBytes(object: ApiObject): number {
   const labelCount = Object.keys(object.metadata.labels ?? {}).length;
   const sizeBytes = objectBytes + bytesOf(object) + labelCount * labelBytes;
   return sizeBytes + Math.max(0, sizeBytes - usualBytes);

@@ -2,15 +2,18 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { expect, test } from "vitest";
-import { maxServedBytes, ServedSets } from "../../../../operator/controller/served-sets.ts";
-import { controllerRig, shopDemand, shopPaths } from "../../../support/controller-rig.ts";
+import {
+  maxServedBytes,
+  ServedSets,
+} from "../../../../../operator/controller/quota/served-sets.ts";
+import { controllerRig, shopDemand, shopPaths } from "../../../../support/controller-rig.ts";
 
 const setOf = (hash: string) => ({ hash, content: new Uint8Array(256 * 1_024) });
 const sizeOf = (hash: string) => ({ hash, sizeBytes: 256 * 1_024 });
 const most = maxServedBytes / (256 * 1_024);
 
 test("a namespace has room for so many descriptor sets, and others are not concerned", () => {
-  const sets = new ServedSets({ count: () => {} });
+  const sets = new ServedSets({ charge: () => {} });
   for (let at = 0; at < most; at++) {
     expect(sets.hasRoomFor("evil", sizeOf(`${at}`))).toBe(true);
     sets.add("evil", setOf(`${at}`));
@@ -22,7 +25,7 @@ test("a namespace has room for so many descriptor sets, and others are not conce
 });
 
 test("resources of one contract share one copy of it, until the last is gone", () => {
-  const sets = new ServedSets({ count: () => {} });
+  const sets = new ServedSets({ charge: () => {} });
   const first = sets.add("shop", setOf("a"));
   for (let at = 0; at < 2 * most; at++) expect(sets.add("shop", setOf("a"))).toBe(first);
   expect(sets.hasRoomFor("shop", sizeOf("b"))).toBe(true);

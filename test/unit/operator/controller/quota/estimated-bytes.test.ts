@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { slimPod } from "../../../../operator/controller/cluster-objects.ts";
-import { keptBytes } from "../../../../operator/controller/kept-bytes.ts";
+import { slimPod } from "../../../../../operator/controller/cluster-objects.ts";
+import { estimatedBytes } from "../../../../../operator/controller/quota/estimated-bytes.ts";
 
 /** An eighth of the chart's 512 MiB. */
 const roomBytes = 64 * 2 ** 20;
@@ -10,7 +10,7 @@ function podsThatFit(labelCount: number): number {
   const labels = Object.fromEntries(names.map((name) => [name, "value"]));
   const metadata = { namespace: "shop", name: "web-0", uid: crypto.randomUUID(), labels };
   const status = { phase: "Running", podIPs: [{ ip: "10.0.0.8" }] };
-  return roomBytes / keptBytes(slimPod({ metadata, status }));
+  return roomBytes / estimatedBytes(slimPod({ metadata, status }));
 }
 
 test("10,000 usual pods fit into a namespace", () => {

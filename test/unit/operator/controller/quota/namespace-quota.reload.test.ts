@@ -1,29 +1,30 @@
 /** A cache with room for some objects of each namespace. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import {
-  ApiError,
-  listAgainMs,
-  NamespaceRoom,
-  ResourceCache,
-} from "../../../../operator/kubernetes/index.ts";
-import { eventually } from "../../../support/eventually.ts";
-import { FakeApiServer } from "../../../support/fake-api-server.ts";
+  NamespaceQuota,
+  reloadMs,
+} from "../../../../../operator/controller/quota/namespace-quota.ts";
+import { ApiError } from "../../../../../operator/kubernetes/index.ts";
+import { eventually } from "../../../../support/eventually.ts";
+import { FakeApiServer } from "../../../../support/fake-api-server.ts";
 import {
   runtimeRig,
   type Widget,
   widget,
   widgets,
   widgetsPath,
-} from "../../../support/runtime-rig.ts";
+} from "../../../../support/runtime-rig.ts";
 
 /** It has room for a and b, and has left out c. */
 async function fullCache() {
   const server = await FakeApiServer.start();
   const rig = runtimeRig();
   const client = rig.client(server);
-  const room = new NamespaceRoom(2, ({ spec }: Widget) => spec?.size ?? 0);
-  const cache = new ResourceCache({ resource: widgets, room }, { ...rig, client });
+  const quota = new NamespaceQuota({ ...rig, client, namespaceQuotaBytes: 2 });
+  const sizeOf = ({ spec }: Widget) => spec?.size ?? 0;
+  const cache = quota.cache({ resource: widgets, namespaces: [] }, sizeOf);
   onTestFinished(async () => {
+    quota.stop();
     await cache.stop();
     await client.close();
     await server.stop();
@@ -36,12 +37,13 @@ async function fullCache() {
     server,
     client,
     cache,
+    quota,
     state: () => [
       cache
         .list()
         .map((it) => it.metadata.name)
         .join(""),
-      cache.isFull("default"),
+      quota.isFull("default"),
     ],
     remove: async (name: string): Promise<void> => {
       server.remove(`${widgetsPath}/${name}`);
@@ -56,7 +58,7 @@ async function fullCache() {
         setImmediate(came.resolve);
         return page;
       });
-      await rig.time.elapse(listAgainMs);
+      await rig.time.elapse(reloadMs);
       await came.promise;
     },
   };
@@ -73,11 +75,11 @@ test("a namespace is full until a list of it fits", async () => {
 });
 
 test("an object that grows beyond the room stays as it was", async () => {
-  const { server, cache, remove, listAgain } = await fullCache();
+  const { server, cache, quota, remove, listAgain } = await fullCache();
   await remove("a");
   await listAgain();
   server.put(widgetsPath, widget("b", 5));
-  await eventually(() => cache.isFull("default"));
+  await eventually(() => quota.isFull("default"));
   expect(cache.get("default/b")?.spec).toEqual({ size: 1 });
 });
 

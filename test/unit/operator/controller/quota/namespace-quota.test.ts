@@ -1,7 +1,7 @@
 /** A namespace that writes more objects than the operator has room for. */
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { expect, onTestFinished, test } from "vitest";
-import { listAgainMs } from "../../../../operator/kubernetes/index.ts";
+import { reloadMs } from "../../../../../operator/controller/quota/namespace-quota.ts";
 import {
   type ControllerRig,
   controllerRig,
@@ -9,9 +9,9 @@ import {
   shopPaths,
   shopPod,
   shopTier,
-} from "../../../support/controller-rig.ts";
-import { eventually } from "../../../support/eventually.ts";
-import { seriesOf } from "../../../support/runtime-rig.ts";
+} from "../../../../support/controller-rig.ts";
+import { eventually } from "../../../../support/eventually.ts";
+import { seriesOf } from "../../../../support/runtime-rig.ts";
 
 test("only the full namespace waits, is told why, and goes on when its objects fit", async () => {
   const rig = await controllerRig([], 2 ** 20);
@@ -39,7 +39,7 @@ test("only the full namespace waits, is told why, and goes on when its objects f
   await eventually(async () => {
     // Again each time: in this server, a late write of a status brings its object back.
     for (const name of many) server.remove(`${shopPaths.tiers}/${name}`);
-    await rig.time.elapse(listAgainMs / 30);
+    await rig.time.elapse(reloadMs / 30);
     return sidecars.told("web-0")?.join() === "late,thumbnails";
   });
   expect(await full()).toBeUndefined();
@@ -68,7 +68,7 @@ async function expectFullUntilRemoved(rig: ControllerRig, paths: readonly string
   expect(await isFull()).toBe(true);
   await eventually(async () => {
     for (const path of paths) rig.server.remove(path);
-    await rig.time.elapse(listAgainMs / 30);
+    await rig.time.elapse(reloadMs / 30);
     return !(await isFull());
   });
 }
@@ -129,7 +129,7 @@ test("a namespace goes on when the resources are deleted that its pods were told
   );
   await eventually(async () => {
     for (const name of names) server.remove(`${shopPaths.demands}/${name}`);
-    await rig.time.elapse(listAgainMs / 10);
+    await rig.time.elapse(reloadMs / 10);
     return sidecars.assigned.size === 240;
   });
 });
