@@ -3,6 +3,7 @@ import { hostname } from "node:os";
 import { isIP, isIPv6 } from "node:net";
 import { parseArgs } from "node:util";
 import { type InjectionWay, injectionWays, ownObjects } from "./manifests/index.ts";
+import { namespaceQuotaPercent } from "../resources/index.ts";
 import { type LogLevel, parseDuration } from "../runtime/index.ts";
 import { errorText } from "../runtime/error-text.ts";
 
@@ -26,6 +27,8 @@ export interface OperatorConfig {
   readonly webhookPort: number;
   /** Namespaces that it looks at; an empty list is every one. At most `maxWatchNamespaces`. */
   readonly watchNamespaces: readonly string[];
+  /** The share of the operator's memory that one namespace may use. */
+  readonly namespaceQuotaPercent: number;
   /** Namespace of the discovery agents; undefined: there are none. */
   readonly discoveryAgentNamespace: string | undefined;
   readonly lease: LeaseConfig;
@@ -77,6 +80,7 @@ const options = {
   injection: { type: "string", default: "policy" },
   "webhook-port": { type: "string", default: "9443" },
   "watch-namespaces": { type: "string", default: "" },
+  "namespace-quota-percent": { type: "string", default: String(namespaceQuotaPercent.default) },
   "discovery-agent-namespace": { type: "string" },
   lease: { type: "string", default: ownObjects.lease },
   "lease-duration": { type: "string", default: "15s" },
@@ -118,6 +122,7 @@ export function readConfig(
     injection: injectionOf(values.injection),
     webhookPort: portOf(values, "webhook-port"),
     watchNamespaces: watchNamespacesOf(values["watch-namespaces"]),
+    namespaceQuotaPercent: quotaPercentOf(values["namespace-quota-percent"]),
     discoveryAgentNamespace: discoveryAgentNamespaceOf(values["discovery-agent-namespace"]),
     lease: leaseOf(values),
     logLevel: logLevelOf(values["log-level"]),
@@ -199,6 +204,15 @@ function watchNamespacesOf(text: string): readonly string[] {
     );
   }
   return names;
+}
+
+function quotaPercentOf(text: string): number {
+  const { min, max } = namespaceQuotaPercent;
+  const percent = Number(text);
+  if (percent >= min && percent <= max) return percent;
+  throw new ConfigError(
+    `--namespace-quota-percent is ${told(text)}. Set it to a number from ${min} to ${max}`,
+  );
 }
 
 function leaseOf(values: Values): LeaseConfig {

@@ -123,7 +123,7 @@ export class Operator {
       bundlePem,
       operatorNamespace: config.namespace,
       watchNamespaces: config.watchNamespaces,
-      namespaceQuotaBytes: memoryLimitBytes() / 8,
+      namespaceQuotaBytes: (memoryLimitBytes() * config.namespaceQuotaPercent) / 100,
     });
     this.#injection = new Injection(config, {
       client: this.#client,

@@ -5,6 +5,7 @@
  */
 import { z } from "zod";
 import { bytes, flag, group, image, interval, port, text, word } from "./chart-fields.ts";
+import { namespaceQuotaPercent } from "./namespace-quota.ts";
 import { kubernetesList, kubernetesRecord, words } from "./chart-kubernetes-fields.ts";
 import { cpuForm } from "./quantity.ts";
 import { resourceNamePattern } from "./resource.ts";
@@ -41,6 +42,15 @@ const operator = group("The operator.", {
     requests: { cpu: "50m", memory: "128Mi" },
     limits: { memory: "512Mi" },
   }),
+  namespaceQuotaPercent: z
+    .number()
+    .min(namespaceQuotaPercent.min)
+    .max(namespaceQuotaPercent.max)
+    .default(namespaceQuotaPercent.default)
+    .meta({
+      description:
+        "Share of the operator's memory limit that the objects of one namespace may use. Beyond it, the namespace is not reconciled. With 512Mi, each percent holds about 1,000 resources and pods. Raise it if one namespace has most of them.",
+    }),
   ports: group("Ports on which it listens.", {
     control: port(17_079, "Port for the sidecars, also of the Service `spillway-control`."),
     webhook: port(9_443, "Port of the webhook that adds sidecars, if it is used."),

@@ -26,6 +26,7 @@ export type { CustomResourceDefinition, DefinedKind } from "./crd.ts";
 export { durationMs } from "./duration.ts";
 export { cpuForm, millicores, quantityForm } from "./quantity.ts";
 export { reliefCpuRequest, type ReliefPodOptions, systemPriorityPrefix } from "./relief-pods.ts";
+export { namespaceQuotaPercent } from "./namespace-quota.ts";
 export { quantityBytes } from "./settings/index.ts";
 export { sidecarResource } from "./sidecar-resource.ts";
 export type { RuleWords } from "./rule.ts";

@@ -82,7 +82,7 @@ export function checkRoom(events: readonly DatedEvent[], nowEpochMs: number): Ch
   const text =
     `in the last ${recentMs / 1_000} s, the operator had no room for all objects of ` +
     `${names.slice(0, maxNamespaces).join(", ")}. It does not work there until you delete ` +
-    "some, or raise its memory limit.";
+    "some, or raise the chart value operator.namespaceQuotaPercent or its memory limit.";
   return [bad("full namespaces", text)];
 }
 

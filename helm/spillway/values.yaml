@@ -25,6 +25,10 @@ operator:
       memory: 128Mi
     limits:
       memory: 512Mi
+  # Share of the operator's memory limit that the objects of one namespace may use. Beyond it, the
+  # namespace is not reconciled. With 512Mi, each percent holds about 1,000 resources and pods.
+  # Raise it if one namespace has most of them.
+  namespaceQuotaPercent: 12.5
   # Ports on which it listens.
   ports:
     # Port for the sidecars, also of the Service `spillway-control`.

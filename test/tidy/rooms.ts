@@ -190,6 +190,7 @@ const operatorRooms: readonly Room[] = [
     "operator/main",
     [
       "runtime",
+      "resources",
       "operator/kubernetes",
       "operator/manifests",
       "operator/injection",

@@ -113,7 +113,7 @@ groups:
         annotations:
           summary: The operator of Spillway has stopped working in a namespace.
           description: >-
-            The resources and pods of {{ $labels.full_namespace }} need more than 1/8 of the operator's memory.
+            The resources and pods of {{ $labels.full_namespace }} exceed their share of the operator's memory.
             New pods there get no configuration.
           runbook_url: docs/runbooks/namespace-full.md
 

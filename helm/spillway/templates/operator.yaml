@@ -54,6 +54,9 @@ spec:
             {{- with .Values.watchNamespaces }}
             - --watch-namespaces={{ join "," . }}
             {{- end }}
+            {{- with $operator.namespaceQuotaPercent }}
+            - --namespace-quota-percent={{ . }}
+            {{- end }}
             {{- if .Values.discoveryAgent.enabled }}
             - --discovery-agent-namespace={{ .Values.discoveryAgent.namespace }}
             {{- end }}

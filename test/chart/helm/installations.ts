@@ -110,6 +110,7 @@ export const installations = {
           digest: `sha256:${"0123456789abcdef".repeat(4)}`,
           pullPolicy: "Always",
         },
+        namespaceQuotaPercent: 50,
         ports: { control: 27_079, webhook: 29_443, health: 27_078 },
         nodeSelector: { "kubernetes.io/os": "linux" },
         tolerations: [{ key: "dedicated", operator: "Equal", value: "platform" }],

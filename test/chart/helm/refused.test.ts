@@ -13,6 +13,12 @@ const refused: readonly (readonly [string, object, string, string])[] = [
   ],
   ["no replica", { operator: { replicas: 0 } }, "/operator/replicas", "minimum: got 0, want 1"],
   [
+    "a namespace that could fill the operator",
+    { operator: { namespaceQuotaPercent: 100 } },
+    "/operator/namespaceQuotaPercent",
+    "maximum: got 100, want 60",
+  ],
+  [
     "a word that is none of the list",
     { injection: { mode: "sidecar" } },
     "/injection/mode",

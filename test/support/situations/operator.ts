@@ -98,7 +98,7 @@ const trouble: readonly Situation[] = [
     name: "namespace-full",
     what: "A namespace has more resources and pods than the operator has room for.",
     says: { check: "no room for all objects", alert: "SpillwayNamespaceFull" },
-    next: "Delete some of them, or raise the operator's memory limit.",
+    next: "Delete some of them, or raise the chart value `operator.namespaceQuotaPercent`.",
     made: "many resources",
   },
   {

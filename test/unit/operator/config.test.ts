@@ -40,6 +40,8 @@ describe("the operator's configuration", () => {
     [["--watch-namespaces=a,B"], '--watch-namespaces has "B"'],
     [[`--watch-namespaces=${manyNames}`], "has 25 names, but at most 24"],
     [["--discovery-agent-namespace="], "--discovery-agent-namespace is"],
+    [["--namespace-quota-percent=100"], "from 1 to 60"],
+    [["--namespace-quota-percent=half"], '--namespace-quota-percent is "half"'],
     [["--log-level=loud"], "--log-level is"],
     [["--retry-period=soon"], "--retry-period is"],
     [["--renew-deadline=20s"], "must be longer"],
@@ -47,6 +49,11 @@ describe("the operator's configuration", () => {
     [["--colour=red"], "--colour"],
   ])("%j is refused in words", (args, words) => {
     expect(() => readConfig(args, environment)).toThrow(words);
+  });
+
+  test("the quota of a namespace can be raised", () => {
+    const config = readConfig(["--namespace-quota-percent=37.5"], environment);
+    expect(config.namespaceQuotaPercent).toBe(37.5);
   });
 
   test("namespaces to watch are named once each", () => {
