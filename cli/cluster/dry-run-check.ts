@@ -1,7 +1,7 @@
 /**
  * Checks that a new pod really gets a sidecar, by creating one as a dry run. The API server runs
- * its whole admission chain and stores nothing. This finds what the manifests do not show: a webhook
- * that cannot be reached, settings that are missing, a quota or a policy that refuses the sidecar.
+ * its whole admission chain and stores nothing. This finds what the manifests do not show: an
+ * unreachable webhook, missing settings, a quota or a policy that refuses the sidecar.
  */
 import { hasSidecar, leftAlone, optedIn } from "../../operator/injection/index.ts";
 import { ApiError, type ApiObject } from "../../operator/kubernetes/index.ts";

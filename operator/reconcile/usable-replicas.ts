@@ -7,8 +7,8 @@
  * 1. The work. Each queue needs a replica for every `itemsPerReplica` items, but it cannot use more
  *    replicas than it has slots or unblocked items. These needs are added up.
  * 2. The slots. A worker joins every queue that has a free slot, with or without items, up to
- *    `maxDemands` queues (`sidecar/work/engine/placement.ts`). So the slots of several queues do not
- *    simply add up: the first ten workers fill two queues of ten slots, and both refuse the
+ *    `maxDemands` queues (`sidecar/work/engine/placement.ts`). So the slots of several queues do
+ *    not add up: the first ten workers fill two queues of ten slots, and both refuse the
  *    eleventh. More workers find a slot only if there are more queues than one worker joins.
  */
 import type { QueueWork } from "./route.ts";

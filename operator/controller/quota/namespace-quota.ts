@@ -71,7 +71,7 @@ export class NamespaceQuota {
     this.decodingTime = new DecodingTime(components.surroundings.clock);
   }
 
-  /** Makes a cache whose objects are charged to their namespaces, or left out if they do not fit. */
+  /** Makes a cache that charges each object to its namespace, and leaves out what does not fit. */
   cache<T extends ApiObject>(
     options: ScopedCacheOptions<T>,
     sizeOf: (object: T) => number = estimatedBytes,
