@@ -380,6 +380,7 @@ spec:
             - --control-port=27079
             - --health-port=27078
             - --injection=policy
+            - --namespace-quota-percent=50
             - --log-level=info
           env:
             - name: POD_NAMESPACE

@@ -279,6 +279,7 @@ spec:
             - --health-port=17078
             - --injection=policy
             - --watch-namespaces=shop,bakery
+            - --namespace-quota-percent=12.5
             - --discovery-agent-namespace=spillway-discovery
             - --log-level=info
           env:

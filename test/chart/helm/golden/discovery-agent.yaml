@@ -204,6 +204,7 @@ spec:
             - --control-port=17079
             - --health-port=17078
             - --injection=policy
+            - --namespace-quota-percent=12.5
             - --discovery-agent-namespace=spillway-discovery
             - --log-level=info
           env:

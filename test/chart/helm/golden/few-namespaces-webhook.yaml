@@ -171,6 +171,7 @@ spec:
             - --injection=webhook
             - --webhook-port=9443
             - --watch-namespaces=shop,bakery
+            - --namespace-quota-percent=12.5
             - --log-level=info
           env:
             - name: POD_NAMESPACE

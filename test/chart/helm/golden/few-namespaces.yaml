@@ -156,6 +156,7 @@ spec:
             - --health-port=17078
             - --injection=policy
             - --watch-namespaces=shop,bakery
+            - --namespace-quota-percent=12.5
             - --log-level=info
           env:
             - name: POD_NAMESPACE

@@ -95,6 +95,7 @@ spec:
             - --control-port=17079
             - --health-port=17078
             - --injection=none
+            - --namespace-quota-percent=12.5
             - --log-level=info
           env:
             - name: POD_NAMESPACE

@@ -184,6 +184,7 @@ spec:
             - --health-port=17078
             - --injection=webhook
             - --webhook-port=9443
+            - --namespace-quota-percent=12.5
             - --log-level=info
           env:
             - name: POD_NAMESPACE
