@@ -11,6 +11,7 @@ import {
   maxDescriptorSetBytes,
   nearestName,
 } from "../../resources/index.ts";
+import { typesForAny } from "./any-types.ts";
 import type { Problem } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
 import type { Located } from "./manifests.ts";
@@ -144,10 +145,23 @@ async function pruneByReference(
   }
   const sets = new Map<string, DescriptorSetBytes>();
   for (const [reference, { from, messages }] of wanted) {
-    const content = await prune(from, messages);
+    const content = await pruneForAny(from, messages, prune);
     sets.set(reference, { hash: createHash("sha256").update(content).digest("hex"), content });
   }
   return sets;
+}
+
+/** Retains as many of the types that an `Any` may hold as a descriptor set has capacity for. */
+async function pruneForAny(
+  from: Uint8Array,
+  messages: readonly string[],
+  prune: Prune,
+): Promise<Uint8Array> {
+  for (const types of typesForAny(from, messages)) {
+    const content = await prune(from, types);
+    if (content.length <= maxDescriptorSetBytes) return content;
+  }
+  return prune(from, messages);
 }
 
 function setOf(it: Resource, sets: ReadonlyMap<string, DescriptorSetBytes>): DescriptorSetBytes {

@@ -43,6 +43,36 @@ test("a descriptor set holds what the contract needs and nothing else", async ()
   ]);
 });
 
+describe("a descriptor set with an Any", () => {
+  const head = 'syntax = "proto2"; package images.v1;';
+  async function messagesWith(events: string): Promise<string[]> {
+    const files = {
+      "images.proto": `${head} import "google/protobuf/any.proto"; import "events.proto";
+        message ThumbnailRequest { extensions 9; } message Thumbnail {} message Paid { message Part {} }
+        extend ThumbnailRequest { optional google.protobuf.Any event = 9; }`,
+      "events.proto": `${head} ${events}`,
+      "other.proto": `${head} message Other {}`,
+    };
+    const { demands } = await loadManifests(writeFolder(temporaryFolder(), { files }), environment);
+    const names = messagesOf(demands[0]?.descriptorSet.content ?? new Uint8Array());
+    return names.map((name) => name.replace("images.v1.", ""));
+  }
+  const own = ["Paid", "Paid.Part", "Thumbnail", "ThumbnailRequest"];
+
+  test("holds every message of the contract's file and of its imports", async () => {
+    expect(await messagesWith("message Imported {}")).toEqual([
+      "google.protobuf.Any",
+      "Imported",
+      ...own,
+    ]);
+  });
+
+  test("leaves out imports that would make it too large", async () => {
+    const many = Array.from({ length: 1_000 }, (_, at) => `message ${"M".repeat(300)}${at} {}`);
+    expect(await messagesWith(many.join(" "))).toEqual(["google.protobuf.Any", ...own]);
+  });
+});
+
 test("the ConfigMap of `contract` holds the bytes that `up` gives the sidecars", async () => {
   const folder = writeFolder(temporaryFolder());
   const { demands, capabilities, configMaps } = await loadManifests(folder, environment);
