@@ -15,7 +15,7 @@ export type { ItemState } from "./engine/index.ts";
 
 /** How an item is to be handled. All durations in ms, relative to now. */
 export interface AddOptions {
-  /** The same key gives the same ticket. 1 … 256 visible ASCII characters; absent: none. */
+  /** The same key gives the same ticket. 1 … 256 characters; absent: none. */
   readonly idempotencyKey?: string;
   /** 0 … 9, 9 most urgent. @default 4 */
   readonly priority?: number;

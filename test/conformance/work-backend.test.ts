@@ -143,8 +143,8 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
       priority: 9,
       delayMs: 10,
       deadlineMs: 60_000,
-      orderingKey: "o",
-      idempotencyKey: "i",
+      orderingKey: "müller",
+      idempotencyKey: "東京😀.pdf",
       traceparent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
     };
     const ticket = await demand().addWorkItem({ value: "a" }, options).id;

@@ -245,6 +245,14 @@ Programs in any language can use this API. It is HTTP/1.1 on the unix socket who
   as numbers or strings.
 - Binary protobuf is \`application/protobuf\` or \`application/x-protobuf\`. Any request body may have \`Content-Encoding: gzip\`.
   [Limits](limits.md#http) apply to its inflated size.
+- As protobuf, every valid message arrives unchanged. As JSON, a message has all fields and extensions that the contract declares.
+- In JSON, an \`Any\` may hold every message of the contract's files: those of request and response, and all that they import. If these
+  are too large for [one contract](limits.md), \`spillway up\` and \`spillway contract\` leave out the imported messages, and then the others.
+  Any other type is refused by its name. You can still add it as protobuf, but a worker that asks for JSON rejects that item.
+- An item that no longer fits a changed contract is rejected with \`INVALID_PAYLOAD\`. Protobuf does not show every change: an
+  \`int32\` looks like a \`bool\`. So give a field a new number when you change its type.
+- A retry with an idempotency key must be the same message. The order of fields and of map entries does not matter, nor does the encoding.
+- Keys may have letters of any script. In a header, send them as UTF-8 or Latin-1. HTTP drops spaces at both ends of a header.
 - Errors are JSON too. [errors.md](errors.md) lists the codes.
 - Durations look like \`250ms\`, \`5s\` or \`1h30m\`. Times in answers look like \`2026-01-31T12:00:00Z\`.
 

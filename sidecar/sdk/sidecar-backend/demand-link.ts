@@ -6,6 +6,7 @@
 import { randomUUID } from "node:crypto";
 import type { AddOptions } from "../../work/work-service.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
+import { keyFault } from "../../../runtime/pure/item-key.ts";
 import { retryKeyPrefix } from "../../../runtime/pure/retry-key.ts";
 import { formatDuration } from "../../../runtime/duration.ts";
 import { systemOutcome, type SystemError } from "../outcome.ts";
@@ -83,6 +84,11 @@ export class SidecarDemandLink implements DemandLink {
   }
 
   async add(request: Uint8Array, options: AddOptions, signal: AbortSignal): Promise<AddAnswer> {
+    const fault =
+      keyFault("idempotencyKey", options.idempotencyKey) ??
+      keyFault("orderingKey", options.orderingKey);
+    if (fault !== undefined)
+      return { ok: false, refusal: { code: "INVALID_ARGUMENT", message: fault } };
     const headers = this.#addHeaders(options);
     const retry = new Retry(signal);
     const begunAtMs = performance.now();
@@ -147,14 +153,14 @@ export class SidecarDemandLink implements DemandLink {
   #addHeaders(options: AddOptions): Record<string, string> {
     const headers: Record<string, string> = {
       "content-type": "application/x-protobuf",
-      "idempotency-key": options.idempotencyKey ?? `${retryKeyPrefix}${randomUUID()}`,
+      "idempotency-key": utf8Header(options.idempotencyKey) ?? `${retryKeyPrefix}${randomUUID()}`,
       "spillway-submitter": this.#submitter,
     };
     const optional: readonly (readonly [string, string | undefined])[] = [
       ["spillway-priority", options.priority?.toString()],
       ["spillway-delay", durationText(options.delayMs)],
       ["spillway-deadline", durationText(options.deadlineMs)],
-      ["spillway-ordering-key", options.orderingKey],
+      ["spillway-ordering-key", utf8Header(options.orderingKey)],
       ["traceparent", options.traceparent],
     ];
     for (const [name, value] of optional) {
@@ -376,4 +382,9 @@ function finalRefusal(answer: HttpAnswer): SystemError | undefined {
 
 function durationText(valueMs: number | undefined): string | undefined {
   return valueMs === undefined ? undefined : formatDuration(valueMs);
+}
+
+/** undici sends one byte for each character of a header. */
+function utf8Header(value: string | undefined): string | undefined {
+  return value && Buffer.from(value).toString("latin1");
 }

@@ -2,13 +2,11 @@
  * What an added item must be like; every bound of its options, each refusal naming field and bound.
  */
 import { durationText } from "../../../runtime/pure/duration-text.ts";
+import { keyFault, maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import type { AddItemOptions } from "./demand-events.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { maxDurationMs } from "./option-bound.ts";
 import type { WorkRefusal } from "./refusal.ts";
-
-/** Longest of the text options, characters. */
-const maxTextLength = 256;
 
 /** Priority of an item that names none. */
 export const defaultPriority = 4;
@@ -81,11 +79,8 @@ function refuseLateStart({ delayMs = 0, deadlineMs }: AddItemOptions): WorkRefus
 }
 
 function refuseText(field: string, value: string | undefined): WorkRefusal | undefined {
-  if (value === undefined || (value.length > 0 && value.length <= maxTextLength)) return undefined;
-  return {
-    code: "INVALID_ARGUMENT",
-    detail: `${field} has ${String(value.length)} characters. It must have 1 to ${String(maxTextLength)}.`,
-    bound: maxTextLength,
-    value: value.length,
-  };
+  const detail = keyFault(field, value);
+  return detail === undefined
+    ? undefined
+    : { code: "INVALID_ARGUMENT", detail, bound: maxKeyLength };
 }

@@ -1,4 +1,6 @@
 /** How an item is to be handled: from headers (one item) or from JSON (a batch). */
+import { isUtf8 } from "node:buffer";
+import { keyFault, maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import { formatDuration, type Timers } from "../../../runtime/index.ts";
 import { durationOf } from "../../http/duration-field.ts";
@@ -6,8 +8,7 @@ import { apiLimits } from "../../http/limits.ts";
 import type { Result, Refusal } from "../../http/refusal.ts";
 import type { AddOptions } from "../work-service.ts";
 
-/** Keys are visible ASCII, so that they look alike in headers, JSON and logs. */
-const key = { type: "string", minLength: 1, maxLength: 256, pattern: "^[ -~]+$" } as const;
+const key = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
 const duration = { type: "string", maxLength: 64 } as const;
 const idempotency = {
   ...key,
@@ -43,16 +44,24 @@ const priority = {
   description: "0 to 9. 9 is the most urgent. Default: 4.",
 } as const;
 
+/** A schema would count the bytes of a header, so its length is checked when it is decoded. */
+function keyHeader({ description }: { readonly description: string }) {
+  return {
+    type: "string",
+    description: `${description} 1 to ${maxKeyLength} characters, in UTF-8.`,
+  } as const;
+}
+
 /** Schema of the headers of an add. */
 export const addHeadersSchema = {
   type: "object",
   properties: {
-    "idempotency-key": idempotency,
+    "idempotency-key": keyHeader(idempotency),
     "spillway-priority": priority,
     "spillway-delay": delay,
     "spillway-deadline": deadline,
-    "spillway-ordering-key": ordering,
-    "spillway-submitter": submitter,
+    "spillway-ordering-key": keyHeader(ordering),
+    "spillway-submitter": keyHeader(submitter),
     traceparent,
     prefer: {
       type: "string",
@@ -106,19 +115,35 @@ type FieldPathOf = (field: keyof AddOptionsInput) => string;
 /** Options of one item from its headers. Refusal: INVALID_ARGUMENT. */
 export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
   const input: AddOptionsInput = {
-    idempotencyKey: headers["idempotency-key"],
+    idempotencyKey: keyOfHeader(headers["idempotency-key"]),
     priority: headers["spillway-priority"],
     delay: headers["spillway-delay"],
     deadline: headers["spillway-deadline"],
-    orderingKey: headers["spillway-ordering-key"],
-    submitter: headers["spillway-submitter"],
+    orderingKey: keyOfHeader(headers["spillway-ordering-key"]),
+    submitter: keyOfHeader(headers["spillway-submitter"]),
     traceparent: headers.traceparent,
   };
-  return resolveAddOptions(input, (field) => `headers.Spillway-${capitalised(field)}`);
+  return resolveAddOptions(input, (field) => `headers.${headerNames[field]}`);
 }
 
-function capitalised(field: string): string {
-  return `${field.slice(0, 1).toUpperCase()}${field.slice(1)}`;
+const headerNames: Readonly<Record<keyof AddOptionsInput, string>> = {
+  idempotencyKey: "Idempotency-Key",
+  priority: "Spillway-Priority",
+  delay: "Spillway-Delay",
+  deadline: "Spillway-Deadline",
+  orderingKey: "Spillway-Ordering-Key",
+  submitter: "Spillway-Submitter",
+  traceparent: "traceparent",
+};
+
+/**
+ * Node gives one character for each byte of a header. curl and Go send UTF-8; `fetch` and Python
+ * send Latin-1, which is hardly ever valid UTF-8. Both mean the same key as in the JSON of a batch.
+ */
+function keyOfHeader(latin1: string | undefined): string | undefined {
+  if (latin1 === undefined || !/[\x80-\xff]/.test(latin1)) return latin1;
+  const bytes = Buffer.from(latin1, "latin1");
+  return isUtf8(bytes) ? bytes.toString("utf8") : latin1;
 }
 
 /** Options of one item of a batch. Refusal: INVALID_ARGUMENT. */
@@ -127,6 +152,15 @@ export function addOptionsOfJson(input: AddOptionsInput, at: string): Result<Add
 }
 
 function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<AddOptions> {
+  for (const field of ["idempotencyKey", "orderingKey", "submitter"] as const) {
+    const fieldPath = pathOf(field);
+    const detail = keyFault(fieldPath, input[field]);
+    if (detail === undefined) continue;
+    return {
+      ok: false,
+      refusal: { code: "INVALID_ARGUMENT", detail, fieldPath, bound: maxKeyLength },
+    };
+  }
   const delayMs = durationOf(input.delay, pathOf("delay"));
   if (!delayMs.ok) return delayMs;
   const deadlineMs = durationOf(input.deadline, pathOf("deadline"));

@@ -12,6 +12,7 @@ import {
   ToQueueSchema,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { problemStatus, type ProblemCode, type Refusal } from "../../http/refusal.ts";
+import { maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import { itemStates, largestPayloadBytes, mostWords, isTicket, wordsOf } from "../engine/index.ts";
 import { reasonCodes } from "../http/reason-code.ts";
 import type { ExplanationView } from "../work-service.ts";
@@ -77,12 +78,15 @@ function isSaneRecord({ sequence, item }: QueueRecord): boolean {
  */
 function canBeTold(item: Item): boolean {
   const { ticket, state, digest, traceparent, submitter, orderingKey, idempotencyKey } = item;
-  const texts = [state, digest, traceparent, submitter, orderingKey, idempotencyKey];
+  const texts = [state, digest, traceparent];
+  const keys = [submitter, orderingKey, idempotencyKey];
   const { kind } = item.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
     isTicket(ticket) &&
     texts.every((text = "") => text.length <= maxTextLength) &&
+    // A character may be a surrogate pair.
+    keys.every((key = "") => key.length <= 2 * maxKeyLength) &&
     wordsOf(item) <= mostWords &&
     Math.max(item.request.length, resultBytes) <= largestPayloadBytes
   );

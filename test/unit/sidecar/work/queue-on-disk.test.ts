@@ -14,8 +14,8 @@ async function rig() {
   const demands = [{ name: "echo", durability: "disk" as const }];
   const { node } = await cluster.start("producer", { demands, queueFile: () => log });
   const request = new Uint8Array(mebibyte);
-  return (key: string, signal?: AbortSignal) =>
-    node.demands.add("echo", request, { idempotencyKey: key }, signal);
+  return (key: string, signal?: AbortSignal, bytes = request) =>
+    node.demands.add("echo", bytes, { idempotencyKey: key }, signal);
 }
 
 test("whoever sends the same item again and again keeps nobody else's from the disk", async () => {
@@ -30,6 +30,16 @@ test("nor does who goes away before the answer", async () => {
   await add("same");
   for (let count = 0; count < 40; count += 1) await add("same", AbortSignal.abort());
   expect(await add("another")).toMatchObject({ ok: true });
+});
+
+test("a retry in another encoding gets the same ticket, and another message does not", async () => {
+  const add = await rig();
+  const first = await add("東京", undefined, Uint8Array.of(0x0a, 1, 7));
+  expect(first).toMatchObject({ ok: true });
+  expect(await add("東京", undefined, Uint8Array.of(0x0a, 1, 8, 0x0a, 1, 7))).toEqual(first);
+  expect(await add("東京", undefined, Uint8Array.of(0x0a, 1, 8))).toMatchObject({
+    refusal: { code: "IDEMPOTENCY_CONFLICT" },
+  });
 });
 
 test("items that come at once have no more room than others", async () => {

@@ -167,6 +167,8 @@ describe("what is refused whatever room there is", () => {
     [{ delayMs: 1_000, deadlineMs: 1_000 }, "delay is 1s and deadline is 1s"],
     [{ idempotencyKey: "" }, "idempotencyKey has 0 characters"],
     [{ orderingKey: "x".repeat(257) }, "orderingKey has 257 characters"],
+    [{ orderingKey: "😀".repeat(257) }, "orderingKey has 257 characters"],
+    [{ idempotencyKey: "😀".slice(0, 1) }, "half of a surrogate pair"],
   ])("%o", (options, says) => {
     const reply = new DemandRig().tryAdd(options);
     if (reply?.kind !== "refused") throw new Error("not refused");

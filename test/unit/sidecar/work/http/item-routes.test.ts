@@ -79,6 +79,27 @@ describe("POST items", () => {
     });
   });
 
+  test.each([
+    ["müller", "utf8"],
+    ["müller", "latin1"],
+    ["東".repeat(256), "utf8"],
+    ["😀".repeat(256), "utf8"],
+  ] as const)("takes the key %.6s in %s as the same key as in a batch", async (key, encoding) => {
+    const fixture = await apiFixture();
+    const options = { idempotencyKey: key, orderingKey: key, submitter: key };
+    const header = Buffer.from(key, encoding).toString("latin1");
+    const names = ["idempotency-key", "spillway-ordering-key", "spillway-submitter"];
+    await add(fixture, {
+      body: {},
+      headers: Object.fromEntries(names.map((name) => [name, header])),
+    });
+    expect(fixture.node.optionsOf("t1")).toEqual(options);
+    const payload = { items: [{ request: {}, options }] };
+    const url = "/v1/demands/pictures/items/batch";
+    const batch = await fixture.app.inject({ method: "POST", url, payload });
+    expect(batch.json()).toMatchObject({ items: [{ ticket: "t1" }] });
+  });
+
   test("a malformed trace context is dropped, as the standard asks", async () => {
     const fixture = await apiFixture();
     for (const traceparent of [
@@ -100,7 +121,7 @@ describe("POST items", () => {
     ["spillway-delay", "5", undefined],
     ["spillway-deadline", "soon", undefined],
     ["spillway-ordering-key", longKey, 256],
-    ["spillway-ordering-key", "é", "^[ -~]+$"],
+    ["spillway-ordering-key", "a\tb", 256],
     ["idempotency-key", longKey, 256],
     ["prefer", "wait=301", "5m"],
     ["prefer", "wait=x", undefined],
