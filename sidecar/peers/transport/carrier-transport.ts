@@ -2,7 +2,6 @@
  * A PeerTransport over any carrier factory: dials, accepts, and keeps one session with each node.
  */
 import { ByteBudget } from "../../../runtime/byte-budget.ts";
-import { ConnectionBook } from "../../../runtime/pure/connection-book.ts";
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Logger, Timers } from "../../../runtime/index.ts";
 import { type SessionTiming, sessionTiming } from "./frames/liveness.ts";
@@ -57,9 +56,6 @@ export interface TransportOptions {
   readonly maxSessions?: number;
 }
 
-/** Accepted connections whose session is not open yet: one more ends one of the same node. */
-const maxUnopened = 256;
-
 /** What `close` may take before connections are cut. */
 const closeTimeoutMs = 2_000;
 
@@ -86,8 +82,6 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
   readonly #open = new Map<NodeId, CarrierSession>();
   /** Every session whose connection is still there. */
   readonly #alive = new Set<CarrierSession>();
-  /** Those of them that were accepted and are not open yet, by node. */
-  readonly #unopened = new ConnectionBook<CarrierSession>(maxUnopened);
   readonly #dials = new Map<NodeId, Dial>();
   readonly #openings = new Map<CarrierSession, Opening>();
   /** Dials whose own session was refused because another one with the node stays. */
@@ -185,7 +179,6 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
   opened(session: CarrierSession): void {
     const { nodeId: peer, incarnation, address } = session.peer;
     const { dialled } = session;
-    this.#unopened.closed(session);
     this.#logger.info({ peer, incarnation, address, dialled }, "connected to another sidecar");
     this.#openings.get(session)?.resolve(session);
     this.#openings.delete(session);
@@ -233,7 +226,6 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
   /** For sessions only. */
   gone(session: CarrierSession): void {
     this.#alive.delete(session);
-    this.#unopened.closed(session);
     if (this.#alive.size === 0) this.#onAllGone?.();
   }
 
@@ -306,7 +298,6 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     });
     this.#alive.add(session);
     if (dialled !== undefined) this.#openings.set(session, dialled.opening);
-    else this.#unopened.opened(session, carrier.peer.nodeId)?.cut("a newer one replaced it");
     session.start();
     return session;
   }

@@ -69,22 +69,6 @@ describe("CarrierTransport", () => {
     );
   });
 
-  test("a node that opens connections without a session keeps no other node out", async () => {
-    const time = new FakeTime();
-    const network = new MemoryNetwork({ timers: time, delayMs: () => 1 });
-    const [a, b] = [node(network, time, "a"), node(network, time, "b")];
-    await b.transport.listen(b.address);
-    const target = { nodeId: "b", ...b.address };
-    const rogue = network.factoryOf({ clusterId: "c", namespace: "n", nodeId: "rogue" });
-    for (let count = 0; count < 1_100; count++) {
-      void rogue.dial(target, new AbortController().signal).catch(() => undefined);
-    }
-    await time.elapse(10);
-    void a.transport.dial(target).catch(() => undefined);
-    await time.elapse(100);
-    expect(b.transport.sessions().map(({ peer }) => peer.nodeId)).toEqual(["a"]);
-  });
-
   test("what comes on a lane after the end of its session is kept for nobody", async () => {
     const time = new FakeTime();
     const network = new MemoryNetwork({ timers: time, delayMs: () => 1 });
