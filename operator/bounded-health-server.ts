@@ -1,5 +1,5 @@
 import { MetricsText } from "../runtime/metrics-text.ts";
-import { OpenConnections } from "../runtime/open-connections.ts";
+import { guardListener } from "../runtime/listener/index.ts";
 import { HealthServer, type HealthServerOptions } from "./kubernetes/index.ts";
 
 /** Connections at once. The kubelet and Prometheus need a few. */
@@ -8,7 +8,7 @@ const maxConnections = 256;
 /** A health server that answers the kubelet whatever others do with their connections. */
 export function boundedHealthServer(options: HealthServerOptions): HealthServer {
   const health = new HealthServer({ ...options, metrics: [new MetricsText(options.metrics)] });
-  const connections = new OpenConnections(health.server, {
+  const connections = guardListener(health.server, {
     max: maxConnections,
     isPublic: true,
     maxUnanswered: 1,

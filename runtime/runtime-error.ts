@@ -10,6 +10,7 @@ export type RuntimeErrorCode =
   | "CERTIFICATE_ROLE_INVALID"
   | "CERTIFICATE_MALFORMED"
   | "CERTIFICATE_REQUEST_INVALID"
+  | "NODE_UNSUPPORTED"
   | "CLOSED";
 
 /** The error of the runtime room; match on `code`. */

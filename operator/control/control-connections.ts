@@ -1,7 +1,11 @@
 /** The connections of the control listener: where they come from, which may stay, how they end. */
 import type { Http2SecureServer, Http2Server, Http2Session } from "node:http2";
 import type { Logger, Timers } from "../../runtime/index.ts";
-import { OpenConnections, type OtherEnd } from "../../runtime/open-connections.ts";
+import {
+  type ConnectionAdmission,
+  guardListener,
+  type OtherEnd,
+} from "../../runtime/listener/index.ts";
 import { controlLimits } from "./control-limits.ts";
 
 /** What the connections are watched with. */
@@ -15,20 +19,21 @@ export interface ControlConnectionsComponents {
  * nobody needs it.
  */
 export class ControlConnections {
-  readonly #open: OpenConnections;
+  readonly #open: ConnectionAdmission;
   /** Of those past their handshake. */
   readonly #ends = new Map<Http2Session, OtherEnd>();
   /** By uid of the pod, the newest last. */
   readonly #ofPods = new Map<string, readonly Http2Session[]>();
 
-  /** @param server not listening yet. */
+  /** @param server has its handlers, and is not listening yet. */
   constructor(
     server: Http2SecureServer | Http2Server,
     { timers, log }: ControlConnectionsComponents,
   ) {
-    this.#open = new OpenConnections(server, {
+    this.#open = guardListener(server, {
       max: controlLimits.maxWithoutStream,
       isPublic: true,
+      isHttp2: true,
       wait: { maxMs: controlLimits.withoutStreamMs, timers },
       onEnding: (why, { remoteAddress: address }) => {
         log.debug(

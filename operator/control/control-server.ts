@@ -37,7 +37,6 @@ import { refusalError } from "./refusal-error.ts";
 import { StreamLine } from "./stream-line.ts";
 import type { TokenReviewer } from "./token-reviewer.ts";
 import { errorText } from "../../runtime/error-text.ts";
-import { boundRequests } from "../../runtime/request-bound.ts";
 import { joinEnvelopes, joinUnread, UnbufferedRequest } from "./whole-envelopes.ts";
 
 /** What a server works with. */
@@ -118,7 +117,6 @@ export class ControlServer implements CertifiedListener {
         handler(request, response);
       },
     );
-    boundRequests(this.#server);
     this.#connections = new ControlConnections(this.#server, components);
     this.#watch();
   }

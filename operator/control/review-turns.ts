@@ -4,7 +4,7 @@
  * token from its own address goes first, however many addresses ask.
  */
 import { type Rate, RateBucket, type Turn } from "../../runtime/pure/rate-bucket.ts";
-import { networkOf } from "../../runtime/pure/connection-book.ts";
+import { networkOf } from "../../runtime/pure/client-network.ts";
 import { controlLimits } from "./control-limits.ts";
 import { RecentMap } from "../../runtime/pure/recent-map.ts";
 

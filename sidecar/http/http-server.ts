@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import { fastify, type FastifyInstance } from "fastify";
 import type { Logger, Timers } from "../../runtime/index.ts";
-import { OpenConnections, type OpenConnectionsOptions } from "../../runtime/open-connections.ts";
+import { guardListener, type ListenerOptions } from "../../runtime/listener/index.ts";
 import { ApiError } from "./api-error.ts";
 import { refusalOfError } from "./error-refusal.ts";
 import { LazyValidators, withoutDefaultCompilers } from "./lazy-validators.ts";
@@ -23,7 +23,7 @@ export interface ServerComponents {
 /** Makes an instance without routes. */
 export function createServer(
   components: ServerComponents,
-  bounds: OpenConnectionsOptions,
+  bounds: ListenerOptions,
   answers = new WaitingAnswers(),
 ): FastifyInstance {
   const app: FastifyInstance = fastify({
@@ -55,8 +55,8 @@ export function createServer(
   return app;
 }
 
-function boundConnections(app: FastifyInstance, bounds: OpenConnectionsOptions): void {
-  const connections = new OpenConnections(app.server, bounds);
+function boundConnections(app: FastifyInstance, bounds: ListenerOptions): void {
+  const connections = guardListener(app.server, bounds);
   // A request without the token that a listener asks for does not come this far.
   app.addHook("preHandler", (request, _reply, done) => {
     connections.used(request.socket);

@@ -6,7 +6,7 @@
 import type { IncomingMessage } from "node:http";
 import { setImmediate as nextTurn, setTimeout as rest } from "node:timers/promises";
 import type { Timers } from "../../../runtime/index.ts";
-import { networkOf } from "../../../runtime/pure/connection-book.ts";
+import { networkOf } from "../../../runtime/pure/client-network.ts";
 import { JoinedBytes } from "../../../runtime/pure/joined-bytes.ts";
 import { FairLines } from "../../../runtime/pure/fair-lines.ts";
 

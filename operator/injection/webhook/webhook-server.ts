@@ -5,7 +5,7 @@ import { createServer, type Server } from "node:https";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { IssuedCertificate } from "../../../runtime/certificate.ts";
 import type { Logger, Metrics, Timers } from "../../../runtime/index.ts";
-import { OpenConnections } from "../../../runtime/open-connections.ts";
+import { type ConnectionAdmission, guardListener } from "../../../runtime/listener/index.ts";
 import { webhookPath } from "../index.ts";
 import { type AskedPod, readReview, reviewAnswer, type Verdict } from "./admission-review.ts";
 import { BodyReader } from "./body-reader.ts";
@@ -48,7 +48,7 @@ export class WebhookServer {
   readonly #server: Server;
   readonly #handles: WebhookHandles;
   readonly #bodies: BodyReader;
-  readonly #connections: OpenConnections;
+  readonly #connections: ConnectionAdmission;
   #isEnding = false;
 
   /** @param dnsNames one or more. */
@@ -74,7 +74,7 @@ export class WebhookServer {
         void this.#answer(request, response);
       },
     );
-    this.#connections = new OpenConnections(this.#server, {
+    this.#connections = guardListener(this.#server, {
       max: webhookLimits.maxConnections,
       isPublic: true,
       // Go's client sends the next request after the answer.

@@ -9,7 +9,7 @@ import { type ConnectionId, PacketRelay, type RelayEffect } from "../discovery/i
 import { assertNever, type Clock } from "../../../runtime/pure/ports.ts";
 import { EnginePump } from "../../../runtime/engine-pump.ts";
 import type { Handles, Logger, Timers } from "../../../runtime/index.ts";
-import { OpenConnections } from "../../../runtime/open-connections.ts";
+import { type ConnectionAdmission, guardListener } from "../../../runtime/listener/index.ts";
 import { announcedOrigin } from "../signed-announcement.ts";
 import { AgentError } from "./agent-error.ts";
 import {
@@ -49,7 +49,7 @@ export class AgentServer {
   readonly #server: Server;
   readonly #pump: EnginePump<Parameters<PacketRelay["handle"]>[0], RelayEffect>;
   readonly #connections = new Map<ConnectionId, Connection>();
-  readonly #sockets: OpenConnections;
+  readonly #sockets: ConnectionAdmission;
   #security: AgentSecurity;
   #lastId = 0;
 
@@ -71,7 +71,7 @@ export class AgentServer {
       rejectUnauthorized: true,
       handshakeTimeout: agentLimits.handshakeTimeoutMs,
     });
-    this.#sockets = new OpenConnections(this.#server, {
+    this.#sockets = guardListener(this.#server, {
       max: agentLimits.unprovenSockets,
       onEnding: () => {
         components.metrics.refused.inc({ reason: "TOO_MANY_SOCKETS" });

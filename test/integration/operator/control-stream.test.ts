@@ -32,7 +32,7 @@ import {
   tokenOf,
   TrustingReviews,
 } from "../../support/control-rig.ts";
-import { maxRequests } from "../../../runtime/request-bound.ts";
+import { maxRequests } from "../../../runtime/listener/index.ts";
 import { answeredRequests } from "../../support/answered-requests.ts";
 import { eventually } from "../../support/eventually.ts";
 import { SilentCrowd } from "../../support/silent-crowd.ts";

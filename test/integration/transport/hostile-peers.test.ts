@@ -12,7 +12,7 @@ import {
   encodeCapsule,
 } from "../../../sidecar/peers/transport/webtransport/capsule.ts";
 import { maxOfNode, maxOpening } from "../../../sidecar/peers/transport/webtransport/limits.ts";
-import { maxRequests } from "../../../runtime/request-bound.ts";
+import { maxRequests } from "../../../runtime/listener/index.ts";
 import { answeredRequests } from "../../support/answered-requests.ts";
 import { createTestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";

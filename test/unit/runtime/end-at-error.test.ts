@@ -3,13 +3,13 @@ import { type AddressInfo, connect as connectTcp } from "node:net";
 import { setImmediate as turnOver } from "node:timers/promises";
 import { connect as connectTls, createServer, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { OpenConnections } from "../../../runtime/open-connections.ts";
+import { guardListener } from "../../../runtime/listener/index.ts";
 import { selfSignedLeaf } from "../../support/certificates.ts";
 
 test.each([true, false])("a broken record ends its connection, public: %s", async (isPublic) => {
   const { privateKeyPem: key, certificatePem: cert } = await selfSignedLeaf("a");
   const server = createServer({ key, cert });
-  const connections = new OpenConnections(server, { max: 1, isPublic });
+  const connections = guardListener(server, { max: 1, isPublic });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => {
     connections.cut();

@@ -4,10 +4,11 @@ import { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { realTimers } from "../../../../runtime/clock.ts";
 import {
-  OpenConnections,
-  type OpenConnectionsOptions,
+  type ConnectionAdmission,
+  guardListener,
+  type ListenerOptions,
   type OtherEnd,
-} from "../../../../runtime/open-connections.ts";
+} from "../../../../runtime/listener/index.ts";
 import type { Carrier, CarrierListener, CertificateIdentity } from "../carrier.ts";
 import { TransportError } from "../transport-error.ts";
 import type { Credentials } from "./credentials.ts";
@@ -30,15 +31,14 @@ import { commonLifeMs, hasCertificate, identityOf, nameDifference } from "./peer
 import type { RefusalCode, Refusals } from "./refusal.ts";
 import { WebTransportCarrier } from "./webtransport-carrier.ts";
 import { errorText } from "../../../../runtime/error-text.ts";
-import { boundRequests } from "../../../../runtime/request-bound.ts";
 
 /** What a listener needs. */
 export interface ListenComponents {
   readonly library: WebTransportPackage;
   readonly credentials: Credentials;
   readonly refusals: Refusals;
-  /** See `OpenConnectionsOptions`. */
-  readonly mayBegin?: OpenConnectionsOptions["mayBegin"];
+  /** See `ListenerOptions`. */
+  readonly mayBegin?: ListenerOptions["mayBegin"];
 }
 
 /** A peer whose certificate was found good. */
@@ -73,7 +73,7 @@ export class WebTransportListener implements CarrierListener {
   readonly #server: HttpServer;
   readonly #inner: Http2SecureServer;
   /** From the first packet to the CONNECT. */
-  readonly #openings: OpenConnections;
+  readonly #openings: ConnectionAdmission;
   readonly #addresses = new WeakMap<Socket, string>();
   readonly #peers = new WeakMap<Http2Session, ProvenPeer>();
   /** By node, the newest last. */
@@ -108,8 +108,9 @@ export class WebTransportListener implements CarrierListener {
     assertShape<ServerTransport>(transport, "a server transport", { serverInt: "object" });
     this.#inner = transport.serverInt;
     this.updateCredentials(components.credentials);
-    this.#openings = new OpenConnections(this.#inner, {
+    this.#openings = guardListener(this.#inner, {
       max: maxOpening,
+      isHttp2: true,
       mayBegin: components.mayBegin,
       wait: { maxMs: openTimeoutMs, timers: realTimers },
       onEnding: (why, end) => {
@@ -199,7 +200,6 @@ export class WebTransportListener implements CarrierListener {
       session.setLocalWindowSize(http2WindowBytes);
       if (this.#arriving !== undefined) this.#peers.set(session, this.#arriving);
     });
-    boundRequests(inner);
     this.#server.setRequestCallback(async ({ header }) => {
       const wanted = header[":protocol"] === "webtransport" && header[":path"] === sessionPath;
       return { status: wanted && !this.#closed ? 200 : 404, path: sessionPath };

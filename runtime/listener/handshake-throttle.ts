@@ -1,19 +1,25 @@
 /**
- * TLS handshakes take turns. Who connects decides how long one takes: Node checks the signatures of
- * a hundred certificates with rare keys for half a second, though nobody here trusts them. So a few
- * handshakes are read at a time, and after long ones the rest of the process has as long.
+ * Throttles TLS handshakes. The client decides how long one takes: Node verifies the signatures of
+ * a hundred untrusted certificates with rare keys for half a second. So handshakes are read in
+ * small batches from a fair queue, and after a slow batch the rest of the process has as much time.
  */
 import type { Socket } from "node:net";
-import { setImmediate as turnOver, setTimeout as rest } from "node:timers/promises";
+import { setImmediate as nextTick, setTimeout as sleep } from "node:timers/promises";
 import type { Server } from "node:tls";
-import { networkOf } from "./pure/connection-book.ts";
-import { FairLines } from "./pure/fair-lines.ts";
-import { RecentMap } from "./pure/recent-map.ts";
+import { networkOf } from "../pure/client-network.ts";
+import { FairLines } from "../pure/fair-lines.ts";
+import { RecentMap } from "../pure/recent-map.ts";
+import {
+  checkTlsInternals,
+  type NativeReader,
+  nativeReaderOf,
+  requestsCertificates,
+} from "./node-internals.ts";
 
 /** Handshakes that are read at once: greetings, or two of those that may show certificates. */
 const atOnce = 8;
 const certificatesAtOnce = 2;
-/** When none of them has sent anything, others have their turn after this, ms. */
+/** When none of them has sent anything, the next batch is read after this, ms. */
 const silentMs = 2;
 /** Longer is no honest client's part of a handshake, unless the process is busy anyway, ms. */
 const longMs = 10;
@@ -27,37 +33,31 @@ const mostBytes = 2_048;
  * Each can make OpenSSL keep 200 KiB, which a sidecar needs for its queues. Further ones wait.
  */
 const maxBegunOfNetwork = 32;
-/** One that is unfinished after a turn this long after its beginning ends if another waits, ms. */
+/** One that is unfinished in a batch this long after its start is closed if another waits. */
 const stuckMs = 50;
 /** Networks that are remembered for a costly handshake. */
 const maxCostly = 1_000;
-/** While others wait, they wait for so many times as long as their last turn took. */
+/** While others wait, they wait for so many times as long as their last batch took. */
 const costlyPause = 9;
-
-/** What Node has beneath a socket. TLS reads from it, and asks nobody. */
-export interface Reader {
-  readStart(): unknown;
-  readStop(): unknown;
-}
 
 interface Handshake {
   readonly socket: Socket;
-  readonly reader: Reader;
+  readonly reader: NativeReader;
   readonly network: string;
   isDone: boolean;
   begunAtMs: number;
   isStuck: boolean;
 }
 
-/** See the head of the file. */
-export class HandshakeTurns {
+/** Takes over the handshakes of a server. */
+export class HandshakeThrottle {
   readonly #server: Server;
   /** By their other ends: within TLS a connection has another socket. */
   readonly #open = new Map<string, Handshake>();
-  /** Networks take turns. */
+  /** Networks are served round robin. */
   readonly #waiting = new FairLines<Handshake>();
   /**
-   * The same of costly ones, one at a time. They have a part of the turns, however many others
+   * The same of costly ones, one at a time. They have a part of the batches, however many others
    * wait: honest clients may share their address, and others may wait without an end.
    */
   readonly #last = new FairLines<Handshake>();
@@ -73,6 +73,7 @@ export class HandshakeTurns {
    * @param mayBegin whose handshake is read at all; the others' connections end.
    */
   constructor(server: Server, mayBegin?: (socket: Socket) => Promise<boolean>) {
+    checkTlsInternals(server);
     this.#server = server;
     server.on("connection", (socket: Socket) => {
       // TLS begins to read in the next tick.
@@ -90,8 +91,11 @@ export class HandshakeTurns {
   }
 
   async #begin(socket: Socket, mayBegin?: (socket: Socket) => Promise<boolean>): Promise<void> {
-    const reader: unknown = Reflect.get(socket, "_handle");
-    if (!isReader(reader)) return;
+    const reader = nativeReaderOf(socket);
+    if (reader === undefined) {
+      socket.destroy();
+      return;
+    }
     const end = endOf(socket);
     const network = networkOf(socket.remoteAddress ?? "", socket.localAddress);
     const handshake = {
@@ -113,27 +117,27 @@ export class HandshakeTurns {
       return;
     }
     this.#wait(handshake);
-    if (!this.#isBusy) void this.#takeTurns();
+    if (!this.#isBusy) void this.#readBatches();
   }
 
   #wait(handshake: Handshake): void {
     const { reader, network } = handshake;
     reader.readStop();
     (this.#costly.has(network) ? this.#last : this.#waiting).add(network, handshake);
-    if (handshake.socket.bytesRead === 0 || !asksForCertificates(this.#server)) return;
+    if (handshake.socket.bytesRead === 0 || !requestsCertificates(this.#server)) return;
     this.#begun.set(network, (this.#begun.get(network) ?? new Set()).add(handshake));
     handshake.begunAtMs = Math.min(handshake.begunAtMs, performance.now());
   }
 
   /** Ends a stuck handshake of its network if need be. @returns false: it must wait. */
-  #makeRoom(handshake: Handshake): boolean {
+  #evictStuck(handshake: Handshake): boolean {
     const begun = this.#begun.get(handshake.network);
     if (begun === undefined || begun.size < maxBegunOfNetwork || begun.has(handshake)) return true;
     const stuck = [...begun].find(({ isStuck }) => isStuck);
     if (stuck === undefined) return false;
     this.#forget(stuck);
     stuck.socket.destroy();
-    return begun.size < maxBegunOfNetwork || this.#makeRoom(handshake);
+    return begun.size < maxBegunOfNetwork || this.#evictStuck(handshake);
   }
 
   #forget(handshake: Handshake): void {
@@ -142,13 +146,13 @@ export class HandshakeTurns {
     if (begun?.size === 0) this.#begun.delete(handshake.network);
   }
 
-  async #takeTurns(): Promise<void> {
+  async #readBatches(): Promise<void> {
     this.#isBusy = true;
     for (let some = this.#next(); some.length > 0; some = this.#next()) {
       const beganMs = performance.now();
       const hadBytes = bytesOf(some);
       for (const { reader } of some) reader.readStart();
-      await turnOver();
+      await nextTick();
       const isSilent = bytesOf(some) === hadBytes;
       const tookMs = isSilent ? 0 : performance.now() - beganMs;
       const left = some.filter(({ isDone }) => !isDone);
@@ -156,9 +160,9 @@ export class HandshakeTurns {
       const costly = left.filter(({ socket }) => socket.bytesRead > mostBytes);
       for (const { network } of costly) this.#costly.set(network, true);
       for (const handshake of left) if (!handshake.socket.destroyed) this.#wait(handshake);
-      // Nobody is read meanwhile: a greeting and certificates are never read in the same turn.
-      if (isSilent) await rest(silentMs);
-      else if (left.length > 0 && tookMs > longMs) await rest(tookMs);
+      // Nobody is read meanwhile: a greeting and certificates are never read in the same batch.
+      if (isSilent) await sleep(silentMs);
+      else if (left.length > 0 && tookMs > longMs) await sleep(tookMs);
       if (this.#wasLast) this.#lastDueMs = performance.now() + costlyPause * tookMs;
     }
     this.#isBusy = false;
@@ -173,34 +177,30 @@ export class HandshakeTurns {
     return others.length > 0 ? others : this.#take(this.#last, 1);
   }
 
-  #take(lines: FairLines<Handshake>, most: number): readonly Handshake[] {
+  #take(queue: FairLines<Handshake>, most: number): readonly Handshake[] {
     const some: Handshake[] = [];
     const later: Handshake[] = [];
-    for (let room = most; room > 0; ) {
-      const next = lines.next();
+    for (let slots = most; slots > 0; ) {
+      const next = queue.next();
       if (next === undefined) break;
       if (next.socket.destroyed) continue;
-      if (lines === this.#waiting && this.#costly.has(next.network)) {
+      if (queue === this.#waiting && this.#costly.has(next.network)) {
         // Another one of its network was costly meanwhile.
         this.#last.add(next.network, next);
         continue;
       }
-      if (!this.#makeRoom(next)) {
+      if (!this.#evictStuck(next)) {
         later.push(next);
         continue;
       }
       some.push(next);
       // Nobody can show certificates before the greeting is answered.
-      const mayShow = asksForCertificates(this.#server) && next.socket.bytesRead > 0;
-      room -= mayShow ? atOnce / certificatesAtOnce : 1;
+      const mayShow = requestsCertificates(this.#server) && next.socket.bytesRead > 0;
+      slots -= mayShow ? atOnce / certificatesAtOnce : 1;
     }
-    for (const handshake of later) lines.add(handshake.network, handshake);
+    for (const handshake of later) queue.add(handshake.network, handshake);
     return some;
   }
-}
-
-function asksForCertificates(server: Server): boolean {
-  return Reflect.get(server, "requestCert") === true;
 }
 
 function bytesOf(some: readonly Handshake[]): number {
@@ -209,9 +209,4 @@ function bytesOf(some: readonly Handshake[]): number {
 
 function endOf({ remoteAddress = "", remotePort = 0 }: Socket): string {
   return `${remoteAddress} ${remotePort.toString()}`;
-}
-
-/** Whether Node has one where it is expected. */
-export function isReader(reader: unknown): reader is Reader {
-  return typeof reader === "object" && reader !== null && "readStart" in reader;
 }

@@ -1,32 +1,34 @@
 /**
- * Connections take turns in being read. Node reads 2 MiB of each in one turn of the event loop, and
- * who sends decides how long that takes: a fifth of a second in chunks of a byte, and seconds in
- * changes of the key of TLS. With hundreds of connections nothing else would happen for minutes.
+ * Schedules the reads of all connections in a fair queue, with a time slice for each tick of the
+ * event loop. Node reads 2 MiB of each connection in one tick, and the sender decides how long that
+ * takes: a fifth of a second in chunks of one byte, and seconds in TLS key updates. With hundreds
+ * of connections nothing else would happen for minutes.
  */
 import type { Server, Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { Server as TlsServer } from "node:tls";
-import { networkOf } from "./pure/connection-book.ts";
-import { FairLines } from "./pure/fair-lines.ts";
+import { networkOf } from "../pure/client-network.ts";
+import { FairLines } from "../pure/fair-lines.ts";
+import { checkTlsInternals, streamBeneath } from "./node-internals.ts";
 
-/** When reading has taken so long in one turn, the rest waits for the next one, ms. */
-const turnMs = 5;
+/** When reading has taken so long in one tick, the rest waits for the next one. */
+const timeSliceMs = 5;
 /** Given to TLS at once: it keeps buffers of this size for as long as the connection. */
 const tlsBytes = 4_096;
 
-/** A place in the line. It is empty once its piece was read, or its connection has ended. */
-interface Place {
+/** An entry of the queue. It is empty once its piece was read, or its connection has ended. */
+interface PendingRead {
   read?: () => void;
 }
 
-/** See the head of the file. */
-export class ReadTurns {
-  /** At most one piece of 64 KiB for each connection. Networks take turns. */
-  readonly #waiting = new FairLines<Place>();
+/** Takes over the reads of a server. */
+export class ReadScheduler {
+  /** At most one piece of 64 KiB for each connection. Networks are served round robin. */
+  readonly #waiting = new FairLines<PendingRead>();
   #tookMs = 0;
   #readUntilMs = 0;
   #hasAccepted = false;
-  #nextTurn: NodeJS.Immediate | undefined;
+  #nextTick: NodeJS.Immediate | undefined;
 
   /** @param server not listening yet. With TLS, only Node listens for its connections so far. */
   constructor(server: Server) {
@@ -36,11 +38,11 @@ export class ReadTurns {
       const network = networkOf(socket.remoteAddress ?? "", socket.localAddress);
       const stream = streams?.get(socket);
       const push = socket.push.bind(socket);
-      const places = new Map<Place, Buffer>();
-      // Thousands of connections can come and go while the line moves once.
+      const pendingReads = new Map<PendingRead, Buffer>();
+      // Thousands of connections can come and go while the queue advances once.
       socket.once("close", () => {
-        for (const [place, piece] of places) {
-          place.read = undefined;
+        for (const [pending, piece] of pendingReads) {
+          pending.read = undefined;
           if (piece.length === piece.buffer.byteLength) free(piece);
         }
       });
@@ -48,18 +50,18 @@ export class ReadTurns {
         if (piece === null) return push(piece);
         // Where the piece has to wait, Node reads on when it was taken.
         let wantsMore = false;
-        const place: Place = {};
-        place.read = () => {
-          place.read = undefined;
-          places.delete(place);
+        const pending: PendingRead = {};
+        pending.read = () => {
+          pending.read = undefined;
+          pendingReads.delete(pending);
           if (socket.destroyed) return;
           const rest = stream?.passOn(piece) ?? piece;
           if (stream === undefined || rest.length === 0) wantsMore = push(rest);
-          // HTTP/2 pauses for each answer, also to a ping. What follows needs its own turn.
+          // HTTP/2 pauses for each answer, also to a ping. What follows needs its own time slice.
           else stream.once("resume", () => socket.push(rest));
         };
-        places.set(place, piece);
-        this.#waiting.add(network, place);
+        pendingReads.set(pending, piece);
+        this.#waiting.add(network, pending);
         this.#read();
         return wantsMore;
       };
@@ -69,16 +71,16 @@ export class ReadTurns {
   }
 
   #read(): void {
-    while (!this.#waiting.isEmpty && this.#tookMs < turnMs) {
+    while (!this.#waiting.isEmpty && this.#tookMs < timeSliceMs) {
       const beganMs = performance.now();
       this.#waiting.next()?.read?.();
       this.#readUntilMs = performance.now();
       this.#tookMs += this.#readUntilMs - beganMs;
     }
-    if (this.#nextTurn !== undefined) return;
-    this.#nextTurn = setImmediate(() => {
-      this.#nextTurn = undefined;
-      // Node accepts one connection in a turn. While some wait, that has as long as reading had.
+    if (this.#nextTick !== undefined) return;
+    this.#nextTick = setImmediate(() => {
+      this.#nextTick = undefined;
+      // Node accepts one connection in a tick. While some wait, that has as long as reading had.
       const isAccepting = this.#hasAccepted && performance.now() < this.#readUntilMs + this.#tookMs;
       this.#hasAccepted = false;
       if (!isAccepting) this.#tookMs = 0;
@@ -89,6 +91,7 @@ export class ReadTurns {
 
 /** TLS reads past a socket, but not past any other stream. */
 function putStreamsBeneath(server: TlsServer): WeakMap<Socket, SocketStream> {
+  checkTlsInternals(server);
   const streams = new WeakMap<Socket, SocketStream>();
   const handlers = server.listeners("connection");
   server.removeAllListeners("connection");
@@ -98,8 +101,11 @@ function putStreamsBeneath(server: TlsServer): WeakMap<Socket, SocketStream> {
     for (const handler of handlers) handler.call(server, stream);
   });
   server.prependListener("secureConnection", (secured) => {
-    const stream = ["_handle", "_parentWrap", "stream"].reduce(fieldOf, secured);
-    if (!(stream instanceof SocketStream)) return;
+    const stream = streamBeneath(secured);
+    if (!(stream instanceof SocketStream)) {
+      secured.destroy();
+      return;
+    }
     const { remoteAddress, remotePort } = stream.socket;
     Object.defineProperties(secured, {
       remoteAddress: { value: remoteAddress },
@@ -112,10 +118,6 @@ function putStreamsBeneath(server: TlsServer): WeakMap<Socket, SocketStream> {
 /** Without this, pieces that have waited are collected late, at some 60 MiB. */
 function free({ buffer }: Buffer): void {
   if (buffer instanceof ArrayBuffer) buffer.transfer(0);
-}
-
-function fieldOf(holder: unknown, name: string): unknown {
-  return typeof holder === "object" && holder !== null ? Reflect.get(holder, name) : undefined;
 }
 
 /** A socket as a plain stream, which ends with it. */

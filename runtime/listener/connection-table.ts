@@ -1,8 +1,9 @@
 /**
- * Which connections stay when there are too many. The newest always gets its place: an honest
- * client is there for milliseconds, or proves itself. The network that has the most connections
- * gives one up for it, so that many from one place take nothing from the others.
+ * Chooses the connection to evict when there are too many. The newest one is always admitted,
+ * because an honest client is there for milliseconds, or authenticates. The network with the most
+ * connections loses one for it, so that many connections from one host take nothing from others.
  */
+import { networkOf } from "../pure/client-network.ts";
 
 /** Connections of one network, each in the order in which they may go. */
 interface Held<Connection> {
@@ -13,7 +14,7 @@ interface Held<Connection> {
 }
 
 /** Keeps count of connections, by network. */
-export class ConnectionBook<Connection> {
+export class ConnectionTable<Connection> {
   readonly #max: number;
   readonly #networks = new Map<string, Held<Connection>>();
   readonly #networkOf = new Map<Connection, string>();
@@ -36,8 +37,8 @@ export class ConnectionBook<Connection> {
    * One more is there; it was not before.
    * @param address IPv4 or IPv6; empty where there is none.
    * @param ownAddress see `networkOf`.
-   * @returns the one to end for it: it is out of the book already.
-   * Cost: only where all places are taken, a walk of the networks.
+   * @returns the one to end for it: it is out of the table already.
+   * Cost: only where the table is full, a walk of the networks.
    */
   opened(connection: Connection, address: string, ownAddress = ""): Connection | undefined {
     const network = networkOf(address, ownAddress);
@@ -92,24 +93,4 @@ export class ConnectionBook<Connection> {
     const [first] = largest.unused.size > 0 ? largest.unused : largest.used;
     return first;
   }
-}
-
-/**
- * Who counts as one. A machine has one IPv4 address, but may use every IPv6 address of a /64. In a
- * cluster, a /64 has many pods with one address each. So addresses in the same /48 as
- * `ownAddress` count one by one.
- * @param ownAddress of this end of the connection; empty: not known.
- */
-export function networkOf(address: string, ownAddress = ""): string {
-  // A listener for both versions shows 10.0.0.1 as ::ffff:10.0.0.1.
-  const unmapped = address.replace(/^::ffff:/, "");
-  if (!unmapped.includes(":")) return unmapped;
-  const isNear = ownAddress.includes(":") && prefixOf(address, 48) === prefixOf(ownAddress, 48);
-  return isNear ? address : prefixOf(address, 64);
-}
-
-function prefixOf(address: string, bits: number): string {
-  const [groups = [], last = []] = address.split("::").map((it) => it.split(":").filter(Boolean));
-  while (groups.length + last.length < 8) groups.push("0");
-  return [...groups, ...last].slice(0, bits / 16).join(":");
 }

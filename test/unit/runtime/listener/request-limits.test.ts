@@ -3,11 +3,11 @@ import { connect, constants, createSecureServer, createServer } from "node:http2
 import type { AddressInfo, Server } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { ReadTurns } from "../../../runtime/read-turns.ts";
-import { boundRequests } from "../../../runtime/request-bound.ts";
-import { answeredRequests } from "../../support/answered-requests.ts";
-import { createTestCluster } from "../../support/certificates.ts";
-import { eventually } from "../../support/eventually.ts";
+import { ReadScheduler } from "../../../../runtime/listener/read-scheduler.ts";
+import { limitHttp2Requests } from "../../../../runtime/listener/request-limits.ts";
+import { answeredRequests } from "../../../support/answered-requests.ts";
+import { createTestCluster } from "../../../support/certificates.ts";
+import { eventually } from "../../../support/eventually.ts";
 
 test("a connection with more requests than its owner needs ends, though all are taken back", async () => {
   const server = createServer();
@@ -15,7 +15,7 @@ test("a connection with more requests than its owner needs ends, though all are 
   server.on("stream", () => {
     requests += 1;
   });
-  boundRequests(server);
+  limitHttp2Requests(server);
   const client = connect(`http://127.0.0.1:${await portOf(server)}`);
   client.on("error", () => undefined);
   await once(client, "remoteSettings");
@@ -33,9 +33,9 @@ test("a connection with more requests than its owner needs ends, though all are 
 test("a request that expects 100-continue and is reset at once does not end the process", async () => {
   const { certificatePem: cert, privateKeyPem: key } = await (await createTestCluster()).leaf("a");
   const server = createSecureServer({ cert, key }, (_request, response) => response.end());
-  boundRequests(server);
+  limitHttp2Requests(server);
   // Like the control port: all frames of one read are parsed before a request is handled.
-  new ReadTurns(server);
+  new ReadScheduler(server);
   const options = { ALPNProtocols: ["h2"], rejectUnauthorized: false };
   const socket = connectTls(await portOf(server), "127.0.0.1", options).resume();
   onTestFinished(() => {
@@ -62,21 +62,21 @@ test("a request that expects 100-continue and is reset at once does not end the 
 
 test("requests that Node answers by itself count too", async () => {
   const server = createServer((_request, response) => response.end());
-  boundRequests(server);
+  limitHttp2Requests(server);
   const client = connect(`http://127.0.0.1:${await portOf(server)}`);
   expect(await answeredRequests(client, { expect: "nonsense" })).toBe(4);
 });
 
 test("a header that is repeated until it is long ends the connection", async () => {
   const server = createServer((_request, response) => response.end());
-  boundRequests(server);
+  limitHttp2Requests(server);
   const client = connect(`http://127.0.0.1:${await portOf(server)}`);
   expect(await answeredRequests(client, { cookie: Array(20).fill("a".repeat(2_000)) })).toBe(0);
 });
 
 test("trailers end the connection: they could be as long", async () => {
   const server = createServer((request) => request.resume());
-  boundRequests(server);
+  limitHttp2Requests(server);
   const client = connect(`http://127.0.0.1:${await portOf(server)}`).on("error", () => undefined);
   const stream = client.request({ ":method": "POST" }, { waitForTrailers: true });
   stream.on("error", () => undefined).on("wantTrailers", () => stream.sendTrailers({ a: "b" }));

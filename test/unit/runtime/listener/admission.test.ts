@@ -5,14 +5,14 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { OpenConnections, type OpenConnectionsOptions } from "../../../runtime/open-connections.ts";
-import { eventually } from "../../support/eventually.ts";
-import { FakeTime } from "../../support/fake-time.ts";
+import { guardListener, type ListenerOptions } from "../../../../runtime/listener/index.ts";
+import { eventually } from "../../../support/eventually.ts";
+import { FakeTime } from "../../../support/fake-time.ts";
 
 /** A listener on loopback, or on a unix socket, and ways to connect to it. */
-async function rig(options: OpenConnectionsOptions, path?: string) {
+async function rig(options: ListenerOptions, path?: string) {
   const server = createServer();
-  const connections = new OpenConnections(server, options);
+  const connections = guardListener(server, options);
   server.listen(path ?? { host: "127.0.0.1", port: 0 });
   await once(server, "listening");
   onTestFinished(() => {
@@ -117,7 +117,7 @@ test.each([
     readonly number = ++parsed;
   }
   const server = createHttpServer({ IncomingMessage: Counted }, (_, response) => response.end());
-  new OpenConnections(server, { max: 10, maxUnanswered: 1 });
+  guardListener(server, { max: 10, maxUnanswered: 1 });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
   const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");

@@ -3,10 +3,10 @@ import { type AddressInfo, connect as connectTcp, type Socket } from "node:net";
 import { setImmediate as turnOver } from "node:timers/promises";
 import { connect as connectTls, createServer, type TLSSocket } from "node:tls";
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import type { IssuedCertificate } from "../../../runtime/certificate.ts";
-import { OpenConnections, type OpenConnectionsOptions } from "../../../runtime/open-connections.ts";
-import { createTestCluster } from "../../support/certificates.ts";
-import { eventually } from "../../support/eventually.ts";
+import type { IssuedCertificate } from "../../../../runtime/certificate.ts";
+import { guardListener, type ListenerOptions } from "../../../../runtime/listener/index.ts";
+import { createTestCluster } from "../../../support/certificates.ts";
+import { eventually } from "../../../support/eventually.ts";
 
 const crowdSize = 20;
 
@@ -22,12 +22,12 @@ beforeAll(async () => {
 });
 
 /** A listener that asks for certificates, and ways to begin a handshake with it. */
-async function rig(mayBegin?: OpenConnectionsOptions["mayBegin"]) {
+async function rig(mayBegin?: ListenerOptions["mayBegin"]) {
   const server = createServer({
     ...{ key: honest.privateKeyPem, cert: honest.certificatePem, ca: authorityPem },
     ...{ requestCert: true, rejectUnauthorized: true, minVersion: "TLSv1.3" },
   });
-  const connections = new OpenConnections(server, { max: 100, mayBegin });
+  const connections = guardListener(server, { max: 100, mayBegin });
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   onTestFinished(() => {

@@ -1,52 +1,52 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { ConnectionBook } from "../../../../runtime/pure/connection-book.ts";
+import { ConnectionTable } from "../../../../runtime/listener/connection-table.ts";
 
 const max = 6;
 
 /** Opens connections named by address and number: `A1` is of the address A. */
-function bookOf(...names: readonly string[]): ConnectionBook<string> {
-  const book = new ConnectionBook<string>(max);
-  for (const name of names) expect(open(book, name)).toBeUndefined();
-  return book;
+function tableOf(...names: readonly string[]): ConnectionTable<string> {
+  const table = new ConnectionTable<string>(max);
+  for (const name of names) expect(open(table, name)).toBeUndefined();
+  return table;
 }
 
-const open = (book: ConnectionBook<string>, name: string): string | undefined =>
-  book.opened(name, name.slice(0, 1));
+const open = (table: ConnectionTable<string>, name: string): string | undefined =>
+  table.opened(name, name.slice(0, 1));
 
 test("beyond the bound, the address that has the most gives its oldest", () => {
-  const book = bookOf("B1", "A1", "A2", "A3", "A4", "C1");
-  expect(["D1", "B2", "A5"].map((name) => open(book, name))).toEqual(["A1", "A2", "A3"]);
-  expect(book.size).toBe(max);
+  const table = tableOf("B1", "A1", "A2", "A3", "A4", "C1");
+  expect(["D1", "B2", "A5"].map((name) => open(table, name))).toEqual(["A1", "A2", "A3"]);
+  expect(table.size).toBe(max);
 });
 
 test("who opens one more than the others have loses one, not they", () => {
-  const book = bookOf("B1", "B2", "B3", "A1", "A2", "A3");
-  expect(open(book, "A4")).toBe("A1");
+  const table = tableOf("B1", "B2", "B3", "A1", "A2", "A3");
+  expect(open(table, "A4")).toBe("A1");
 });
 
 test("a connection that was used goes after those that were not", () => {
-  const book = bookOf("A1", "A2", "A3", "A4", "A5", "A6");
-  for (const name of ["A1", "A2", "A1"]) book.used(name);
-  const opened = ["A7", "A8", "A9", "Aa", "Ab"].map((name) => open(book, name));
+  const table = tableOf("A1", "A2", "A3", "A4", "A5", "A6");
+  for (const name of ["A1", "A2", "A1"]) table.used(name);
+  const opened = ["A7", "A8", "A9", "Aa", "Ab"].map((name) => open(table, name));
   expect(opened).toEqual(["A3", "A4", "A5", "A6", "A7"]);
-  for (const name of ["A8", "A9", "Aa", "Ab"]) book.used(name);
-  expect(open(book, "Ac")).toBe("A2");
+  for (const name of ["A8", "A9", "Aa", "Ab"]) table.used(name);
+  expect(open(table, "Ac")).toBe("A2");
 });
 
 test("of addresses that have as many, one that does not use its connection gives it", () => {
-  const book = bookOf("A1", "B1", "C1", "D1", "E1", "F1");
-  for (const name of ["A1", "B1", "D1"]) book.used(name);
-  expect(open(book, "G1")).toBe("C1");
+  const table = tableOf("A1", "B1", "C1", "D1", "E1", "F1");
+  for (const name of ["A1", "B1", "D1"]) table.used(name);
+  expect(open(table, "G1")).toBe("C1");
 });
 
 test("one that is over leaves its place, and using it has no effect", () => {
-  const book = bookOf("A1", "A2", "A3", "A4", "A5", "A6");
-  book.closed("A2");
-  book.closed("A2");
-  book.used("A2");
-  expect([book.size, book.has("A2")]).toEqual([5, false]);
-  expect(open(book, "A7")).toBeUndefined();
+  const table = tableOf("A1", "A2", "A3", "A4", "A5", "A6");
+  table.closed("A2");
+  table.closed("A2");
+  table.used("A2");
+  expect([table.size, table.has("A2")]).toEqual([5, false]);
+  expect(open(table, "A7")).toBeUndefined();
 });
 
 test.each([
@@ -58,13 +58,13 @@ test.each([
   ["two IPv4 addresses at a listener for IPv6", "::ffff:10.0.0.1", "::ffff:10.0.0.2", false],
   ["one IPv4 address at both kinds of listeners", "10.0.0.1", "::ffff:10.0.0.1", true],
 ])("%s count together: %s, %s: %s", (_, one, other, together) => {
-  const book = new ConnectionBook<string>(4);
-  book.opened("honest 1", "192.0.2.1");
-  book.opened("honest 2", "192.0.2.1");
+  const table = new ConnectionTable<string>(4);
+  table.opened("honest 1", "192.0.2.1");
+  table.opened("honest 2", "192.0.2.1");
   const own = "fd00:10:244:7::1";
-  book.opened("one", one, own);
-  book.opened("other", other, own);
-  expect(book.opened("new", one, own)).toBe(together ? "one" : "honest 1");
+  table.opened("one", one, own);
+  table.opened("other", other, own);
+  expect(table.opened("new", one, own)).toBe(together ? "one" : "honest 1");
 });
 
 test("whatever comes: the bound holds, and an address within its share loses nothing", () => {
@@ -75,7 +75,7 @@ test("whatever comes: the bound holds, and an address within its share loses not
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
-      const book = new ConnectionBook<string>(max);
+      const table = new ConnectionTable<string>(max);
       const held = new Map<string, string[]>([
         ["A", []],
         ["B", []],
@@ -85,7 +85,7 @@ test("whatever comes: the bound holds, and an address within its share loses not
         const own = held.get(address) ?? [];
         if (does === "opens") {
           const opened = `${address}${index.toString()}`;
-          const gave = open(book, opened);
+          const gave = open(table, opened);
           own.push(opened);
           if (gave !== undefined) {
             const lost = held.get(gave.slice(0, 1)) ?? [];
@@ -94,16 +94,16 @@ test("whatever comes: the bound holds, and an address within its share loses not
           }
         } else if (own.length > 0) {
           const it = own[at % own.length] ?? "";
-          if (does === "uses") book.used(it);
+          if (does === "uses") table.used(it);
           else {
-            book.closed(it);
+            table.closed(it);
             own.splice(own.indexOf(it), 1);
           }
         }
         const all = [...held.values()].flat();
-        expect(all.every((it) => book.has(it))).toBe(true);
-        expect(book.size).toBe(all.length);
-        expect(book.size).toBeLessThanOrEqual(max);
+        expect(all.every((it) => table.has(it))).toBe(true);
+        expect(table.size).toBe(all.length);
+        expect(table.size).toBeLessThanOrEqual(max);
       }
     }),
   );

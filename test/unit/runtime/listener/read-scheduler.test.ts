@@ -6,11 +6,11 @@ import { type AddressInfo, connect as connectTcp, Server, Socket } from "node:ne
 import { setImmediate as turnOver } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { OpenConnections } from "../../../runtime/open-connections.ts";
-import { ReadTurns } from "../../../runtime/read-turns.ts";
-import { selfSignedLeaf } from "../../support/certificates.ts";
-import { collectGarbage } from "../../support/collect-garbage.ts";
-import { eventually } from "../../support/eventually.ts";
+import { guardListener } from "../../../../runtime/listener/index.ts";
+import { ReadScheduler } from "../../../../runtime/listener/read-scheduler.ts";
+import { selfSignedLeaf } from "../../../support/certificates.ts";
+import { collectGarbage } from "../../../support/collect-garbage.ts";
+import { eventually } from "../../../support/eventually.ts";
 
 const crowdSize = 20;
 const chunks = 30_000;
@@ -18,7 +18,7 @@ const chunks = 30_000;
 test.each(["tcp", "tls"])("bodies in chunks of a byte leave turns to others: %s", async (kind) => {
   const { privateKeyPem: key, certificatePem: cert } = await selfSignedLeaf("a");
   const server = kind === "tls" ? createHttpsServer({ key, cert }) : createHttpServer();
-  const connections = new OpenConnections(server, { max: 100, isPublic: true });
+  const connections = guardListener(server, { max: 100, isPublic: true });
   const addresses: unknown[] = [];
   let read = 0;
   server.on("request", (request) => {
@@ -55,7 +55,7 @@ test.each(["tcp", "tls"])("bodies in chunks of a byte leave turns to others: %s"
 test("what follows a ping of HTTP/2 waits for its turn too", async () => {
   const { privateKeyPem: key, certificatePem: cert } = await selfSignedLeaf("a");
   const server = createSecureServer({ key, cert });
-  const connections = new OpenConnections(server, { max: 100, isPublic: true });
+  const connections = guardListener(server, { max: 100, isPublic: true });
   let [greeted, read] = [0, 0];
   server.on("session", (session) => {
     session.once("remoteSettings", () => (greeted += 1));
@@ -100,7 +100,7 @@ test("connections that wait to be accepted have as much time as reading, and no 
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
   const server = new Server();
-  new ReadTurns(server);
+  new ReadScheduler(server);
   const costly = new Socket();
   costly.push = () => {
     nowMs += 20;
@@ -123,7 +123,7 @@ test("what waits behind costly connections is freed when its own connection ends
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
   const server = new Server();
-  new ReadTurns(server);
+  new ReadScheduler(server);
   const costly = new Socket();
   costly.push = () => (nowMs += 20) > 0;
   server.emit("connection", costly);

@@ -1,0 +1,87 @@
+/**
+ * The private fields of Node that the guards use. Each has a function that reads it, and one that
+ * tries it on a connection in memory when a guard is installed. If a field is missing on a real
+ * connection all the same, the guard closes that connection. It never lets it pass unguarded.
+ */
+import { Server as HttpServer } from "node:http";
+import type { Socket } from "node:net";
+import { PassThrough } from "node:stream";
+import { createSecureContext, type Server as TlsServer, TLSSocket } from "node:tls";
+import { RuntimeError } from "../runtime-error.ts";
+
+/** The native handle of a socket. TLS reads from it directly, so `pause` has no effect. */
+export interface NativeReader {
+  readStart(): unknown;
+  readStop(): unknown;
+}
+
+/** Node's HTTP/1 parser. It calls `onIncoming` for each request, and stops if that returns -1. */
+export interface HttpParser {
+  onIncoming(request: unknown, keepsAlive: unknown): unknown;
+}
+
+/** @returns undefined if the socket has none, as after its end. */
+export function nativeReaderOf(socket: Socket): NativeReader | undefined {
+  const handle = fieldOf(socket, "_handle");
+  return hasMethod(handle, "readStart") && hasMethod(handle, "readStop") ? handle : undefined;
+}
+
+/** @returns undefined if the socket has none, as after its end. */
+export function httpParserOf(socket: object): HttpParser | undefined {
+  const parser = fieldOf(socket, "parser");
+  return hasMethod(parser, "onIncoming") ? parser : undefined;
+}
+
+/** The stream that a TLS socket was made from, if that was not a plain socket. */
+export function streamBeneath(socket: TLSSocket): unknown {
+  return ["_handle", "_parentWrap", "stream"].reduce(fieldOf, socket);
+}
+
+/** Whether the server requests certificates from its clients. */
+export function requestsCertificates(server: TlsServer): boolean {
+  return fieldOf(server, "requestCert") === true;
+}
+
+/** @throws {RuntimeError} `NODE_UNSUPPORTED` if a field of TLS servers or sockets is missing. */
+export function checkTlsInternals(server: TlsServer): void {
+  demand(typeof fieldOf(server, "requestCert") === "boolean", "tls.Server.requestCert");
+  const stream = new PassThrough();
+  // Without `ca`, Node would load all its root certificates.
+  const secureContext = createSecureContext({ ca: [] });
+  const socket = new TLSSocket(stream, { isServer: true, secureContext });
+  try {
+    demand(nativeReaderOf(socket) !== undefined, "net.Socket._handle.readStart or readStop");
+    demand(streamBeneath(socket) === stream, "tls.TLSSocket._handle._parentWrap.stream");
+  } finally {
+    socket.destroy();
+  }
+}
+
+/** @throws {RuntimeError} `NODE_UNSUPPORTED` if the parser of a connection cannot be found. */
+export function checkHttpInternals(): void {
+  const stream = new PassThrough();
+  new HttpServer().emit("connection", stream);
+  const parser = httpParserOf(stream);
+  stream.destroy();
+  demand(parser !== undefined, "net.Socket.parser.onIncoming");
+}
+
+function demand(isPresent: boolean, field: string): void {
+  if (isPresent) return;
+  throw new RuntimeError(
+    "NODE_UNSUPPORTED",
+    `Node ${process.version} has no ${field}, which Spillway needs to protect its ports. ` +
+      "Use Node 24, and report this as a bug.",
+  );
+}
+
+function fieldOf(holder: unknown, name: string): unknown {
+  return typeof holder === "object" && holder !== null ? Reflect.get(holder, name) : undefined;
+}
+
+function hasMethod<Name extends string>(
+  holder: unknown,
+  name: Name,
+): holder is Record<Name, (...args: unknown[]) => unknown> {
+  return typeof fieldOf(holder, name) === "function";
+}
