@@ -491,6 +491,45 @@ spec:
                   minimum: 0
                   maximum: 9007199254740991
                   format: int64
+                lastInSync:
+                  description: The last time that relief pods had all sessions. The operator needs it to notice a loss, also after its own restart.
+                  type: object
+                  required:
+                    - entries
+                    - starts
+                  properties:
+                    entries:
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740991
+                      description: Number of sessions at that time.
+                      format: int64
+                    starts:
+                      maxItems: 15
+                      type: array
+                      description: The processes that had them.
+                      items:
+                        type: string
+                        maxLength: 96
+                        description: One start of the sidecar in a relief pod.
+                loss:
+                  description: All relief pods lost their sessions at once in the last hour.
+                  type: object
+                  required:
+                    - sessions
+                    - time
+                  properties:
+                    sessions:
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740991
+                      description: How many sessions were lost, as last reported.
+                      format: int64
+                    time:
+                      type: string
+                      maxLength: 64
+                      description: When the relief pods came back without them.
+                      format: date-time
                 conditions:
                   description: The conditions of the resource. The operator writes them when it first reads the resource.
                   x-kubernetes-list-type: map

@@ -118,6 +118,7 @@ export class Operator {
     this.#loops = new OperatorLoops({
       ...acting,
       settings,
+      ownMetrics: this.#metrics,
       sidecars: this.#sidecars,
       recorder,
       bundlePem,

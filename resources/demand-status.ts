@@ -1,5 +1,6 @@
 /** What the operator says of a Demand: the sum of what the selected sidecars report. */
 import { z } from "zod";
+import { itemLossesField } from "./losses.ts";
 import {
   conditionsField,
   countField,
@@ -40,6 +41,7 @@ export const demandStatus = z
     providerDeficit: countField(
       "How many providers are missing to reach desiredProviders, in all queues together.",
     ),
+    losses: itemLossesField,
     conditions: conditionsField,
   })
   .meta({ description: "The state of the resource. Only the operator writes it." });

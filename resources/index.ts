@@ -33,6 +33,8 @@ export type { RuleWords } from "./rule.ts";
 export { fieldText, refusalText } from "./refusal.ts";
 export type { FieldRefusal } from "./refusal.ts";
 export type { FieldPath } from "./schema-document.ts";
+export { isLossShown, itemLossText, lossShownMs, maxLosses, sessionLossText } from "./losses.ts";
+export type { ItemLoss, SessionLoss } from "./losses.ts";
 export { nearestName } from "./nearest-name.ts";
 export { selects } from "./selector.ts";
 export type { Selector } from "./selector.ts";

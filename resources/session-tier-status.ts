@@ -1,5 +1,6 @@
 /** What the operator says of a SessionTier: the sum of what the selected sidecars report. */
 import { z } from "zod";
+import { lastInSyncField, sessionLossField } from "./losses.ts";
 import {
   conditionsField,
   countField,
@@ -26,6 +27,8 @@ export const sessionTierStatus = z
     evictions: sumField(
       "Sessions that were removed early because a table was full, since the tables were created.",
     ),
+    lastInSync: lastInSyncField,
+    loss: sessionLossField,
     conditions: conditionsField,
   })
   .meta({ description: "The state of the resource. Only the operator writes it." });

@@ -18,9 +18,12 @@ import {
 } from "../inspect/index.ts";
 import {
   type Condition,
+  isLossShown,
+  itemLossText,
   type ReadStored,
   type Selector,
   selects,
+  sessionLossText,
   type StoredCapability,
   type StoredDemand,
   type StoredSessionTier,
@@ -102,6 +105,7 @@ export function clusterStatus(seen: ObservedNamespace): ClusterStatus {
     ...toldProblems([
       ...seen.pods.flatMap((it) => podProblems(it, seen.namespace)),
       ...notAskedProblems(seen),
+      ...lossProblems(seen),
       ...work.problems.map(({ code, text }) => ({ code, text: withNames(text, names) })),
       ...demands.flatMap((it) => conditionProblems("Demand", it, finished.demands)),
       ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),
@@ -309,6 +313,22 @@ function whyNot({ metadata, status }: Pod, namespace: string): string {
   }
   const reason = state?.waiting?.reason;
   return reason === undefined ? "" : `: its container ${name} waits (${reason})`;
+}
+
+/** Without an operator, old losses stay in a status. */
+function lossProblems({ demands, tiers, nowEpochMs }: ObservedNamespace): Problem[] {
+  return [
+    ...demands.flatMap(({ resource: { metadata, status } }) =>
+      (status?.losses ?? [])
+        .filter((loss) => isLossShown(loss, nowEpochMs))
+        .map((loss) => problem("ITEMS_LOST", itemLossText(metadata.name, loss))),
+    ),
+    ...tiers.flatMap(({ resource: { metadata, status } }) =>
+      status?.loss !== undefined && isLossShown(status.loss, nowEpochMs)
+        ? [problem("SESSIONS_LOST", sessionLossText(metadata.name, status.loss))]
+        : [],
+    ),
+  ];
 }
 
 function notAskedProblems({ pods, notAsked }: ObservedNamespace): Problem[] {

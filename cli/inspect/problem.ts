@@ -15,6 +15,8 @@ export const problemCodes = [
   "ITEMS_DEAD",
   /** Dead items were deleted in the last minutes, because too many are kept. */
   "DEAD_ITEMS_DROPPED",
+  /** Unfinished items were lost in the last hour, or their pod has stopped responding. */
+  "ITEMS_LOST",
   /** A Demand was removed, or its selector changed, before all items had ended. */
   "DEMAND_REMOVED",
   /** Items have idempotency keys or ordering keys, but each pod of the Demand has its own. */
@@ -35,6 +37,8 @@ export const problemCodes = [
   "SESSIONS_EVICTED",
   /** Relief pods of a SessionTier share a node, although another node could run one of them. */
   "RELIEF_PODS_SHARE_NODE",
+  /** All relief pods of a SessionTier lost their sessions in the last hour. */
+  "SESSIONS_LOST",
   /** Two sidecars cannot connect, so a queue has fewer providers. */
   "PEER_NOT_CONNECTED",
   /** A sidecar does not answer, or has no configuration yet. */

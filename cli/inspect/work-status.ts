@@ -206,7 +206,7 @@ function demandProblems(
   return problems;
 }
 
-/** A queue knows only its own keys. One queue with keys is enough: the next request may go elsewhere. */
+/** A queue knows only its own keys. One with keys is enough: the next request may go elsewhere. */
 function keyProblems(name: string, queues: readonly ReportedDemand[]): Problem[] {
   if (queues.length < 2 || !queues.some(({ usesKeys }) => usesKeys === true)) return [];
   const text =

@@ -12,6 +12,7 @@ import {
   toldProblems,
   workStatus,
 } from "../inspect/index.ts";
+import { type LostItems, lostItemsText } from "./lost-items.ts";
 import type { RecordedProgram, RunRecord } from "./run-record.ts";
 
 /** A program and its sidecar. */
@@ -52,6 +53,8 @@ export interface ObservedProgram {
   /** It ended several times lately, also if it lives just now. */
   readonly endsRepeatedly: boolean;
   readonly sidecarAlive: boolean;
+  /** Items that were lost with its sidecar lately. @default none */
+  readonly losses?: readonly LostItems[];
   readonly report: SidecarReport;
   /** Why a sidecar that keeps sessions is not ready, a clause each. */
   readonly unready: readonly string[];
@@ -69,6 +72,7 @@ export function folderStatus(
     ...work,
     ...toldProblems([
       ...observed.flatMap(programProblems),
+      ...observed.flatMap(lossProblems),
       ...problems,
       ...unshared.map(notShared),
       ...record.warnings.map((warning) => problem("SELECTS_NO_PROGRAM", warning)),
@@ -145,6 +149,10 @@ function processText(pid: number | null, finished: string | undefined): string {
 /** `web-0`. */
 function nameOf({ recorded }: ObservedProgram): string {
   return `${recorded.name}-${recorded.replica}`;
+}
+
+function lossProblems(one: ObservedProgram): Problem[] {
+  return (one.losses ?? []).map((loss) => problem("ITEMS_LOST", lostItemsText(nameOf(one), loss)));
 }
 
 function programProblems(one: ObservedProgram): Problem[] {

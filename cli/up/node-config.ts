@@ -56,6 +56,8 @@ export interface ReplicaPaths {
   readonly appSocket: string;
   readonly opsSocket: string;
   readonly readyFile: string;
+  /** Where the sidecar notes how many items would end with it. */
+  readonly unsavedFile: string;
   /** Tables of sessions. */
   readonly sharedMemoryFolder: string;
 }
@@ -104,6 +106,7 @@ export function nodeConfigOf(
       appSocket: paths.appSocket,
       admin: { host: loopback, port: 0 },
       readyFile: paths.readyFile,
+      unsavedFile: paths.unsavedFile,
       opsSocket: paths.opsSocket,
     },
     // The group and port may be every folder's: clusters differ by id and key.

@@ -5,6 +5,8 @@
  */
 import { rmSync } from "node:fs";
 import type { Writable } from "node:stream";
+import { maxLosses } from "../../resources/index.ts";
+import { type LostItems, lostItemsText, takeLostItems } from "./lost-items.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 import type { Output } from "./output.ts";
 import { awaitReadyFile, clearReadyFile, type ReadyAddresses } from "./ready-file.ts";
@@ -50,6 +52,7 @@ export class Replica {
   /** Of the life that it has now. */
   #errorLine: string | undefined;
   #lastEndsMs: readonly number[] = [];
+  #losses: readonly LostItems[] = [];
   #isFinished = false;
   #pipe: Writable | null = null;
   #ready: ReadyAddresses | undefined;
@@ -139,6 +142,7 @@ export class Replica {
       lastEnd: program?.lastEnd,
       lastEndsMs: [...this.#lastEndsMs],
       lastErrorLine: this.#lastErrorLine,
+      losses: [...this.#losses],
       sidecar: {
         process: sidecar.process,
         socketPath: plan.paths.appSocket,
@@ -178,6 +182,8 @@ export class Replica {
         this.#waiting.abort();
         this.#failStart?.(`ended with ${how}`);
         this.#tellEnd(name, how, restartInMs);
+        // When `up` itself ends, the sidecar's own log says what is lost.
+        if (restartInMs !== undefined) this.#noteLosses();
         onChanged();
       },
     });
@@ -209,6 +215,13 @@ export class Replica {
         onChanged();
       },
     });
+  }
+
+  #noteLosses(): void {
+    const { name, paths } = this.plan;
+    const lost = takeLostItems(paths.unsavedFile, Date.now());
+    for (const loss of lost) this.#components.output.event("warn", lostItemsText(name, loss));
+    this.#losses = [...this.#losses, ...lost].slice(-maxLosses);
   }
 
   #noteEnd(): void {

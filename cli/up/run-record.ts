@@ -43,6 +43,8 @@ const programSchema = z.object({
   lastEndsMs: z.array(z.number()).default([]),
   /** What it wrote last to standard error before it ended, as far as it tells why. */
   lastErrorLine: z.string().optional(),
+  /** Queues that ended with its sidecar. `time` has the form of RFC 3339. */
+  losses: z.array(z.object({ demand: z.string(), items: z.int(), time: z.string() })).optional(),
   sidecar: sidecarSchema,
 });
 

@@ -119,6 +119,7 @@ export function replicaPaths(
     // No longer than the other, whose length was checked.
     opsSocket: join(stateFolder, `${name}.ops`),
     readyFile: join(own, "ready.json"),
+    unsavedFile: join(own, "unsaved.json"),
     sharedMemoryFolder: join(memoryFolder, name),
   };
 }

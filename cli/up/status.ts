@@ -1,5 +1,6 @@
 /** Finds a running folder and asks it for its state. */
 import { dirname } from "node:path";
+import { isLossShown } from "../../resources/index.ts";
 import { askSidecar, type Place } from "../inspect/index.ts";
 import { type FolderStatus, folderStatus } from "./folder-status.ts";
 import { nameFolder } from "./folder-name.ts";
@@ -57,6 +58,7 @@ export async function statusOf(
         programAlive: recorded.process !== undefined && isAlive(recorded.process),
         sidecarAlive: recorded.sidecar.process !== undefined && isAlive(recorded.sidecar.process),
         endsRepeatedly: endsRepeatedly(recorded.lastEndsMs, Date.now()),
+        losses: recorded.losses?.filter((loss) => isLossShown(loss, Date.now())),
         report,
         unready,
       };

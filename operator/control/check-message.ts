@@ -82,7 +82,9 @@ export function checkReport(report: Report): Problem {
       demands,
       (it) =>
         resourceProblem("demands", it.resource) ??
-        tooMany("demands.connected_providers", it.connectedProviders, maxNodes),
+        tooMany("demands.connected_providers", it.connectedProviders, maxNodes) ??
+        tooMany("demands.taken_over", it.takenOver, controlLimits.maxTakenOver) ??
+        first(it.takenOver, (id) => tooLong("demands.taken_over", id, 80)),
     ) ??
     first(
       capabilities,
@@ -142,6 +144,7 @@ function mostOf({ name, parent }: DescField, isLong: boolean): number {
   if (parent.typeName === DurationSchema.typeName) {
     return name === "seconds" ? maxAgeSeconds : 999_999_999;
   }
+  if (name === "unsaved_items") return maxCount;
   return isLong && parent.typeName !== ItemCountsSchema.typeName ? maxExact : maxCount;
 }
 

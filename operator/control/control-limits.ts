@@ -26,6 +26,8 @@ export const controlLimits = {
   maxResourcesPerKind: 256,
   /** Lost nodes that a sidecar may ask about. */
   maxLostNodes: 64,
+  /** Queues that a sidecar may say it took over, for each Demand. */
+  maxTakenOver: 16,
   /** Peers that a sidecar is told of. */
   maxPeers: 2_048,
   /** Queues of all those peers together. */

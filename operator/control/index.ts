@@ -50,3 +50,4 @@ export { tokenAudience } from "./pod-identity.ts";
 export type { PodIdentity } from "./pod-identity.ts";
 export type { SecretStore, StoredSecret, TokenReviews, TokenReviewStatus } from "./ports.ts";
 export type { SidecarState } from "./sidecar-state.ts";
+export type { PreviousStart } from "./sidecar-state.ts";

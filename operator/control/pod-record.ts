@@ -117,8 +117,18 @@ export class PodRecord {
   attached({ sidecarVersion, incarnation }: Session, nowMs: number): void {
     const isNew = this.#said?.incarnation !== incarnation;
     const forgotten = isNew ? { report: undefined, acknowledged: undefined } : {};
+    if (isNew) this.#started(incarnation, nowMs);
     const quiesced = new Map<string, never>();
     this.#change({ attached: true, sinceMs: nowMs, sidecarVersion, quiesced, ...forgotten });
+  }
+
+  /** The last report of the start before says how many items were lost with it. */
+  #started(incarnation: bigint, nowMs: number): void {
+    const { report, incarnation: before } = this.#state;
+    this.#change({ incarnation });
+    if (report === undefined || before === undefined) return;
+    const demands = report.demands.map((it) => ({ ...it, connectedProviders: [] }));
+    this.#change({ previous: { incarnation: before, demands, replacedAtMs: nowMs } });
   }
 
   detached(nowMs: number): void {

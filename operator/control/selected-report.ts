@@ -38,13 +38,16 @@ export function usedReport(report: Report): Report {
       return first;
     });
   const demands = report.demands.map(
-    ({ resource, counts, blockedItems, oldestReady, connectedProviders, copy }) =>
+    ({ resource, counts, blockedItems, oldestReady, connectedProviders, copy, ...more }) =>
       create(DemandReportSchema, {
         resource,
         counts,
         blockedItems,
         oldestReady,
         copy,
+        unsavedItems: more.unsavedItems,
+        isOnDisk: more.isOnDisk,
+        takenOver: more.takenOver,
         connectedProviders: shared(connectedProviders),
       }),
   );

@@ -14,3 +14,23 @@ export const controllerMetrics = declareMetrics("operator/controller", {
 
 /** The registered metrics of `controllerMetrics`. */
 export type ControllerHandles = Handles<(typeof controllerMetrics)["declarations"]>;
+
+/** What the statuses of Demands and SessionTiers say was lost. */
+export const lossMetrics = declareMetrics("operator/controller", {
+  items: {
+    kind: "gauge",
+    name: "spillway_operator_items_lost",
+    help:
+      "Unfinished items that were lost in the last hour, or are in a pod that has stopped " +
+      "responding, as their sidecars last reported. Only the leader counts them.",
+    labels: ["namespace", "demand"],
+  },
+  sessions: {
+    kind: "gauge",
+    name: "spillway_operator_sessions_lost",
+    help:
+      "Sessions that were lost in the last hour with all relief pods of a SessionTier, as these " +
+      "last reported. Only the leader counts them.",
+    labels: ["namespace", "tier"],
+  },
+});

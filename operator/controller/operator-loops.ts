@@ -21,6 +21,7 @@ import type {
   SessionTierStatus,
   StoredMetadata,
 } from "../../resources/index.ts";
+import type { Metrics } from "../../runtime/index.ts";
 import { Assignments } from "./assignments.ts";
 import { CapabilityLoop } from "./capability-loop.ts";
 import {
@@ -37,6 +38,7 @@ import { EndedPods } from "./ended-pods.ts";
 import { type Followed, FollowedKind } from "./followed-kind.ts";
 import type { InjectionSettingsCache } from "./injection-settings.ts";
 import { readInlineSet } from "./inline-set.ts";
+import { LossGauges } from "./loss-gauges.ts";
 import { PodQueue } from "./pod-queue.ts";
 import { podDiffers } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
@@ -58,6 +60,8 @@ export interface OperatorLoopsComponents {
   readonly client: ApiClient;
   readonly surroundings: Surroundings;
   readonly metrics: RuntimeMetrics;
+  /** Takes the metrics of losses. */
+  readonly ownMetrics: Metrics;
   readonly sidecars: Sidecars;
   /** Of every sidecar, as they are now. */
   readonly settings: Pick<InjectionSettingsCache, "settings" | "onChange">;
@@ -112,6 +116,7 @@ export class OperatorLoops {
   readonly #tiers: FollowedKind<CachedTier, SessionTierStatus>;
   readonly #pods: PodQueue;
   readonly #refusals: RefusalLog;
+  readonly #lossGauges: LossGauges;
   #leaderSinceMs = Number.POSITIVE_INFINITY;
   /** The loops begin with a look at each object. Before that, a change touches no others. */
   #isActing = false;
@@ -120,6 +125,7 @@ export class OperatorLoops {
     const { surroundings, sidecars } = components;
     this.#components = components;
     this.#refusals = new RefusalLog(surroundings);
+    this.#lossGauges = new LossGauges(components.ownMetrics);
     const world = new World(components);
     const { quota } = world;
     this.#world = world;
@@ -201,8 +207,16 @@ export class OperatorLoops {
       fieldManager: fieldManagers.demandStatus,
       cache: world.demands,
       assignments,
-      loopOf: (statuses) =>
-        new ServedLoop(servedDemands(world), { ...shared, assignments, statuses }),
+      loopOf: (statuses) => {
+        const kind = servedDemands(world, this.#lossGauges);
+        const loop = new ServedLoop(kind, { ...shared, assignments, statuses });
+        return {
+          reconcile: (key, context) => loop.reconcile(key, context),
+          forget: (metadata) => {
+            this.#lossGauges.forget(metadata);
+          },
+        };
+      },
       touch: (object) => {
         this.#touchScaling([object]);
       },
@@ -243,7 +257,14 @@ export class OperatorLoops {
       fieldManager: fieldManagers.sessionTierStatus,
       cache: world.tiers,
       assignments,
-      loopOf: (statuses) => new TierLoop({ ...shared, assignments, statuses, reliefSets }),
+      loopOf: (statuses) =>
+        new TierLoop({
+          ...shared,
+          assignments,
+          statuses,
+          reliefSets,
+          lossGauges: this.#lossGauges,
+        }),
     });
   }
 

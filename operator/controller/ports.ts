@@ -4,7 +4,7 @@ import type {
   QuiescedCapability,
   Report,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
-import type { PodAssignment } from "../control/index.ts";
+import type { PodAssignment, PreviousStart } from "../control/index.ts";
 
 /** What is known of a pod's sidecar since this process leads. Times are of the monotonic clock. */
 export interface SidecarState {
@@ -12,6 +12,10 @@ export interface SidecarState {
   readonly attached: boolean;
   /** When `attached` became what it is, ms. */
   readonly sinceMs: number;
+  /** Start of the sidecar that attached last. Absent: none has. */
+  readonly incarnation?: bigint;
+  /** What its start before that one reported last. Absent: it was not restarted. */
+  readonly previous?: PreviousStart;
   /** How it is doing; undefined: not told yet. */
   readonly report: Report | undefined;
   /** When that came, ms. */

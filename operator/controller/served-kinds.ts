@@ -13,12 +13,15 @@ import type {
   SessionTierStatus,
   StoredMetadata,
 } from "../../resources/index.ts";
+import type { LossGauges } from "./loss-gauges.ts";
+import { keyOfStored } from "./resource-loop.ts";
 import type { ServedKind } from "./served-loop.ts";
 import type { World } from "./world.ts";
 
 /** A Demand: its queues, and its contract. */
 export function servedDemands(
   world: World,
+  gauges: LossGauges,
 ): ServedKind<"Demand", Demand, DemandStatus, QueueReport> {
   return {
     find: (key) => world.demands.get(key),
@@ -26,7 +29,13 @@ export function servedDemands(
     contractIn: ({ contract }) => contract,
     decide: (read, observed, nowMs) => {
       const supply = read.ok ? { supply: world.supplyOf(routeOf(read.resource)) } : {};
-      return reconcileDemand(read, { ...observed, ...supply }, nowMs);
+      const { metadata } = read.resource;
+      const cached = world.demands.get(keyOfStored({ metadata }));
+      const removed = cached === undefined ? [] : world.removedQueuesOf(cached);
+      const outcome = reconcileDemand(read, { ...observed, ...supply, removed }, nowMs);
+      const lost = (outcome.status.losses ?? []).reduce((sum, { items }) => sum + items, 0);
+      gauges.set("items", metadata, lost);
+      return outcome;
     },
   };
 }
@@ -34,6 +43,7 @@ export function servedDemands(
 /** A SessionTier: its tables. */
 export function servedTiers(
   world: World,
+  gauges: LossGauges,
 ): ServedKind<"SessionTier", SessionTier, SessionTierStatus, FrontReport> {
   return {
     find: (key) => world.tiers.get(key),
@@ -42,7 +52,9 @@ export function servedTiers(
       const isShared = read.ok && read.resource.spec.relief !== undefined;
       const sharing = isShared ? keepingOf(world, read.resource.metadata) : {};
       const isElsewhere = read.ok && read.resource.spec.relief?.valkey !== undefined;
-      return reconcileTier(read, { ...observed, ...sharing, isElsewhere }, nowMs);
+      const outcome = reconcileTier(read, { ...observed, ...sharing, isElsewhere }, nowMs);
+      gauges.set("sessions", read.resource.metadata, outcome.status.loss?.sessions ?? 0);
+      return outcome;
     },
   };
 }

@@ -5,6 +5,7 @@ import type { ReconcileAnswer, ReconcileContext } from "../kubernetes/index.ts";
 import type { SessionTier, SessionTierStatus, StoredMetadata } from "../../resources/index.ts";
 import type { CachedTier } from "./cached-resource.ts";
 import { type CachedPod, tierKeptBy } from "./cluster-objects.ts";
+import type { LossGauges } from "./loss-gauges.ts";
 import type { ReliefSets } from "./relief-sets.ts";
 import { comeAgain, isReconcilePaused, type LoopComponents } from "./resource-loop.ts";
 import { servedTiers } from "./served-kinds.ts";
@@ -13,6 +14,7 @@ import { ServedLoop } from "./served-loop.ts";
 /** What it works with. */
 export interface TierLoopComponents extends LoopComponents<SessionTier, SessionTierStatus> {
   readonly reliefSets: ReliefSets;
+  readonly lossGauges: LossGauges;
 }
 
 /** See the head of the file. */
@@ -25,7 +27,7 @@ export class TierLoop {
 
   constructor(components: TierLoopComponents) {
     this.#components = components;
-    this.#served = new ServedLoop(servedTiers(components.world), components);
+    this.#served = new ServedLoop(servedTiers(components.world, components.lossGauges), components);
   }
 
   /** @throws {ApiError} when the API server could not be asked; the key comes back. */
@@ -60,6 +62,7 @@ export class TierLoop {
   /** A tier is gone. */
   forget(metadata: StoredMetadata): void {
     this.#told.delete(metadata.uid);
+    this.#components.lossGauges.forget(metadata);
     this.#components.reliefSets.forget(metadata);
   }
 }

@@ -7,6 +7,7 @@ import {
   type PoolReport,
   type QueuePod,
   type QueueReport,
+  type QueueStart,
   type Ring,
   routeOf,
   type SelectedPod,
@@ -30,6 +31,7 @@ import { authoritiesIn } from "./given-trust.ts";
 import { GonePods } from "./gone-pods.ts";
 import { doesSelect, observedPod } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
+import { queueStartsOf } from "./queue-starts.ts";
 import { byUid, type Hosting, reportedOf } from "./reported.ts";
 import type { TargetPlace } from "./scale-client.ts";
 import {
@@ -112,7 +114,18 @@ export class World extends Caches {
 
   /** Pods that a Demand selects, with what their sidecars say of its queue. */
   queuesOf(demand: CachedDemand): SelectedPod<QueueReport>[] {
-    return this.podsSelectedBy(demand).map((it) => this.#queuePod(demand, this.#hosting(it)));
+    return this.podsSelectedBy(demand).map((cached) => {
+      const hosting = this.#hosting(cached);
+      const starts = queueStartsOf(hosting, demand.metadata.uid, this.#originMs);
+      return { ...this.#queuePod(demand, hosting), ...(starts.length > 0 && { starts }) };
+    });
+  }
+
+  /** Queues of a Demand in pods that were removed lately. */
+  removedQueuesOf(demand: CachedDemand): QueueStart[] {
+    const { uid, namespace } = demand.metadata;
+    const gone = [...this.#gone.in(namespace)].filter(({ cached }) => doesSelect(demand, cached));
+    return gone.flatMap((it) => queueStartsOf(it, uid, this.#originMs));
   }
 
   /**
@@ -178,7 +191,8 @@ export class World extends Caches {
       if (cached === undefined) return { pod, isReady: false };
       const { state } = this.#hosting(cached);
       const { part: kept } = state ? frontReport(state, this.#reportOf(tier.uid, [])) : {};
-      return { pod, isReady: isReady(cached), kept, machine: cached.spec?.nodeName };
+      const start = state?.attached === true ? state.incarnation?.toString() : undefined;
+      return { pod, isReady: isReady(cached), kept, start, machine: cached.spec?.nodeName };
     });
   }
 

@@ -3,6 +3,7 @@ import type { Demand, DemandStatus, Selector } from "../../resources/index.ts";
 import { acceptance } from "./accepted.ts";
 import { degradedBy, notReadyBy } from "./application-judgement.ts";
 import { type Judgement, steadyTime } from "./conditions.ts";
+import { type QueueStart, withItemLosses } from "./losses.ts";
 import type { ItemCounts, Observed, QueueReport, Supply } from "./observed.ts";
 import { reconcilerOf } from "./served.ts";
 import {
@@ -20,6 +21,8 @@ type Counts = Omit<DemandStatus, "conditions" | "observedGeneration">;
 export interface ObservedDemand extends Observed<QueueReport> {
   /** Absent: no Capability is of its route. */
   readonly supply?: Supply;
+  /** Queues of pods that were removed lately. @default none */
+  readonly removed?: readonly QueueStart[];
 }
 
 /** Decides about a Demand. */
@@ -41,6 +44,8 @@ export const reconcileDemand = reconcilerOf<
     };
   },
   statusOf: (counts, frame) => ({ ...counts, ...frame }),
+  withLosses: (outcome, { pods, removed = [] }, before) =>
+    withItemLosses(outcome, [...removed, ...pods.flatMap(({ starts = [] }) => starts)], before),
 });
 
 /**

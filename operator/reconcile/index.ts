@@ -43,3 +43,4 @@ export { letGo } from "./scaling.ts";
 export type { ObservedScaling, ScaleMemory, ScaleTarget } from "./scaling.ts";
 export { sameValue, type WritableStatus } from "./status-difference.ts";
 export { type DueWrite, type StatusRates, StatusSchedule, statusRates } from "./status-schedule.ts";
+export type { QueueStart } from "./losses.ts";

@@ -5,6 +5,7 @@
  * Every `nowMs` and `…AtMs` here is Unix time in ms of a clock that never goes back (the time of
  * start plus a monotonic clock): the operator's own, so that two of them may be compared.
  */
+import type { QueueStart } from "./losses.ts";
 
 /** A pod that a selector matches. */
 export interface ObservedPod {
@@ -141,6 +142,8 @@ export interface SelectedPod<Part> {
    * none any more: what replaces the pod, to be typed.
    */
   readonly restart?: string;
+  /** Of a Demand: its queue in this start of the sidecar and in the one before. @default none */
+  readonly starts?: readonly QueueStart[];
 }
 
 /** What became of a contract. */

@@ -28,6 +28,9 @@ export const eventReasons = {
   ScaledUp: "The target was scaled up.",
   ScaledDown: "The target was scaled down.",
   ScaleInUndone: "A pod that should have been removed still exists, and takes work again.",
+  ItemsLost: "A queue ended with unfinished items, and no other pod took it over.",
+  ItemsUnreachable: "A pod with unfinished items is not ready, and does not respond.",
+  SessionsLost: "All relief pods of a SessionTier came back without their sessions.",
 } as const;
 
 /** A decision. */

@@ -30,6 +30,8 @@ export interface Keeper {
   readonly isReady: boolean;
   /** What it keeps; absent: not known. */
   readonly kept?: KeptSessions | undefined;
+  /** Which start of its sidecar is connected; absent: none is. */
+  readonly start?: string | undefined;
   /** The node that it runs on; absent: none yet. */
   readonly machine?: string | undefined;
 }

@@ -51,6 +51,16 @@ export interface ServedKind<
     },
   ) => Judgements;
   readonly statusOf: (counts: Counts | undefined, frame: StatusFrame) => Status;
+  /** Adds what was lost to a decision. */
+  readonly withLosses: (
+    outcome: Outcome<Status>,
+    observed: Seen,
+    before: {
+      readonly name: string;
+      readonly previous: Status | undefined;
+      readonly nowMs: number;
+    },
+  ) => Outcome<Status>;
 }
 
 /**
@@ -64,7 +74,8 @@ export function reconcilerOf<
   Counts,
   Status extends Counts & StatusFrame,
   Seen extends Observed<Part> = Observed<Part>,
->({ accept, countsOf, judge, statusOf }: ServedKind<Kind, Resource, Part, Counts, Status, Seen>) {
+>(kind: ServedKind<Kind, Resource, Part, Counts, Status, Seen>) {
+  const { accept, countsOf, judge, statusOf } = kind;
   return (read: Read<Kind, Resource, Status>, observed: Seen, nowMs: number): Outcome<Status> => {
     const { metadata, status: previous } = read.resource;
     const before = previous?.conditions ?? [];
@@ -74,13 +85,16 @@ export function reconcilerOf<
       const status = statusOf(previous, { conditions });
       return { actions: [], status, events: [], requeueAfterMs: Number.POSITIVE_INFINITY };
     }
+    const withLosses = (outcome: Outcome<Status>): Outcome<Status> =>
+      kind.withLosses(outcome, observed, { name: metadata.name, previous, nowMs });
     const accepted = accept(read, observed.contract);
     const { actions } = accepted;
     const surveyed = survey(observed.pods, { ...at, leaderSinceMs: observed.leaderSinceMs });
     const known = previous?.observedGeneration === at.generation ? previous : undefined;
     const refusal = refusalJudgement(accepted);
     if (surveyed.settling && known !== undefined && isAccepted(known) === (refusal === undefined)) {
-      return { actions, status: known, events: [], requeueAfterMs: surveyed.changesAfterMs };
+      const requeueAfterMs = surveyed.changesAfterMs;
+      return withLosses({ actions, status: known, events: [], requeueAfterMs });
     }
     const counts = countsOf(surveyed, { previous, observed, nowMs });
     const standsMs = refusal === undefined ? readyStandsForMs(surveyed, before, nowMs) : 0;
@@ -90,12 +104,12 @@ export function reconcilerOf<
       ...(standsMs > 0 ? { Ready: "kept" } : {}),
     };
     const conditions = nextConditions(before, judged, at);
-    return {
+    return withLosses({
       actions,
       status: statusOf(counts, { observedGeneration: at.generation, conditions }),
       events: eventsOf(previous?.conditions, conditions),
       requeueAfterMs: Math.min(surveyed.changesAfterMs, standsMs > 0 ? standsMs : Infinity),
-    };
+    });
   };
 }
 

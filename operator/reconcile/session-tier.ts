@@ -2,6 +2,7 @@
 import { maxSum, type SessionTier, type SessionTierStatus } from "../../resources/index.ts";
 import { acceptance } from "./accepted.ts";
 import type { Judgement } from "./conditions.ts";
+import { withSessionLoss } from "./losses.ts";
 import type { FrontReport, Observed } from "./observed.ts";
 import type { Keeper, Ring } from "./ring.ts";
 import { reconcilerOf } from "./served.ts";
@@ -49,6 +50,8 @@ export const reconcileTier = reconcilerOf<
     };
   },
   statusOf: (counts, frame) => ({ ...counts, ...frame }),
+  withLosses: (outcome, { keepers = [] }, before) =>
+    withSessionLoss(outcome, inSyncOf(keepers), before),
 });
 
 /** Sums over the fresh sidecars; what nobody knows is left out, it is not zero. */
@@ -91,6 +94,17 @@ function keptBy(keepers: readonly Keeper[]): Pick<Counts, "entries" | "capacity"
   // Room is estimated from the size of the sessions that are there.
   const capacity = shareOf("capacity");
   return { entries: shareOf("entries"), ...(capacity > 0 && { capacity }) };
+}
+
+/** The relief pods that say they have all their sessions, and how many sessions that makes. */
+function inSyncOf(keepers: readonly Keeper[]): SessionTierStatus["lastInSync"] {
+  // A pod stays ready for a while after its node has died, so its sidecar's word counts.
+  const reporting = keepers.map((it) => {
+    return { ...it, isReady: it.start !== undefined && (it.kept?.wholeEpoch ?? 0) > 0 };
+  });
+  const { entries } = keptBy(reporting);
+  const starts = reporting.flatMap(({ isReady, start }) => (isReady ? (start ?? []) : []));
+  return entries === undefined ? undefined : { entries, starts };
 }
 
 /** Whether other pods are to keep the sessions. */

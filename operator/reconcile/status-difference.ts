@@ -33,7 +33,7 @@ export function differenceOf(
 
 /**
  * Some count, at whatever depth, is zero (or absent) on one side only, or something that is no
- * count changed: the generation, a time.
+ * count changed: the generation, a time, a list.
  */
 function crossesZero(before: unknown, after: unknown): boolean {
   if (isRecord(before) && isRecord(after)) {
@@ -43,6 +43,7 @@ function crossesZero(before: unknown, after: unknown): boolean {
       return crossesZero(before[key], after[key]);
     });
   }
+  if (Array.isArray(before) && Array.isArray(after)) return !sameValue(before, after);
   return isNothing(before) !== isNothing(after);
 }
 

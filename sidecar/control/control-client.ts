@@ -12,6 +12,7 @@ import {
 import {
   type ControlEffect,
   type ControlInput,
+  controlLimits,
   ControlSession,
   type FreshToken,
   type WholeConfig,
@@ -142,10 +143,24 @@ export class ControlClient {
 
   /** Ends the stream; resolves when the node has done what it was asked and all is kept. */
   async stop(): Promise<void> {
+    const lastReport = this.#sendLastReport();
     this.#pump.handle({ type: "stop" });
     this.#stopped = true;
     this.#pump.close();
-    await this.#work;
+    await Promise.all([this.#work, lastReport]);
+  }
+
+  /** Without it the operator would report items as lost that were finished in the last seconds. */
+  async #sendLastReport(): Promise<void> {
+    const { node, timers } = this.#components;
+    const stream = this.#stream;
+    if (stream === undefined || !this.#session.attached) return;
+    this.#stream = undefined;
+    const late = Promise.withResolvers<void>();
+    const cancel = timers.after(controlLimits.lastReportMs, late.resolve);
+    await Promise.race([stream.finish(this.#session.lastReport(node.status())), late.promise]);
+    cancel();
+    stream.close();
   }
 
   #perform(effect: ControlEffect): void {

@@ -60,8 +60,10 @@ export class ControlStream {
   readonly #outbox = new Outbox<AttachRequest>(streamLimits.waitingMessages);
   readonly #session: Http2SessionManager;
   readonly #abort = new AbortController();
+  readonly #running: Promise<void>;
   #socket: TLSSocket | undefined;
   #closed = false;
+  #isFinishing = false;
 
   /** Begins the opening; how it went is told by the events. */
   constructor(options: ControlStreamOptions, events: ControlStreamEvents) {
@@ -76,7 +78,7 @@ export class ControlStream {
       { createConnection: () => this.#connect(options) },
     );
     this.#outbox.push(options.hello);
-    void this.#run(baseUrl);
+    this.#running = this.#run(baseUrl);
   }
 
   /** Sends a message; the stream ends when too many wait for an operator that does not read. */
@@ -84,6 +86,17 @@ export class ControlStream {
     if (this.#closed || this.#outbox.push(message)) return;
     const bound = String(streamLimits.waitingMessages);
     this.#end({ refusal: undefined, reason: `${bound} messages wait for the operator` });
+  }
+
+  /**
+   * Sends a last message and closes the sending side. No event comes after it.
+   * @returns resolves when the operator has read everything and ended the stream, or at `close`.
+   */
+  finish(last: AttachRequest): Promise<void> {
+    this.#isFinishing = true;
+    this.#outbox.push(last);
+    this.#outbox.finish();
+    return this.#running;
   }
 
   /** Ends the stream; no event comes after it. */
@@ -131,7 +144,7 @@ export class ControlStream {
       const answers = createClient(ControlService, transport).attach(this.#outbox, options);
       for await (const message of answers) {
         if (this.#closed) return;
-        this.#events.received(message);
+        if (!this.#isFinishing) this.#events.received(message);
       }
       this.#end({ refusal: undefined, reason: "the operator closed the connection" });
     } catch (error) {
@@ -142,7 +155,7 @@ export class ControlStream {
   #end(end: StreamEnd): void {
     if (this.#closed) return;
     this.close();
-    this.#events.ended(end);
+    if (!this.#isFinishing) this.#events.ended(end);
   }
 }
 

@@ -4,6 +4,7 @@ export class Outbox<T> implements AsyncIterable<T> {
   readonly #waiting: T[] = [];
   #wake: (() => void) | undefined;
   #closed = false;
+  #isFinishing = false;
 
   /** @param bound messages that may wait. */
   constructor(bound: number) {
@@ -16,6 +17,12 @@ export class Outbox<T> implements AsyncIterable<T> {
     this.#waiting.push(message);
     this.#wake?.();
     return true;
+  }
+
+  /** Ends the iteration when all that waits has been taken. */
+  finish(): void {
+    this.#isFinishing = true;
+    this.#wake?.();
   }
 
   /** Ends the iteration at once; what waits is dropped. */
@@ -33,6 +40,7 @@ export class Outbox<T> implements AsyncIterable<T> {
         yield next;
         continue;
       }
+      if (this.#isFinishing) return;
       const { promise, resolve } = Promise.withResolvers<void>();
       this.#wake = resolve;
       await promise;

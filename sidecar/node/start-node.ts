@@ -31,7 +31,7 @@ import { Node } from "../work/node.ts";
 import { NodeError } from "../../runtime/node-error.ts";
 import { workServiceOf } from "../work/work-service.ts";
 import { type Machines, MulticastProbe, type MulticastSetup } from "../peers/multicast-probe.ts";
-import { nodeStatus } from "./status-of-node.ts";
+import { nodeStatus, unsavedItemsOf } from "./status-of-node.ts";
 import { startTiers } from "../sessions/start-tiers.ts";
 import type { Tiers } from "../sessions/tiers.ts";
 import { startAnnouncements, type StartedAnnouncements } from "./start-announcements.ts";
@@ -92,6 +92,8 @@ export interface RunningNode {
    * @param machines where nodes run.
    */
   status(addresses: readonly string[], machines: Machines): NodeStatus;
+  /** By Demand, the unfinished items that are on no disk and in no replica, if there are any. */
+  unsavedItems(): ReadonlyMap<string, number>;
   /** Takes nothing new; resolves when nothing is held or pending, at the latest after the grace. */
   drain(): Promise<void>;
   /** Releases what is held, says goodbye to every peer, ends. */
@@ -213,6 +215,7 @@ async function begin(
         certificateNotAfterMs: factory.notAfterMs,
         nowMs: realClock.nowMs(),
       }),
+    unsavedItems: () => unsavedItemsOf(node),
     drain: drainOf(bothOf(node, tiers)),
     close: async (reason) => {
       node.close(reason);

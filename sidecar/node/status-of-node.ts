@@ -35,6 +35,16 @@ export function nodeStatus(node: Node, facts: StatusFacts): NodeStatus {
   };
 }
 
+/** By Demand, the unfinished items that are on no disk and in no replica, if there are any. */
+export function unsavedItemsOf(node: Node): ReadonlyMap<string, number> {
+  const unsaved = new Map<string, number>();
+  for (const { name, exposure, copy } of node.demands.hosts.values()) {
+    const isSaved = exposure.isOnDisk || copy?.isWhole === true;
+    if (!isSaved && exposure.unsavedItems > 0) unsaved.set(name, exposure.unsavedItems);
+  }
+  return unsaved;
+}
+
 function demandStatus(host: DemandHost): DemandStatus {
   const { name, counts, blockedItems, oldestReadyMs, pendingItems, pendingBytes, providers } =
     host.snapshot();
@@ -47,6 +57,7 @@ function demandStatus(host: DemandHost): DemandStatus {
     blockedItems,
     oldestReadyMs,
     ...(copy !== undefined && { copy }),
+    ...host.exposure,
     queuedBytes: pendingBytes,
     fillPermille: Math.min(1_000, Math.round(fill * 1_000)),
     connectedProviders: [...new Set(providers.map(({ nodeId }) => nodeId))],

@@ -14,6 +14,7 @@ import { isAcceptedByOwnUser } from "../work/http/own-listener.ts";
 import { listenerEndMs, Listeners, type SocketPlace } from "./listeners.ts";
 import { type RunningNode, startNode } from "../node/index.ts";
 import { Resources } from "./resources.ts";
+import { keepUnsavedFile } from "./unsaved-file.ts";
 import {
   createMetrics,
   Health,
@@ -134,6 +135,7 @@ export class Sidecar {
     this.#parts.shutdown.add({ name: "configuration watch", timeoutMs: 100, end: stop });
     // It was read before it was watched.
     if (this.#isChanged()) this.#reload();
+    this.#keepUnsavedFile();
     if (this.#readyFile === "") return;
     writeFileSync(this.#readyFile, JSON.stringify(this.addresses), { mode: 0o600 });
   }
@@ -150,6 +152,14 @@ export class Sidecar {
     }
     await deliveries.close(0);
     return shutdown.run();
+  }
+
+  #keepUnsavedFile(): void {
+    const { config, node, logger, shutdown } = this.#parts;
+    const path = config.listeners?.unsavedFile ?? "";
+    if (path === "") return;
+    const end = keepUnsavedFile(path, node, { timers: realTimers, logger });
+    shutdown.add({ name: "count of unsaved items", timeoutMs: 100, end });
   }
 
   /** Whether the file says something else than was taken, or nothing that can be. */

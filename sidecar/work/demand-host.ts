@@ -43,7 +43,7 @@ import { tellLoss, tellTakeOver, warnOfLoss } from "./lost-items.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { PendingCalls, refusalOf } from "./pending-calls.ts";
 import { QueueOnDisk } from "./queue-on-disk.ts";
-import type { CopyStatus } from "./work-status.ts";
+import type { CopyStatus, QueueExposure } from "./work-status.ts";
 import { processMemory } from "../../runtime/process-memory.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
 import { type PreparedDemand, samePrepared } from "./work-options.ts";
@@ -285,6 +285,13 @@ export class DemandHost implements LinkOwner {
   /** A copy of the queue at another pod; undefined: there is none. */
   get copy(): CopyStatus | undefined {
     return this.#lasting.copy;
+  }
+
+  /** What would be lost if this process or its pod ended now. */
+  get exposure(): QueueExposure {
+    const { unsavedItems, predecessors } = this.#lasting;
+    const takenOver = predecessors.map(({ nodeId, incarnation }) => `${nodeId}/${incarnation}`);
+    return { unsavedItems, isOnDisk: this.#queue.isOnDisk, takenOver };
   }
 
   /** Pods that have a copy of the queue. */

@@ -8,8 +8,18 @@ export interface CopyStatus {
   readonly isWhole: boolean;
 }
 
+/** What a queue would lose, so that somebody can report it when this process is gone. */
+export interface QueueExposure {
+  /** Unfinished items that would be lost with the pod: on no claim, and not handed over. */
+  readonly unsavedItems: number;
+  /** The items are in a file, so they outlive a restart of the sidecar. */
+  readonly isOnDisk: boolean;
+  /** Queues of other sidecars that this one took over, the latest last: `NODE_ID/INCARNATION`. */
+  readonly takenOver: readonly string[];
+}
+
 /** One queue. */
-export interface DemandStatus {
+export interface DemandStatus extends Partial<QueueExposure> {
   readonly name: string;
   readonly counts: {
     readonly ready: number;

@@ -116,6 +116,9 @@ describe("Copy and Disk keep their items, and Memory says that they are lost", (
     await expectStates(all, afterLoss);
     const reasons = ["-n", "losses-copy", "get", "events", "-o", "jsonpath={.items[*].reason}"];
     expect(kubectl(reasons)).toContain("PodLost");
+    const reasonsIn = (namespace: string) => kubectl(reasons.with(1, namespace));
+    await eventually(() => reasonsIn("losses-memory").includes("ItemsLost"), waiting);
+    expect(reasonsIn("losses-disk")).not.toContain("ItemsLost");
   });
 
   test("when a node is rebooted", async () => {

@@ -10,6 +10,7 @@ import {
   Applied,
   type Report,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import { createMetrics } from "../../runtime/index.ts";
 import { eventually } from "./eventually.ts";
 import { FakeApiServer } from "./fake-api-server.ts";
 import { capabilityManifest, demandManifest, type Json, tierManifest } from "./manifests.ts";
@@ -102,6 +103,7 @@ export async function controllerRig(
   const settings = new InjectionSettingsCache({ ...acting, namespace });
   const loops = new OperatorLoops({
     ...acting,
+    ownMetrics: createMetrics(),
     sidecars,
     settings,
     recorder,

@@ -191,10 +191,12 @@ function controlRefusals(): string[][] {
 /** @returns docs/metrics.md: every metric that a room declares. */
 export async function metricsPage(): Promise<string> {
   const sets = await declaredSets();
-  const sections = sets.map(({ room, declarations }) => {
-    const rows = Object.values(declarations).map(({ name, kind, labels, help }) => {
-      return [`\`${name}\``, kind, labels.map((label) => `\`${label}\``).join(", "), help];
-    });
+  const sections = [...Map.groupBy(sets, ({ room }) => room)].map(([room, ofRoom]) => {
+    const rows = ofRoom
+      .flatMap(({ declarations }) => Object.values(declarations))
+      .map(({ name, kind, labels, help }) => {
+        return [`\`${name}\``, kind, labels.map((label) => `\`${label}\``).join(", "), help];
+      });
     return `## \`${room}\`\n\n${table(["metric", "kind", "labels", "meaning"], rows)}\n`;
   });
   return `${made}

@@ -280,6 +280,18 @@ groups:
             sessions before their end. Now it is {{ $value | humanize }} a second.
           runbook_url: docs/runbooks/sessions-evicted.md
 
+      - alert: SpillwaySessionsLost
+        expr: max by (namespace, tier) (spillway_operator_sessions_lost) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: All shared sessions of a SessionTier were lost, so its users are signed out.
+          description: >-
+            In the last 60 minutes, all relief pods of SessionTier {{ $labels.namespace }}/{{ $labels.tier }} were lost
+            together, and with them about {{ $value | humanize }} sessions, as last reported.
+          runbook_url: docs/runbooks/sessions-lost.md
+
       - alert: SpillwaySessionsAway
         expr: max by (namespace, tier) (spillway_tier_away) == 1
         for: 2m
@@ -404,6 +416,19 @@ groups:
             The Demand {{ $labels.namespace }}/{{ $labels.demand }} asks for copies, but a queue has had none for 10
             minutes. If its pod is lost, its items are lost too.
           runbook_url: docs/runbooks/queue-not-copied.md
+
+      - alert: SpillwayItemsLost
+        expr: max by (namespace, demand) (spillway_operator_items_lost) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Unfinished items were lost with a pod or its sidecar.
+          description: >-
+            In the last 60 minutes, Demand {{ $labels.namespace }}/{{ $labels.demand }} has lost about
+            {{ $value | humanize }} unfinished items, as last reported. Items of a pod that has stopped responding count
+            too, until it comes back.
+          runbook_url: docs/runbooks/items-lost.md
 
       - alert: SpillwayDeadLetters
         expr: sum by (namespace, demand) (increase(spillway_demand_items_dead_total[15m])) > 0

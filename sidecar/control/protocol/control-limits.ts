@@ -6,6 +6,10 @@ export const controlLimits = {
   peers: 2_048,
   /** Lost nodes that are asked about at once. */
   lostNodes: 64,
+  /** Queues that were taken over and are named in a report, for each Demand. */
+  takenOver: 16,
+  /** A sidecar that ends waits this long for the operator to read its last report. */
+  lastReportMs: 1_000,
   /** Leaders followed in a row before the first address is asked again. */
   leaderHops: 3,
   /** An opening without Welcome has failed. */

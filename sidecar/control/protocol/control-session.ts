@@ -13,6 +13,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import {
+  type AttachRequest,
   type AttachResponse,
   AuthenticateSchema,
   CertificateRequestSchema,
@@ -38,7 +39,7 @@ import type { NodeStatus } from "../../node/ports.ts";
 import { Provision, type TakenDelta } from "./provision.ts";
 import { Quiescence } from "./quiescence.ts";
 import { Reconnect } from "./reconnect.ts";
-import { Reporting, type ResourceOf } from "./reporting.ts";
+import { Reporting, reportOf, type ResourceOf } from "./reporting.ts";
 import { TokenRenewal } from "./token-renewal.ts";
 
 /** What a sidecar begins with. */
@@ -92,6 +93,12 @@ export class ControlSession {
   /** True while the operator is at the other end. */
   get attached(): boolean {
     return this.#state.type === "attached";
+  }
+
+  /** The report of a sidecar that is about to end. It does not wait until one is due. */
+  lastReport(status: NodeStatus): AttachRequest {
+    const resourceOf: ResourceOf = (...named) => this.#provision.inForce(...named);
+    return toOperator({ case: "report", value: reportOf(status, resourceOf, this.#quiet()) });
   }
 
   /** Takes one input. @param nowMs monotonic, never less than before. */

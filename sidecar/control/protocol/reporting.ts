@@ -1,7 +1,8 @@
 /**
  * When to report and what. The node is looked at in short steps; most looks say nothing. Told at
  * once is what somebody waits for: a count that leaves or reaches zero, a provider that comes or
- * goes, an address. All else goes with the next report that is due anyway.
+ * goes, an address, and a large change in what a crash would lose. All else goes with the next
+ * report that is due anyway.
  */
 import { create } from "@bufbuild/protobuf";
 import {
@@ -34,6 +35,7 @@ export class Reporting {
   #sampleAtMs: number;
   #lastSentMs = -Infinity;
   #lastUrgent = "";
+  #lastAtRisk: readonly number[] = [];
   /** When each capability's application last took items, or could; by name. */
   #deliveringMs: ReadonlyMap<string, number> = new Map();
 
@@ -68,9 +70,12 @@ export class Reporting {
     const sinceMs = nowMs - this.#lastSentMs;
     const urgent = urgentOf(status, resourceOf, quiesced);
     const isDue = sinceMs >= this.#pace.intervalMs - controlLimits.sampleMs;
-    if (!isDue && (urgent === this.#lastUrgent || sinceMs < this.#pace.minIntervalMs)) {
-      return undefined;
-    }
+    const atRisk = atRiskOf(status);
+    const hasNews =
+      urgent !== this.#lastUrgent ||
+      atRisk.some((count, at) => isFarFrom(this.#lastAtRisk[at] ?? 0, count));
+    if (!isDue && (!hasNews || sinceMs < this.#pace.minIntervalMs)) return undefined;
+    this.#lastAtRisk = atRisk;
     this.#lastSentMs = nowMs;
     this.#lastUrgent = urgent;
     return reportOf(status, resourceOf, quiesced);
@@ -144,6 +149,9 @@ function demandReport(demand: DemandStatus) {
     blockedItems: BigInt(demand.blockedItems),
     queuedBytes: BigInt(demand.queuedBytes),
     fillPermille: demand.fillPermille,
+    unsavedItems: BigInt(demand.unsavedItems ?? 0),
+    isOnDisk: demand.isOnDisk ?? false,
+    takenOver: demand.takenOver?.slice(-controlLimits.takenOver) ?? [],
     connectedProviders: connectedProviders.slice(0, 1_000),
     ...(demand.copy && { copy: { ...demand.copy, items: BigInt(demand.copy.items) } }),
   };
@@ -176,6 +184,19 @@ function latencyReport({ count, p50Us, p99Us }: LatencyStatus) {
   return { count: BigInt(count), p50Us: BigInt(p50Us), p99Us: BigInt(p99Us) };
 }
 
+/** The numbers that the operator quotes when this sidecar is lost: items, and stored sessions. */
+function atRiskOf({ demands, tiers }: NodeStatus): number[] {
+  return [
+    ...demands.map(({ unsavedItems = 0 }) => unsavedItems),
+    ...tiers.map(({ entries, wholeEpoch }) => (wholeEpoch === undefined ? 0 : entries)),
+  ];
+}
+
+/** Whether "about `reported`" would no longer be a fair description of `count`. */
+function isFarFrom(reported: number, count: number): boolean {
+  return Math.abs(count - reported) > Math.max(20, reported / 5);
+}
+
 /** What is told at once, as one text: equal texts, nothing to tell. */
 function urgentOf(
   status: NodeStatus,
@@ -187,9 +208,9 @@ function urgentOf(
     return resource === undefined ? "" : `${resource.uid} ${String(resource.generation)}`;
   };
   return JSON.stringify([
-    status.demands.map(({ name, counts, blockedItems, connectedProviders, copy }) => [
+    status.demands.map(({ name, counts, blockedItems, connectedProviders, copy, takenOver }) => [
       objectOf("Demand", name),
-      [copy?.nodeId, copy?.isWhole],
+      [copy?.nodeId, copy?.isWhole, takenOver?.at(-1)],
       Object.values(counts).map((count) => count > 0),
       counts.ready + counts.leased > blockedItems,
       connectedProviders.toSorted(),

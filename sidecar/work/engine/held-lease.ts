@@ -43,7 +43,7 @@ export interface HeldLease {
   endDetail: string;
   /** The application sent a result for it that was refused. */
   resultRefused: boolean;
-  /** The connection to its demand was lost while it was held, so heartbeats may not have arrived. */
+  /** The connection to its demand was lost meanwhile, so heartbeats may not have arrived. */
   wasDisconnected?: true;
   /** Next time it needs a look; meaning depends on the phase. */
   dueMs: number;

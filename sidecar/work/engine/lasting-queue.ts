@@ -126,6 +126,11 @@ export class LastingQueue {
     return this.#isHandedOver || this.#isKeptHere ? 0 : this.queue.openItems;
   }
 
+  /** The sidecars whose queues were taken over, the latest last. */
+  get predecessors(): readonly WorkPeer[] {
+    return this.#others.predecessors;
+  }
+
   /** Whether a pod that stays has a copy, or is getting one. */
   get hasSuccessor(): boolean {
     return this.#place.hasGoodCopy || this.#place.isBeginning;

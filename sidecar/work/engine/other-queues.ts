@@ -102,6 +102,11 @@ export class OtherQueues {
     return this.#pods.map(({ nodeId }) => nodeId);
   }
 
+  /** The sidecars whose queues were taken over, the latest last. */
+  get predecessors(): readonly WorkPeer[] {
+    return [...this.#taken.values()].map(({ owner }) => owner);
+  }
+
   get hasCopies(): boolean {
     return this.#kept.size > 0;
   }

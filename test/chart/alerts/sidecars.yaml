@@ -356,3 +356,29 @@ tests:
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 20m
+
+  - name: SpillwaySessionsLost fires for the first loss of a SessionTier
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x90
+      - series: spillway_operator_sessions_lost{namespace="shop",tier="carts",job="o",instance="a"}
+        values: _x5 2053x20
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwaySessionsLost",alertstate="firing",severity="critical",
+              namespace="shop",tier="carts"}
+            value: 1
+  - name: SpillwaySessionsLost is silent an hour later
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x90
+      - series: spillway_operator_sessions_lost{namespace="shop",tier="carts",job="o",instance="a"}
+        values: _x5 2053x59 stale
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 67m

@@ -270,3 +270,29 @@ tests:
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 25m
+
+  - name: SpillwayItemsLost fires for the first loss of a Demand
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x90
+      - series: spillway_operator_items_lost{namespace="shop",demand="thumbnails",job="o",instance="a"}
+        values: _x5 1400x20
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwayItemsLost",alertstate="firing",severity="critical",
+              namespace="shop",demand="thumbnails"}
+            value: 1
+  - name: SpillwayItemsLost is silent once an unreachable pod is back
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x90
+      - series: spillway_operator_items_lost{namespace="shop",demand="thumbnails",job="o",instance="a"}
+        values: _x5 1400x2 stale
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m

@@ -3,7 +3,7 @@
  * with real sidecars, and what `spillway status` and `/readyz` say of it. In the full run only:
  * `CI_FULL=1 npm test -- up/what-can-break`.
  */
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
 import { stringify } from "yaml";
@@ -74,6 +74,10 @@ async function brokenFolder(): Promise<FolderContent> {
     it.spec.contract.response = "images.v1.Unused";
     it.spec.selector.matchLabels.app = "unshared";
   });
+  const forgetful = unused("forgetful", (it) => {
+    it.spec.contract.response = "images.v1.Unused";
+    it.spec.selector.matchLabels.app = "forgetful";
+  });
   const vanished = demandManifest(named("vanished"));
   const huge = tierManifest((it) => {
     named("huge")(it);
@@ -95,6 +99,7 @@ async function brokenFolder(): Promise<FolderContent> {
       "selectless.yaml": stringify(selectless),
       "vanished.yaml": stringify(vanished),
       "keyed.yaml": stringify(demandManifest(keyed)),
+      "forgetful.yaml": stringify(demandManifest(forgetful)),
       "dropping.yaml": stringify(demandManifest(dropping)),
       "mistyped.yaml": stringify(capabilityManifest(mistyped)),
       "leaves.yaml": stringify(capabilityManifest(unused("leaves"))),
@@ -106,6 +111,7 @@ async function brokenFolder(): Promise<FolderContent> {
       app("web", stays),
       app("stranger", stays),
       app("hangs", stays),
+      app("forgetful", stays),
       app("unshared", stays, { replicas: 2 }),
       app("closed", stays, { port }),
       app("crashes", fails),
@@ -162,6 +168,16 @@ async function addTo(program: string, demand: string, more: object = {}): Promis
   await socketCall(socketPath, { method: "POST", path, headers, body: "" });
 }
 
+/** A sidecar is killed while an item waits in its memory. */
+async function forget(): Promise<void> {
+  await addTo("forgetful-0", "forgetful");
+  const [state = ""] = readdirSync(places.runtimeFolder);
+  const stateFolder = join(places.runtimeFolder, state);
+  const { unsavedFile } = replicaPaths({ stateFolder, memoryFolder: "" }, "forgetful-0");
+  await eventually(() => existsSync(unsavedFile));
+  process.kill(up.sidecarPidOf("forgetful-0"), "SIGKILL");
+}
+
 /** Its sidecar is started again with a certificate that the others do not trust. */
 async function estrange(name: string): Promise<void> {
   const [state = ""] = readdirSync(places.runtimeFolder);
@@ -186,6 +202,7 @@ beforeAll(async () => {
   const mistaken = "apiVersion: spillway.dev/v1alpha1\nkind: Demandd\n";
   writeFileSync(join(places.folder, "mistaken.yaml"), mistaken);
   await crowd();
+  await forget();
   await addTo("unshared-0", "keyed", { "idempotency-key": "order-1" });
   await estrange("stranger-0");
   const hanging = up.sidecarPidOf("hangs-0");

@@ -96,4 +96,11 @@ export const sessionSituations: readonly Situation[] = [
     next: "Check whether the server runs, whether the Secret `TIER-valkey` is correct, and whether the network policies let the pods of `TIER-relief` reach it.",
     made: "pods",
   },
+  {
+    name: "signed-out",
+    what: "All pods that keep the shared sessions were lost together, so everybody is signed out.",
+    says: { status: ["SESSIONS_LOST", "lost its sessions"], alert: "SpillwaySessionsLost" },
+    next: "Spread the pods of `TIER-relief` over three nodes, or give them disks.",
+    made: { file: "test/cluster/losses.test.ts", test: "all relief pods are lost together" },
+  },
 ];

@@ -145,6 +145,13 @@ const attempts: readonly Situation[] = [
     made: "pods",
   },
   {
+    name: "forgetful",
+    what: "Unfinished items were lost: a sidecar crashed, a node was lost, or all pods of the Demand ended, as with a Job or `strategy: Recreate`.",
+    says: { status: ["ITEMS_LOST", "as last reported"], alert: "SpillwayItemsLost" },
+    next: "Add the items again. [queues.md](queues.md) says how to keep them next time.",
+    made: "folder",
+  },
+  {
     name: "not-copied",
     what: "The Demand has `durability: Copy`, but no other pod has a copy of a queue.",
     says: { alert: "SpillwayQueueNotCopied" },

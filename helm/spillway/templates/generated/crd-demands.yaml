@@ -511,6 +511,46 @@ spec:
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
+                losses:
+                  description: Queues that were lost with unfinished items in the last hour, the latest 50.
+                  maxItems: 50
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - pod
+                      - start
+                      - cause
+                      - items
+                      - time
+                    description: A queue that was lost.
+                    properties:
+                      pod:
+                        type: string
+                        maxLength: 253
+                        description: The pod that had the queue.
+                      start:
+                        type: string
+                        maxLength: 96
+                        description: The uid of the pod, and which start of its sidecar.
+                      cause:
+                        type: string
+                        enum:
+                          - SidecarRestarted
+                          - PodEnded
+                          - PodUnreachable
+                        description: What happened. PodUnreachable is withdrawn if the queue comes back.
+                      items:
+                        type: integer
+                        minimum: 0
+                        maximum: 9007199254740991
+                        description: Unfinished items in the queue, as its sidecar last reported.
+                        format: int64
+                      time:
+                        type: string
+                        maxLength: 64
+                        description: When it happened.
+                        format: date-time
                 conditions:
                   description: The conditions of the resource. The operator writes them when it first reads the resource.
                   x-kubernetes-list-type: map

@@ -61,6 +61,7 @@ function placeOf(program: string, labels: Record<string, string>, port?: number)
       appSocket: `/run/x/${program}-0.sock`,
       opsSocket: `/run/x/${program}-0.ops`,
       readyFile: `/run/x/${program}-0/ready.json`,
+      unsavedFile: "/run/x/web-0/unsaved.json",
       sharedMemoryFolder: `/dev/shm/x/${program}-0`,
     },
   };
@@ -101,6 +102,7 @@ test("the configuration of a demand's sidecar, whole", () => {
         host: 127.0.0.1
       readyFile: /run/x/web-0/ready.json
       opsSocket: /run/x/web-0.ops
+      unsavedFile: /run/x/web-0/unsaved.json
     discovery:
       multicast:
         port: 7077

@@ -38,6 +38,17 @@ describe("reports", () => {
     expect(times.length).toBeLessThanOrEqual(7);
   });
 
+  it("come early when a crash would lose many more items than were reported", () => {
+    const growing = (unsavedItems: number) => (nowMs: number) => {
+      const demand = demandStatus({ ready: 1 });
+      return nodeStatus({
+        demands: [{ ...demand, unsavedItems: nowMs < 1_000 ? 1_000 : unsavedItems }],
+      });
+    };
+    expect(reportsOf(growing(1_400), 5_000)).toEqual([0, 1_000]);
+    expect(reportsOf(growing(1_100), 5_000)).toEqual([0]);
+  });
+
   it.each([
     ["a count that leaves zero", { demands: [demandStatus({ ready: 1 })] }],
     ["a provider that comes", { demands: [demandStatus({}, ["p"])] }],

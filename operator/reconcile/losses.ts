@@ -1,0 +1,183 @@
+/**
+ * Notices lost items and sessions. A process that is gone cannot report its own loss, so the
+ * operator does it from the last report. The result is a record in the status, which lasts an hour
+ * and outlives the operator. A Warning event goes with each record that the previous status lacked.
+ *
+ * **Items.** Each start of a sidecar has its own queue. It reports how many unfinished items would
+ * end with its pod, soon after each large change and once more when it ends in order. A hand-over,
+ * finished work and a queue on a claim make that number 0. If it is not 0, the items are
+ *
+ * - lost when the sidecar has restarted, unless the queue is on a disk;
+ * - lost when the pod has ended or was removed;
+ * - perhaps lost when the pod is not ready and its sidecar stays disconnected, as on a dead node.
+ *   This record is withdrawn if the queue comes back.
+ *
+ * A pod that is deleted by force may hand its queue over after its last report. So the operator
+ * waits a little, and believes a sidecar that says it has taken the queue over. A queue with a
+ * complete replica on a pod that still runs is not lost either.
+ *
+ * A new leader knows nothing of sidecars that never reported to it, and says nothing of them.
+ *
+ * **Sessions.** The status remembers which processes last had all sessions, and how many these
+ * were. While one of these processes is in sync, the others copy from it, and fewer sessions mean
+ * that they have expired or were ended. If only new processes are in sync and most sessions are
+ * missing, they were lost. New processes that found the sessions on a volume have about as many.
+ */
+import {
+  type DemandStatus,
+  isLossShown,
+  type ItemLoss,
+  itemLossText,
+  lossShownMs,
+  maxLosses,
+  sessionLossText,
+  type SessionTierStatus,
+} from "../../resources/index.ts";
+import { timeText } from "./conditions.ts";
+import type { Outcome, ReconcileEvent } from "./outcome.ts";
+import { goneAfterMs } from "./route.ts";
+
+/** The queue of one start of a sidecar, as it was last reported. */
+export interface QueueStart {
+  /** `POD_UID/INCARNATION`. */
+  readonly start: string;
+  readonly podUid: string;
+  readonly podName: string;
+  /** `disconnected` while the pod is ready, else `PodUnreachable`. */
+  readonly state: "connected" | "disconnected" | ItemLoss["cause"];
+  /** Since when it is disconnected, or has ended. */
+  readonly sinceMs: number;
+  /** Unfinished items that end with the pod. */
+  readonly unsavedItems: number;
+  readonly isOnDisk: boolean;
+  /** Uid of the pod that has a complete replica; undefined: none has. */
+  readonly replicaAt: string | undefined;
+  /** Starts whose queues it took over. */
+  readonly takenOver: readonly string[];
+}
+
+/** The resource, and what was decided last. */
+interface Before<Status> {
+  readonly name: string;
+  readonly previous: Status | undefined;
+  readonly nowMs: number;
+}
+
+/** A successor has reported a hand-over by then. */
+const successorWaitMs = 10_000;
+/** A sidecar that only lost its connection to the operator is back by then. */
+const reconnectWaitMs = 30_000;
+
+/** Adds the lost items of a Demand to what was decided about it. */
+export function withItemLosses(
+  outcome: Outcome<DemandStatus>,
+  queues: readonly QueueStart[],
+  { name, previous, nowMs }: Before<DemandStatus>,
+): Outcome<DemandStatus> {
+  const known = new Map(previous?.losses?.map((loss) => [loss.start, loss]));
+  const found = new Map(known);
+  const waiting = queues.filter((queue) => isAtRisk(queue, queues));
+  for (const queue of waiting) {
+    const loss = lossOf(queue, known.get(queue.start), nowMs);
+    if (loss !== undefined) found.set(queue.start, loss);
+  }
+  const losses = [...found.values()]
+    .filter((loss) => isLossShown(loss, nowMs) && !queues.some((queue) => hasItems(queue, loss)))
+    .sort((left, right) => (orderOf(left) < orderOf(right) ? -1 : 1))
+    .slice(-maxLosses);
+  const events = losses
+    .filter(({ start, cause }) => known.get(start)?.cause !== cause)
+    .map((loss): ReconcileEvent => {
+      const reason = loss.cause === "PodUnreachable" ? "ItemsUnreachable" : "ItemsLost";
+      return { type: "Warning", reason, note: itemLossText(name, loss) };
+    });
+  const { losses: _before, ...status } = outcome.status;
+  return {
+    ...outcome,
+    status: losses.length === 0 ? status : { ...status, losses },
+    events: [...outcome.events, ...events],
+    requeueAfterMs: Math.min(
+      outcome.requeueAfterMs,
+      ...waiting.map((queue) => nextLookMs(queue, nowMs)),
+      ...losses.map(({ time }) => Date.parse(time) + lossShownMs - nowMs),
+    ),
+  };
+}
+
+/** By time. Ties need an order too, or a full list would change with each decision. */
+function orderOf({ time, start }: ItemLoss): string {
+  return `${time} ${start}`;
+}
+
+/** Whether a queue had items that nothing is known to have saved. */
+function isAtRisk(queue: QueueStart, all: readonly QueueStart[]): boolean {
+  const { state, unsavedItems, isOnDisk, replicaAt } = queue;
+  if (state === "connected" || unsavedItems === 0) return false;
+  if (state === "SidecarRestarted" && isOnDisk) return false;
+  return !all.some((it) => it.podUid === replicaAt && it.state === "connected");
+}
+
+function lossOf(queue: QueueStart, known: ItemLoss | undefined, nowMs: number) {
+  const { state: cause, start, podName: pod, unsavedItems: items, sinceMs } = queue;
+  if (cause === "connected" || cause === "disconnected") return undefined;
+  if (known !== undefined && known.cause !== "PodUnreachable") return undefined;
+  if (known?.cause === cause || nowMs < sinceMs + waitMsOf(queue)) return undefined;
+  // Later, the successor that could contradict it may be forgotten.
+  const isOld = cause !== "PodUnreachable" && nowMs > sinceMs + goneAfterMs;
+  if (isOld && known === undefined) return undefined;
+  return { pod, start, cause, items, time: timeText(sinceMs) };
+}
+
+/** Whether a queue shows that the items of a loss still exist. */
+function hasItems(queue: QueueStart, { start, cause }: ItemLoss): boolean {
+  if (queue.takenOver.includes(start)) return true;
+  if (queue.state !== "connected" || cause !== "PodUnreachable") return false;
+  return queue.start === start || (queue.isOnDisk && start.startsWith(`${queue.podUid}/`));
+}
+
+function waitMsOf({ state }: QueueStart): number {
+  return state === "PodUnreachable" ? reconnectWaitMs : successorWaitMs;
+}
+
+function nextLookMs(queue: QueueStart, nowMs: number): number {
+  // The controller is not woken when a pod stops being ready.
+  if (queue.state === "disconnected") return successorWaitMs;
+  const leftMs = queue.sinceMs + waitMsOf(queue) - nowMs;
+  return leftMs > 0 ? leftMs : Infinity;
+}
+
+/**
+ * Adds the loss of all sessions of a tier to what was decided about it.
+ * @param inSync the relief pods that have all their sessions now; undefined: none has.
+ */
+export function withSessionLoss(
+  outcome: Outcome<SessionTierStatus>,
+  inSync: SessionTierStatus["lastInSync"],
+  { name, previous, nowMs }: Before<SessionTierStatus>,
+): Outcome<SessionTierStatus> {
+  const before = previous?.lastInSync;
+  const isLost =
+    before !== undefined &&
+    inSync !== undefined &&
+    inSync.entries < before.entries / 2 &&
+    !inSync.starts.some((start) => before.starts.includes(start));
+  const fresh = isLost
+    ? { sessions: before.entries - inSync.entries, time: timeText(nowMs) }
+    : undefined;
+  const loss = [fresh, previous?.loss].find((it) => it !== undefined && isLossShown(it, nowMs));
+  const lastInSync = inSync ?? before;
+  const { loss: _before, ...status } = outcome.status;
+  const events: ReconcileEvent[] =
+    fresh === undefined
+      ? []
+      : [{ type: "Warning", reason: "SessionsLost", note: sessionLossText(name, fresh) }];
+  return {
+    ...outcome,
+    status: { ...status, ...(lastInSync && { lastInSync }), ...(loss && { loss }) },
+    events: [...outcome.events, ...events],
+    requeueAfterMs: Math.min(
+      outcome.requeueAfterMs,
+      loss === undefined ? Infinity : Date.parse(loss.time) + lossShownMs - nowMs,
+    ),
+  };
+}

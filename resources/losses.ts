@@ -1,0 +1,93 @@
+/** Lost items and sessions as a status records them, and the sentences that report them. */
+import { z } from "zod";
+import { sumField, timeField } from "./status.ts";
+
+/** A loss stays in a status for this long, as an event does in a cluster with default settings. */
+export const lossShownMs = 3_600_000;
+
+/** Losses in the status of one Demand. */
+export const maxLosses = 50;
+
+const count = (description: string) => sumField(description).unwrap().meta({ description });
+const startId = z.string().max(96);
+
+const itemLoss = z
+  .strictObject({
+    pod: z.string().max(253).meta({ description: "The pod that had the queue." }),
+    start: startId.meta({ description: "The uid of the pod, and which start of its sidecar." }),
+    cause: z.enum(["SidecarRestarted", "PodEnded", "PodUnreachable"]).meta({
+      description: "What happened. PodUnreachable is withdrawn if the queue comes back.",
+    }),
+    items: count("Unfinished items in the queue, as its sidecar last reported."),
+    time: timeField("When it happened."),
+  })
+  .meta({ description: "A queue that was lost." });
+
+/** `status.losses` of a Demand. */
+export const itemLossesField = z.array(itemLoss).max(maxLosses).optional().meta({
+  description: "Queues that were lost with unfinished items in the last hour, the latest 50.",
+});
+
+const sessionLoss = z.strictObject({
+  sessions: count("How many sessions were lost, as last reported."),
+  time: timeField("When the relief pods came back without them."),
+});
+
+/** `status.loss` of a SessionTier. */
+export const sessionLossField = sessionLoss.optional().meta({
+  description: "All relief pods lost their sessions at once in the last hour.",
+});
+
+/** `status.lastInSync` of a SessionTier. */
+export const lastInSyncField = z
+  .strictObject({
+    entries: count("Number of sessions at that time."),
+    starts: z
+      .array(startId.meta({ description: "One start of the sidecar in a relief pod." }))
+      .max(15)
+      .meta({ description: "The processes that had them." }),
+  })
+  .optional()
+  .meta({
+    description:
+      "The last time that relief pods had all sessions. The operator needs it to notice a loss, also after its own restart.",
+  });
+
+/** A queue that was lost. */
+export type ItemLoss = z.output<typeof itemLoss>;
+
+/** All sessions of a tier were lost. */
+export type SessionLoss = z.output<typeof sessionLoss>;
+
+/** Whether a loss is recent enough to be shown. */
+export function isLossShown({ time }: { readonly time: string }, nowEpochMs: number): boolean {
+  return nowEpochMs - Date.parse(time) < lossShownMs;
+}
+
+/** What an event and `spillway status` say of lost items. */
+export function itemLossText(demand: string, loss: Omit<ItemLoss, "start">): string {
+  const { pod, cause, items, time } = loss;
+  const noun = items === 1 ? "item" : "items";
+  const what = `about ${items.toLocaleString("en")} unfinished ${noun}, as last reported`;
+  const texts = {
+    SidecarRestarted:
+      `The Demand ${demand} lost ${what}: the sidecar of ${pod} ended at ${time}, and its queue ` +
+      "was only in memory. Add the items again. With durability: Disk they outlive a crash.",
+    PodEnded:
+      `The Demand ${demand} lost ${what}: the pod ${pod} ended at ${time}, and no other pod took ` +
+      "over its queue. Add the items again. docs/queues.md says how to keep them.",
+    PodUnreachable:
+      `The Demand ${demand} may have lost ${what}: the pod ${pod} is not ready, and has not ` +
+      `responded since ${time}. The items are lost unless it comes back with its queue.`,
+  };
+  return texts[cause];
+}
+
+/** What an event and `spillway status` say of lost sessions. */
+export function sessionLossText(tier: string, { sessions, time }: SessionLoss): string {
+  return (
+    `The SessionTier ${tier} lost its sessions, about ${sessions.toLocaleString("en")} as last ` +
+    `reported: all relief pods were lost together, and came back without them at ${time}. Their ` +
+    "users must sign in again. Spread the pods over three nodes, or give them disks."
+  );
+}

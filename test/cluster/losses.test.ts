@@ -1,0 +1,191 @@
+/**
+ * Lost items and sessions, from real sidecars to the event, the metric and `spillway status`. Each
+ * test has its own namespace, so they run at the same time.
+ */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { ClusterNamespace } from "../../cli/cluster/index.ts";
+import { ownObjects } from "../../operator/manifests/index.ts";
+import { eventually } from "../support/eventually.ts";
+import { injectionSettings } from "../support/injection-settings.ts";
+import { demandManifest, tierManifest } from "../support/manifests.ts";
+import { withFacts } from "../support/message-facts.ts";
+import { socketCall } from "../support/socket-client.ts";
+import { type Cluster, createPod, installOperator, startCluster } from "./index.ts";
+import { operatorIdentity } from "./installed.ts";
+import { leaderOf, type OperatorProcess, startOperator } from "./operator-process.ts";
+import { deletePod } from "./pods.ts";
+import { type SidecarProcess, startSidecar } from "./sidecar-process.ts";
+import { collection, contractConfigMap } from "./workload.ts";
+
+let cluster: Cluster;
+let operator: OperatorProcess;
+const sidecars: SidecarProcess[] = [];
+const patient = { timeoutMs: 120_000, intervalMs: 250 };
+const options = { concurrent: true, timeout: 300_000 };
+
+beforeAll(async () => {
+  cluster = await startCluster();
+  await installOperator(cluster);
+  // Without them the operator makes no StatefulSet of relief pods.
+  const metadata = { name: ownObjects.injection, namespace: operatorIdentity.namespace };
+  const settings = { apiVersion: "v1", kind: "ConfigMap", metadata, data: injectionSettings };
+  await cluster.admin.kubectl(["apply", "--server-side", "-f", "-"], settings);
+  operator = await startOperator(cluster, "spillway-operator-0");
+  await leaderOf([operator]);
+});
+
+afterAll(async () => {
+  await Promise.all(sidecars.map((it) => it.process.kill()));
+  await operator?.stop();
+  await cluster.stop();
+});
+
+async function startPod(namespace: string, name: string, labels: Record<string, string>) {
+  const pod = await createPod(cluster.admin.api, { namespace, name, labels });
+  const sidecar = await startSidecar(cluster, pod, operator.controlAddress);
+  sidecars.push(sidecar);
+  return sidecar;
+}
+
+async function statusOf(namespace: string, plural: "demands" | "sessiontiers") {
+  const [resource] = await cluster.admin.api.list(collection(namespace, plural));
+  return resource?.["status"] ?? {};
+}
+
+/** A namespace with the Demand `jobs`, and its pods. */
+async function startProducers(namespace: string, names: readonly string[], durability = "Memory") {
+  await cluster.addNamespace(namespace);
+  await cluster.admin.api.create(`/api/v1/namespaces/${namespace}/configmaps`, contractConfigMap());
+  const manifest = demandManifest((it) => {
+    it.metadata.name = "jobs";
+    it.spec.queue = { durability };
+  });
+  await cluster.admin.api.create(collection(namespace, "demands"), manifest);
+  const started = await Promise.all(names.map((it) => startPod(namespace, it, { app: "web" })));
+  await eventually(async () => (await statusOf(namespace, "demands")).queues > 0, patient);
+  return started;
+}
+
+/** @returns the last ticket. */
+async function add(sidecar: SidecarProcess, count: number): Promise<string> {
+  const headers = { "content-type": "application/x-protobuf" };
+  const call = { method: "POST", path: "/v1/demands/jobs/items", headers, body: "" } as const;
+  let ticket = "";
+  for (let item = 0; item < count; item++) {
+    ticket = await eventually(async () => {
+      const { text } = await socketCall(sidecar.appSocket, call);
+      return (JSON.parse(text) as { ticket?: string }).ticket;
+    });
+  }
+  return ticket;
+}
+
+/** Adds one item, and waits until the operator has heard of it. */
+async function addReported(sidecar: SidecarProcess): Promise<string> {
+  const ticket = await add(sidecar, 1);
+  const { namespace } = sidecar.pod;
+  await eventually(async () => (await statusOf(namespace, "demands")).items?.ready > 0, patient);
+  return ticket;
+}
+
+/** Notes of the events with a reason, once there is one. */
+function warningsOf(namespace: string, reason: string): Promise<string[]> {
+  return eventually(async () => {
+    const events = await cluster.admin.api.list(`/api/v1/namespaces/${namespace}/events`);
+    const found = events.filter((it) => it["reason"] === reason && it["type"] === "Warning");
+    return found.length === 0 ? undefined : found.map((it) => String(it["message"]));
+  }, patient);
+}
+
+/** The problems of `spillway status` with a code, once there is one. */
+async function problemsOf(namespace: string, code: string): Promise<string[]> {
+  const kubeconfig = { path: cluster.admin.kubeconfig };
+  const opened = await ClusterNamespace.open({ namespace, kubeconfig });
+  return eventually(async () => {
+    const { problems, problemCodes } = await opened.status(Date.now());
+    const found = problems.filter((_, at) => problemCodes[at] === code);
+    return found.length === 0 ? undefined : found;
+  }, patient).finally(() => opened.close());
+}
+
+test("a crash is reported with its number, and a hand-over is not", options, async () => {
+  const [leaves, stays] = await startProducers("crash", ["web-0", "web-1"]);
+  if (leaves === undefined || stays === undefined) expect.fail("no pods");
+  await addReported(leaves);
+  // As a deletion by force: the hand-over comes after the operator has closed the stream.
+  const headers = { prefer: "respond-async" };
+  await fetch(`${leaves.opsUrl}/v1/drain`, { method: "POST", headers });
+  await eventually(async () => {
+    const { text } = await socketCall(leaves.appSocket, { path: "/v1/demands/jobs" });
+    return text.includes('"isWhole":true');
+  }, patient);
+  await deletePod(cluster.admin.api, leaves.pod);
+  await leaves.process.stop(60_000);
+  await add(stays, 29);
+  const isReported = async () => (await statusOf("crash", "demands")).items?.ready === 30;
+  await eventually(isReported, patient);
+  await stays.process.kill();
+  await stays.start();
+  const told = [withFacts("jobs", "about 30", "web-1")];
+  expect(await warningsOf("crash", "ItemsLost")).toEqual(told);
+  expect(await problemsOf("crash", "ITEMS_LOST")).toEqual(told);
+  expect(await operator.metrics()).toContain('items_lost{namespace="crash",demand="jobs"} 30');
+});
+
+test(
+  "a Job that leaves items is reported, but no finished Job and no restart with Disk",
+  options,
+  async () => {
+    const succeed = async ({ process, pod }: SidecarProcess): Promise<void> => {
+      // With unfinished items it waits 25 s for another pod.
+      await process.stop(60_000);
+      const ended = { status: { phase: "Succeeded" } };
+      await cluster.admin.api.merge(`/api/v1/namespaces/job/pods/${pod.name}/status`, ended);
+    };
+    const [finished] = await startProducers("job", ["job-0"], "Disk");
+    if (finished === undefined) expect.fail("no pod");
+    const ticket = await addReported(finished);
+    // Only the report that the sidecar sends as it ends can say that nothing is left.
+    await socketCall(finished.appSocket, { method: "DELETE", path: `/v1/items/${ticket}` });
+    await succeed(finished);
+    await eventually(async () => (await statusOf("job", "demands")).selectedPods === 0, patient);
+    const job = await startPod("job", "job-1", { app: "web" });
+    await addReported(job);
+    await job.process.kill();
+    await job.start();
+    await add(job, 4);
+    await succeed(job);
+    expect(await warningsOf("job", "ItemsLost")).toEqual([withFacts("about 5", "pod job-1")]);
+  },
+);
+
+test("all relief pods are lost together, and the sessions are reported", options, async () => {
+  const namespace = "sessions";
+  await cluster.addNamespace(namespace);
+  const manifest = tierManifest((it) => {
+    it.metadata.name = "carts";
+    it.spec.relief = {};
+  });
+  await cluster.admin.api.create(collection(namespace, "sessiontiers"), manifest);
+  const startReliefs = () =>
+    Promise.all(
+      [0, 1, 2].map((at) =>
+        startPod(namespace, `carts-relief-${at}`, { "spillway.dev/relief": "carts" }),
+      ),
+    );
+  const web = await startPod(namespace, "web-0", { app: "web" });
+  const reliefs = await startReliefs();
+  for (const user of ["ann", "bob", "eve"]) {
+    const call = { method: "PUT", path: `/v1/tiers/carts/sessions/${user}`, body: "a" } as const;
+    await eventually(async () => (await socketCall(web.appSocket, call)).status < 300, patient);
+  }
+  const isCounted = async () => (await statusOf(namespace, "sessiontiers")).entries === 3;
+  await eventually(isCounted, patient);
+  await Promise.all(reliefs.map((it) => it.process.kill()));
+  for (const { pod } of reliefs) await deletePod(cluster.admin.api, pod);
+  await startReliefs();
+  const told = [withFacts("carts", "lost its sessions", "about 3")];
+  expect(await warningsOf(namespace, "SessionsLost")).toEqual(told);
+  expect(await problemsOf(namespace, "SESSIONS_LOST")).toEqual(told);
+  expect(await operator.metrics()).toContain('sessions_lost{namespace="sessions",tier="carts"} 3');
+});

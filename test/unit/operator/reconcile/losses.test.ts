@@ -1,0 +1,110 @@
+import { describe, expect, test } from "vitest";
+import {
+  type QueueStart,
+  withItemLosses,
+  withSessionLoss,
+} from "../../../../operator/reconcile/losses.ts";
+import type { DemandStatus, SessionTierStatus } from "../../../../resources/index.ts";
+import { withFacts } from "../../../support/message-facts.ts";
+
+const startMs = Date.UTC(2026, 0, 1);
+const quiet = { actions: [], status: { conditions: [] }, events: [], requeueAfterMs: Infinity };
+
+function queue(over: Partial<QueueStart>): QueueStart {
+  const pod = { start: "a/1", podUid: "a", podName: "web-0", state: "connected" } as const;
+  const items = { unsavedItems: 1_400, isOnDisk: false, replicaAt: undefined, takenOver: [] };
+  return { ...pod, ...items, sinceMs: startMs, ...over };
+}
+
+const other = (over: Partial<QueueStart> = {}) => queue({ start: "b/1", podUid: "b", ...over });
+
+function decide(queues: readonly QueueStart[], afterMs: number, previous?: DemandStatus) {
+  return withItemLosses(quiet, queues, { name: "thumbs", previous, nowMs: startMs + afterMs });
+}
+
+describe("lost items", () => {
+  test.each([
+    ["a sidecar restarts", { state: "SidecarRestarted" }],
+    ["a pod ends", { state: "PodEnded" }],
+    ["a pod ends with the volume of its queue", { state: "PodEnded", isOnDisk: true }],
+    ["a pod ends, and the one with its replica too", { state: "PodEnded", replicaAt: "c" }],
+  ] as const)("are reported once, with their number, when %s", (_name, over) => {
+    const queues = [queue(over), other()];
+    expect(decide(queues, 1_000)).toEqual({ ...quiet, requeueAfterMs: 9_000 });
+    const { status, events } = decide(queues, 10_000);
+    expect(status.losses).toMatchObject([{ pod: "web-0", items: 1_400, cause: over.state }]);
+    expect(events).toEqual([
+      { type: "Warning", reason: "ItemsLost", note: withFacts("thumbs", "1,400", "web-0") },
+    ]);
+    expect(decide(queues, 11_000, status)).toMatchObject({ status, events: [] });
+  });
+
+  test.each([
+    ["a queue that was handed over or finished", [queue({ state: "PodEnded", unsavedItems: 0 })]],
+    ["a queue on a disk after a crash", [queue({ state: "SidecarRestarted", isOnDisk: true })]],
+    ["a ready pod that cannot reach the operator", [queue({ state: "disconnected" })]],
+    ["a queue with a replica", [queue({ state: "PodEnded", replicaAt: "b" }), other()]],
+    [
+      "a hand-over after the last report",
+      [queue({ state: "PodEnded" }), other({ takenOver: ["a/1"] })],
+    ],
+  ])("are not reported for %s", (_name, queues) => {
+    const { status, events } = decide(queues, 45_000);
+    expect({ status, events }).toEqual({ status: quiet.status, events: [] });
+  });
+
+  test("stay in the status for an hour, also under a new leader, and do not come again", () => {
+    const ended = [queue({ state: "PodEnded" })];
+    const { status } = decide(ended, 10_000);
+    expect(decide([], 3_000_000, status)).toEqual({ ...quiet, status, requeueAfterMs: 600_000 });
+    expect(decide(ended, 3_600_000, status)).toEqual(quiet);
+    expect(decide(ended, 3_601_000, quiet.status)).toEqual(quiet);
+  });
+
+  test("of an unreachable pod are in doubt until it comes back or ends", () => {
+    const away = [queue({ state: "PodUnreachable" })];
+    expect(decide(away, 29_000).events).toEqual([]);
+    const { status, events } = decide(away, 30_000);
+    expect(events).toMatchObject([{ reason: "ItemsUnreachable", note: withFacts("1,400") }]);
+    expect(decide([queue({})], 90_000, status)).toEqual(quiet);
+    expect(decide([queue({ start: "a/2", isOnDisk: true })], 90_000, status)).toEqual(quiet);
+    expect(decide([queue({ start: "a/2" })], 90_000, status).status).toEqual(status);
+    const ended = decide([queue({ state: "PodEnded" })], 400_000, status);
+    expect(ended.events).toMatchObject([{ reason: "ItemsLost" }]);
+    expect(ended.status.losses).toMatchObject([{ cause: "PodEnded", items: 1_400 }]);
+  });
+
+  test("of more pods than a status holds are not reported again and again", () => {
+    const queues = Array.from({ length: 60 }, (_, at) =>
+      queue({ state: "PodEnded", start: `p${at}/1`, podUid: `p${at}` }),
+    );
+    const { status } = decide(queues, 10_000);
+    expect(status.losses).toHaveLength(50);
+    expect(decide(queues, 11_000, status)).toMatchObject({ status, events: [] });
+  });
+});
+
+describe("lost sessions", () => {
+  const before = { conditions: [], lastInSync: { entries: 2_053, starts: ["1", "2", "3"] } };
+  const decide = (now: SessionTierStatus["lastInSync"], previous: SessionTierStatus, afterMs = 0) =>
+    withSessionLoss(quiet, now, { name: "carts", previous, nowMs: startMs + afterMs });
+
+  test("are reported once, from the status alone, when new pods come back without them", () => {
+    const waiting = decide(undefined, before);
+    expect(waiting).toEqual({ ...quiet, status: before });
+    const empty = { entries: 0, starts: ["4", "5", "6"] };
+    const { status, events } = decide(empty, waiting.status);
+    expect(events).toEqual([
+      { type: "Warning", reason: "SessionsLost", note: withFacts("carts", "2,053") },
+    ]);
+    expect(decide(empty, status, 1_000)).toMatchObject({ status, events: [] });
+    expect(decide(empty, status, 3_600_000).status).not.toHaveProperty("loss");
+  });
+
+  test.each([
+    ["they were ended while a pod stayed", { entries: 0, starts: ["3", "4", "5"] }],
+    ["new pods have copied them or found them on disks", { entries: 2_000, starts: ["4", "5"] }],
+  ])("are not reported when %s", (_name, lastInSync) => {
+    expect(decide(lastInSync, before)).toEqual({ ...quiet, status: { ...before, lastInSync } });
+  });
+});
