@@ -43,6 +43,9 @@ export interface LinksComponents {
   readonly logger: Logger;
 }
 
+/** A payload up to this size does not wait for large ones of other links. */
+const smallBytes = 16_384;
+
 /** A peer is held for so long at most, so that its leases are renewed in time. */
 const maxHeldMs = 1_000;
 
@@ -146,12 +149,14 @@ export class Links {
   }
 
   /**
-   * Resolves when nothing waits to be sent on the link. A link ends if more waits than the send
-   * budget allows, so a sender with many large messages waits for this before each of them.
+   * Sends a message with a payload that its sender holds anyway. A large one is encoded only when
+   * the peer is ready for it, so that a burst waits and does not exceed the send budget.
    */
-  async drained(link: LinkId): Promise<void> {
+  sendLazily(link: LinkId, payloadBytes: number, encode: () => Uint8Array): void {
     const route = this.#links.get(link)?.route;
-    if (route?.kind === "remote") await route.entry.lane.drained(route.channel);
+    if (route?.kind === "remote" && payloadBytes > smallBytes) {
+      route.entry.lane.send(route.channel, encode);
+    } else if (route !== undefined) this.send(link, encode());
   }
 
   /** Sends a message; one on a link that is gone is dropped, for its owner has been told. */

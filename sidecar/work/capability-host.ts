@@ -2,6 +2,7 @@
  * One Capability of this node: its pool, driven by real time, its links, and the calls of the
  * application that wait for its answers.
  */
+import type { ToDemand } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import { randomUUID } from "node:crypto";
 import type { Refusal, Result } from "../http/refusal.ts";
 import type { LeaseVerb, PulledItem, Unsubscribe, VerbResult } from "./work-service.ts";
@@ -228,7 +229,7 @@ export class CapabilityHost implements LinkOwner {
         this.#open(effect.link, effect.nodeId);
         break;
       case "send":
-        this.#send(effect.link, encodeToDemand(effect.message));
+        this.#send(effect.link, effect.message);
         break;
       case "closeLink":
         this.#close(effect.link);
@@ -276,9 +277,11 @@ export class CapabilityHost implements LinkOwner {
     this.#byNode.set(inNode, link);
   }
 
-  #send(inPool: number, message: Uint8Array): void {
+  #send(inPool: number, message: ToDemand): void {
     const link = this.#byPool.get(inPool);
-    if (link !== undefined) this.#components.links.send(link.inNode, message);
+    if (link === undefined) return;
+    const resultBytes = message.kind.case === "complete" ? message.kind.value.result.length : 0;
+    this.#components.links.sendLazily(link.inNode, resultBytes, () => encodeToDemand(message));
   }
 
   #close(inPool: number): void {

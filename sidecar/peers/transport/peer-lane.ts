@@ -1,5 +1,6 @@
 import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Timers } from "../../../runtime/index.ts";
+import type { OutgoingMessage } from "./frames/channel.ts";
 import type { ChannelListener } from "./frames/channel-listener.ts";
 import { ChannelMux } from "./frames/channel-mux.ts";
 import { FrameDecoder } from "./frames/frame-decoder.ts";
@@ -125,14 +126,10 @@ export class PeerLane implements Lane {
     this.#mux.closeChannel(channel);
   }
 
-  send(channel: number, message: Uint8Array): boolean {
+  send(channel: number, message: OutgoingMessage): boolean {
     const isAccepted = this.#mux.send(channel, message);
     this.#watchProgress();
     return isAccepted;
-  }
-
-  drained(channel: number): Promise<void> {
-    return this.#mux.drained(channel);
   }
 
   onMessage(listener: (channel: number, message: Uint8Array) => void): void {

@@ -54,15 +54,14 @@ export interface Lane {
   /**
    * Sends one message, in order per channel. What the peer gave no credit for waits here, within
    * the send budget. On a channel that the peer has closed it is dropped.
-   * @param message owned by the lane from now on.
+   * @param message owned by the lane from now on. A function encodes the message when the lane is
+   *   about to send it, so that it takes no memory while it waits.
    * @returns false when the message is dropped for one of these reasons. It did not fit into the
    *   budget, or an earlier one did not: the channel ends after those that wait. It is greater than
    *   16 MiB, or channel 0 would have to end: the session closes with `LIMIT_EXCEEDED`. Or the
    *   session has ended.
    */
-  send(channel: number, message: Uint8Array): boolean;
-  /** Resolves when no message of the channel waits for credit, or the channel has ended. */
-  drained(channel: number): Promise<void>;
+  send(channel: number, message: Uint8Array | (() => Uint8Array)): boolean;
   /** Writes what was sent now instead of at the end of the turn: the peer works on it meanwhile. */
   flush(): void;
   /** Bytes that wait for credit or for the network, over all channels. */

@@ -5,7 +5,6 @@ import {
   type ToQueue,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../../runtime/index.ts";
-import { Semaphore } from "../../../runtime/semaphore.ts";
 import type { Result } from "../../http/refusal.ts";
 import type { LinkId, LinkOwner, Links } from "../../peers/links.ts";
 import type { Demands } from "../demands.ts";
@@ -24,7 +23,7 @@ export const longestWaitMs = 10_000;
 
 /** What it works with. */
 export interface QueueAnswersComponents {
-  readonly links: Pick<Links, "send" | "refuse" | "drained">;
+  readonly links: Pick<Links, "refuse" | "sendLazily">;
   readonly wallClock: WallClock;
   readonly logger: Logger;
 }
@@ -45,8 +44,6 @@ export class QueueAnswers implements LinkOwner {
   readonly #components: QueueAnswersComponents;
   readonly #pod: WorkPeer;
   readonly #gone = new AbortController();
-  /** A response can have 16 MiB, so each is encoded only when those before it have been sent. */
-  readonly #sending = new Semaphore({ permits: 1 });
 
   constructor(
     { demand, pod }: { readonly demand: string; readonly pod: WorkPeer },
@@ -66,12 +63,9 @@ export class QueueAnswers implements LinkOwner {
       return;
     }
     const { links } = this.#components;
-    void this.#answerOrFailure(message).then((answer) =>
-      this.#sending.run(async () => {
-        await links.drained(link);
-        if (!this.#gone.signal.aborted) links.send(link, this.#bytesOf(message.call, answer));
-      }),
-    );
+    void this.#answerOrFailure(message).then((answer) => {
+      links.sendLazily(link, payloadBytesOf(answer), () => this.#bytesOf(message.call, answer));
+    });
   }
 
   onLost(): void {
@@ -141,6 +135,13 @@ export class QueueAnswers implements LinkOwner {
     const nowEpochMs = this.#components.wallClock.nowEpochMs();
     return { case: "item", value: itemMessageOf(found.value, nowEpochMs) };
   }
+}
+
+function payloadBytesOf(answer: QueueAnswer): number {
+  if (answer.case !== "item") return 0;
+  const { request, outcome } = answer.value;
+  const kind = outcome?.kind;
+  return (request?.length ?? 0) + (kind?.case === "result" ? kind.value.length : 0);
 }
 
 function refusedAs({ refusal }: Extract<Result<never>, { readonly ok: false }>): QueueAnswer {

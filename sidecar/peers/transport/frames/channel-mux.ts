@@ -9,12 +9,16 @@
  * quarter. A lane on which little waits always takes one more, so that slow peers never stop the
  * others. If a message does not fit, its channel overflows: it delivers the earlier messages and
  * then ends. Both sides learn that, and the protocols above repeat on a new channel what was not
- * confirmed. A sender that can wait avoids it with `drained`.
+ * confirmed.
+ *
+ * A sender that holds a payload anyway avoids that with a lazy message: a function that encodes it.
+ * Lazy messages are encoded one after the other, as the peer reads them, so a burst of any size
+ * takes the memory of about one.
  *
  * Sans-IO: frames come in by `onFrame`, go out through a FrameWriter; somebody else flushes.
  */
 import type { ByteBudget, ByteHolder } from "../../../../runtime/byte-budget.ts";
-import { Channel } from "./channel.ts";
+import { Channel, type OutgoingMessage } from "./channel.ts";
 import { firstService, serviceName, serviceOf } from "./service-name.ts";
 import type { ChannelListener } from "./channel-listener.ts";
 import { ChannelReceiver } from "./channel-receiver.ts";
@@ -46,6 +50,10 @@ export class ChannelMux implements FrameSink {
   /** Channels that have both messages and credit, in turn. */
   #ready: Channel[] = [];
   #spare: Channel[] = [];
+  /** Channels whose next message has yet to be encoded, in the order of their arrival. */
+  readonly #lazy = new Set<Channel>();
+  /** Bytes of the lazy messages that are encoded and not sent yet. */
+  #lazyBytes = 0;
   #last: Channel | undefined;
   #nextOwn: number;
   #highestOfPeer = 0;
@@ -131,11 +139,12 @@ export class ChannelMux implements FrameSink {
    * dropped: the listener was told, or is about to be.
    * @returns false when the channel has overflowed, or the mux has stopped.
    */
-  send(id: number, message: Uint8Array): boolean {
+  send(id: number, message: OutgoingMessage): boolean {
     const last = this.#last;
     const channel = last !== undefined && last.id === id ? last : this.#lookup(id);
     if (channel === undefined || channel.closing || channel.peerClosed) return !this.#stopped;
     if (channel.overflowed) return false;
+    if (typeof message === "function") return this.#enqueue(channel, message, 0);
     const size = message.length;
     const charge = size + this.#limits.frameCostBytes;
     if (charge <= channel.credit && size <= this.#limits.segmentBytes && channel.queue.empty) {
@@ -144,15 +153,11 @@ export class ChannelMux implements FrameSink {
       this.#listener.onPending();
       return true;
     }
-    return this.#enqueue(channel, message);
-  }
-
-  /** See `Lane.drained`. */
-  async drained(id: number): Promise<void> {
-    const channel = this.#channels.get(id);
-    if (channel === undefined || channel.queue.empty) return;
-    channel.drained ??= Promise.withResolvers();
-    await channel.drained.promise;
+    // Short ones are parts of larger pieces of memory, which they would hold back.
+    const isPart = size < message.buffer.byteLength / 2;
+    return (
+      this.#allows(size) && this.#enqueue(channel, isPart ? new Uint8Array(message) : message, size)
+    );
   }
 
   /** See `Lane.hold`. */
@@ -197,7 +202,7 @@ export class ChannelMux implements FrameSink {
    */
   pump(): void {
     const overflowed: number[] = [];
-    while (this.#ready.length > 0 && !this.#stopped) {
+    for (this.#encodeLazy(); this.#ready.length > 0 && !this.#stopped; this.#encodeLazy()) {
       const round = this.#ready;
       this.#ready = this.#spare;
       for (const channel of round) {
@@ -326,25 +331,47 @@ export class ChannelMux implements FrameSink {
     return undefined;
   }
 
-  #enqueue(channel: Channel, message: Uint8Array): boolean {
-    const limits = this.#limits;
-    const costBytes = message.length + limits.queuedCostBytes;
-    if (message.length > limits.maxMessageBytes) {
-      this.#breach(
-        limitExceeded(`a message has ${message.length} bytes; allowed: ${limits.maxMessageBytes}`),
-      );
-      return false;
-    }
-    if (this.#queuedBytes >= limits.unreservedBytes && !this.#memory.tryReserve(costBytes)) {
+  /** @returns false when a message is too large; the listener was told of the breach. */
+  #allows(sizeBytes: number): boolean {
+    const { maxMessageBytes } = this.#limits;
+    if (sizeBytes <= maxMessageBytes) return true;
+    this.#breach(limitExceeded(`a message has ${sizeBytes} bytes; allowed: ${maxMessageBytes}`));
+    return false;
+  }
+
+  #enqueue(channel: Channel, message: OutgoingMessage, sizeBytes: number): boolean {
+    const { queuedCostBytes, unreservedBytes } = this.#limits;
+    const costBytes = sizeBytes + queuedCostBytes;
+    if (this.#queuedBytes >= unreservedBytes && !this.#memory.tryReserve(costBytes)) {
       this.#overflow(channel);
       return false;
     }
-    // Short ones are parts of larger pieces of memory, which they would hold back.
-    const isPart = message.length < message.buffer.byteLength / 2;
-    channel.queue.push(isPart ? new Uint8Array(message) : message);
+    channel.queue.push(message);
     this.#account(channel, costBytes);
     if (this.#markReady(channel)) this.#listener.onPending();
     return true;
+  }
+
+  #encodeLazy(): void {
+    for (const channel of this.#lazy) {
+      if (this.#lazyBytes >= this.#limits.unreservedBytes) return;
+      this.#lazy.delete(channel);
+      const encode = channel.queue.peek();
+      if (typeof encode !== "function") continue;
+      const message = encode();
+      if (!this.#allows(message.length)) return;
+      channel.queue.replaceFirst(message);
+      channel.lazyBytes = message.length;
+      this.#lazyBytes += message.length;
+      this.#markReady(channel);
+    }
+  }
+
+  #releaseLazy(channel: Channel): void {
+    if (channel.lazyBytes === 0) return;
+    this.#lazyBytes -= channel.lazyBytes;
+    channel.lazyBytes = 0;
+    if (this.#lazy.size > 0) this.#listener.onPending();
   }
 
   #overflow(channel: Channel): void {
@@ -363,25 +390,26 @@ export class ChannelMux implements FrameSink {
     channel.queuedBytes += deltaBytes;
     this.#queuedBytes += deltaBytes;
     if (deltaBytes < 0) this.#memory.release(-deltaBytes);
-    if (channel.queuedBytes > 0) return;
-    channel.drained?.resolve();
-    channel.drained = undefined;
   }
 
-  /** Puts a channel into the list when its next frame has credit. @returns true when it is in. */
+  /** Puts a channel into the list when its next frame has credit. @returns true: pump. */
   #markReady(channel: Channel): boolean {
     if (channel.ready) return true;
     if (channel.gone) return false;
+    if (typeof channel.queue.peek() === "function") {
+      this.#lazy.add(channel);
+      return true;
+    }
     if (!isOverflowDue(channel) && this.#nextCharge(channel) > channel.credit) return false;
     channel.ready = true;
     this.#ready.push(channel);
     return true;
   }
 
-  /** Charge of the next frame of a channel; Infinity when nothing waits. */
+  /** Charge of the next frame of a channel; Infinity when no encoded message is next. */
   #nextCharge(channel: Channel): number {
     const message = channel.queue.peek();
-    if (message === undefined) return Infinity;
+    if (typeof message !== "object") return Infinity;
     const rest = message.length - channel.sentOfFirst;
     return Math.min(rest, this.#limits.segmentBytes) + this.#limits.frameCostBytes;
   }
@@ -392,7 +420,7 @@ export class ChannelMux implements FrameSink {
     while (budget > 0) {
       const message = channel.queue.peek();
       const charge = this.#nextCharge(channel);
-      if (message === undefined || charge > channel.credit) return;
+      if (typeof message !== "object" || charge > channel.credit) return;
       this.#writeNext(channel, message);
       this.#dequeuedFrames += 1;
       channel.credit -= charge;
@@ -421,7 +449,8 @@ export class ChannelMux implements FrameSink {
     }
     channel.sentOfFirst = 0;
     channel.queue.shift();
-    this.#account(channel, -(message.length + queuedCostBytes));
+    this.#account(channel, -(message.length - channel.lazyBytes + queuedCostBytes));
+    this.#releaseLazy(channel);
   }
 
   #sendClose(channel: Channel): void {
@@ -451,6 +480,8 @@ export class ChannelMux implements FrameSink {
     channel.queue.clear();
     channel.sentOfFirst = 0;
     this.#account(channel, -channel.queuedBytes);
+    this.#lazy.delete(channel);
+    this.#releaseLazy(channel);
   }
 }
 

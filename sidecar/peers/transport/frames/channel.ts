@@ -1,5 +1,8 @@
 import { MessageQueue } from "./message-queue.ts";
 
+/** A message, or the function that encodes it when it is about to be sent. */
+export type OutgoingMessage = Uint8Array | (() => Uint8Array);
+
 /** A message that came while its channel was held. */
 export interface WaitingMessage {
   readonly message: Uint8Array;
@@ -32,7 +35,7 @@ export class Channel {
   /** What we may still send. */
   credit: number;
   /** Messages that wait for credit. */
-  readonly queue = new MessageQueue<Uint8Array>();
+  readonly queue = new MessageQueue<OutgoingMessage>();
   /** Bytes of the oldest waiting message that were sent already. */
   sentOfFirst = 0;
   /** Charge of all that waits. */
@@ -43,8 +46,8 @@ export class Channel {
   closing = false;
   /** A message did not fit into the send budget: it takes no more, and ends after those it has. */
   overflowed = false;
-  /** Resolved when no message waits any more; undefined: nobody wants to know. */
-  drained: PromiseWithResolvers<void> | undefined;
+  /** Size of the oldest waiting message if it was encoded lazily, else 0. */
+  lazyBytes = 0;
   /** What the peer may still send. */
   allowance: number;
   /** Consumed, but not granted again yet. */

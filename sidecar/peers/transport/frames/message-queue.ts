@@ -13,6 +13,11 @@ export class MessageQueue<T> {
     return this.#items[this.#head];
   }
 
+  /** Replaces the oldest item. The queue is not empty. */
+  replaceFirst(item: T): void {
+    this.#items[this.#head] = item;
+  }
+
   /** Adds an item. */
   push(item: T): void {
     this.#items.push(item);

@@ -20,11 +20,12 @@ class FakeSession {
       openChannel: () => (this.#nextChannel += 2),
       serviceOf: (channel) => (channel === 99 ? "later" : "work"),
       closeChannel: (channel) => this.sent.push([channel, "closed"]),
-      send: (channel, message) =>
-        this.sent.push([channel, Buffer.from(message.subarray(0, 99)).toString()]) > 0,
+      send: (channel, message) => {
+        const bytes = typeof message === "function" ? message() : message;
+        return this.sent.push([channel, Buffer.from(bytes).toString()]) > 0;
+      },
       flush: () => this.sent.push([0, "flushed"]),
       queuedBytes: 0,
-      drained: async () => undefined,
       onMessage: (listener) => (this.#message = listener),
       onChannelClosed: (listener) => (this.#channelClosed = listener),
       hold: () => undefined,

@@ -129,7 +129,8 @@ describe("ChannelMux", () => {
           if (what === "send") {
             const message = filled(size, i);
             const before = self.mux.queuedBytes;
-            if (!self.mux.send(channel, message)) throw new Error("over a bound");
+            if (!self.mux.send(channel, i % 3 === 0 ? () => message : message))
+              throw new Error("over a bound");
             expect(self.mux.queuedBytes).toBeGreaterThanOrEqual(before);
             const list = sent[side as 0 | 1].get(channel) ?? [];
             list.push([...message]);
@@ -275,6 +276,21 @@ describe("ChannelMux", () => {
     expect([a.closed, a.breaches, a.sendBudget.usedBytes]).toEqual([[full], [], 0]);
   });
 
+  test("lazy messages beyond the budget all arrive, and each is encoded when it is next", () => {
+    const [a, b] = pair();
+    const channels = [a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
+    let encoded = 0;
+    let mostAhead = 0;
+    b.onEach = () => {
+      mostAhead = Math.max(mostAhead, encoded - b.order.length);
+    };
+    for (let count = 0; count < 50; count++) {
+      for (const channel of channels) a.mux.send(channel, () => filled(5_000, encoded++));
+    }
+    settle(a, b);
+    expect([b.order.length, mostAhead, a.closed]).toEqual([100, 1, []]);
+  });
+
   test("a lane sends one large message at a time while slow peers hold the whole budget", () => {
     const [a, b] = pair();
     a.sendBudget.open().tryReserve(a.sendBudget.limitBytes);
@@ -286,15 +302,13 @@ describe("ChannelMux", () => {
     expect(a.mux.send(first, filled(5_000, 1))).toBe(true);
   });
 
-  test("channel 0 cannot end, so its overflow ends the lane and frees its memory", async () => {
+  test("channel 0 cannot end, so its overflow ends the lane and frees its memory", () => {
     const [a] = pair();
     expect(a.mux.send(0, filled(5_000, 1))).toBe(true);
-    const drained = a.mux.drained(0);
     while (a.mux.send(0, filled(5_000, 1)));
     expect(a.breaches).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
     expect([a.mux.queuedBytes, a.sendBudget.usedBytes]).toEqual([0, 0]);
     expect(a.mux.openChannel()).toBeUndefined();
-    await drained;
   });
 
   test("channels have a bound at each side, and closing one makes room", () => {
