@@ -1,6 +1,7 @@
 /** A resource as the sidecars that it selects are told it, in a cluster and on one machine. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
+  type QueueRosterSchema,
   type Resource,
   ResourceSchema,
   type SharingSchema,
@@ -26,6 +27,8 @@ export interface ResourceOrigin {
   readonly descriptorSet?: string;
   /** How the pods of a SessionTier share their sessions. */
   readonly sharing?: MessageInitShape<typeof SharingSchema> | undefined;
+  /** All queues of a Demand; only on one machine. */
+  readonly roster?: MessageInitShape<typeof QueueRosterSchema> | undefined;
 }
 
 const settingsOf = {
@@ -37,7 +40,7 @@ const settingsOf = {
 /** Leaves out what sidecars do not need: selectors, scaling, where the contract is described. */
 export function sidecarResource(
   { kind, spec }: Pick<Demand | Capability | SessionTier, "kind" | "spec">,
-  { name, uid = "", generation = 0, descriptorSet = "", sharing }: ResourceOrigin,
+  { name, uid = "", generation = 0, descriptorSet = "", sharing, roster }: ResourceOrigin,
 ): Resource {
   const settings = writtenSettings(settingsOf[kind], spec);
   const contract =
@@ -45,7 +48,7 @@ export function sidecarResource(
       ? { contract: { request: spec.contract.request, response: spec.contract.response } }
       : {};
   return create(ResourceSchema, {
-    ...{ uid, kind, name, descriptorSet, sharing },
+    ...{ uid, kind, name, descriptorSet, sharing, roster },
     generation: BigInt(generation),
     spec: JSON.stringify({ ...contract, ...settings }),
   });

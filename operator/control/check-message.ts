@@ -100,8 +100,10 @@ export function checkReport(report: Report): Problem {
     ]) ??
     tooLong("multicast.message", report.multicast?.message ?? "", maxSentenceLength) ??
     tooMany("lost_nodes", report.lostNodes, controlLimits.maxLostNodes) ??
+    tooMany("missing_nodes", report.missingNodes, controlLimits.maxLostNodes) ??
     nodesProblem([
       ...report.lostNodes,
+      ...report.missingNodes,
       ...demands.flatMap(({ copy }) => (copy === undefined ? [] : copy.nodeId)),
     ]) ??
     addressProblem("peer_address", report.peerAddress)

@@ -267,10 +267,13 @@ export class ControlHub {
     this.#book.end(this.#book.ofPod(podUid), podDeleted(), nowMs);
   }
 
-  #nodesEnded({ podUid, nodeIds }: Input<"nodesEnded">, nowMs: number): void {
+  #nodesEnded({ podUid, nodeIds, terminated }: Input<"nodesEnded">, nowMs: number): void {
     const session = this.#book.ofPod(podUid);
     if (session === undefined) return;
-    const value = create(EndedNodesSchema, { nodeIds: [...nodeIds] });
+    const value = create(EndedNodesSchema, {
+      nodeIds: [...nodeIds],
+      terminatedNodeIds: [...terminated],
+    });
     this.#book.answer(session, { case: "endedNodes", value }, nowMs);
   }
 

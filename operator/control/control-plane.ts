@@ -165,8 +165,8 @@ export class ControlPlane {
   }
 
   /** Answers a pod's sidecar that asks of nodes which it lost: these have certainly ended. */
-  tellEnded(podUid: string, nodeIds: readonly string[]): void {
-    this.#driver.tell({ type: "nodesEnded", podUid, nodeIds });
+  tellEnded(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void {
+    this.#driver.tell({ type: "nodesEnded", podUid, nodeIds, terminated });
   }
 
   /** What is known of a pod's sidecar; undefined for a pod that was not assigned. */

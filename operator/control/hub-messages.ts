@@ -55,6 +55,7 @@ export type HubInput =
       readonly type: "nodesEnded";
       readonly podUid: string;
       readonly nodeIds: readonly string[];
+      readonly terminated: readonly string[];
     }
   /** The bundle changed: `trustOf` answers otherwise now. */
   | { readonly type: "trustChanged" }

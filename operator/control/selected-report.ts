@@ -28,7 +28,7 @@ interface Reported {
 
 /** What the operator uses of a report: it keeps one of each sidecar. */
 export function usedReport(report: Report): Report {
-  const { multicast, peerAddress, draining, tiers, lostNodes } = report;
+  const { multicast, peerAddress, draining, tiers, lostNodes, missingNodes } = report;
   const known = new Map<string, string>();
   // Queues of one node have providers in common: one copy of each id.
   const shared = (nodeIds: readonly string[]): string[] =>
@@ -59,7 +59,7 @@ export function usedReport(report: Report): Report {
       }),
   );
   return create(ReportSchema, {
-    ...{ demands, capabilities, tiers, draining, multicast, peerAddress, lostNodes },
+    ...{ demands, capabilities, tiers, draining, multicast, peerAddress, lostNodes, missingNodes },
   });
 }
 

@@ -1,6 +1,7 @@
 /**
  * Which pods have certainly ended, so that others can go on with copies of their queues. Sidecars
- * ask with each report for as long as they do not know.
+ * ask with each report for as long as they do not know. They also ask which pods have terminated,
+ * before they call an item lost. That is stricter: a pod on an unreachable node may come back.
  */
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { EventRecorder } from "../kubernetes/index.ts";
@@ -38,22 +39,28 @@ export class EndedPods {
   /** Answers a sidecar that asks of pods which it cannot reach. */
   answer(podUid: string): void {
     const { sidecars } = this.#components;
-    const asked = sidecars.stateOf(podUid)?.report?.lostNodes ?? [];
+    const { lostNodes = [], missingNodes = [] } = sidecars.stateOf(podUid)?.report ?? {};
     const namespace = this.#known(podUid)?.metadata.namespace;
     if (this.#components.quota.isFull(namespace ?? "")) return;
-    const ended = asked.filter((uid) => {
-      // Of pods elsewhere nobody is told anything, nor their names.
-      const isElsewhere = (this.#known(uid)?.metadata.namespace ?? namespace) !== namespace;
-      return !isElsewhere && this.#hasEnded(uid);
-    });
-    if (ended.length === 0) return;
-    sidecars.tellEnded(podUid, ended);
+    // Of pods elsewhere nobody is told anything, nor their names.
+    const isHere = (uid: string): boolean =>
+      (this.#known(uid)?.metadata.namespace ?? namespace) === namespace;
+    const ended = lostNodes.filter((uid) => isHere(uid) && this.#hasEnded(uid));
+    const terminated = missingNodes.filter((uid) => isHere(uid) && this.#hasTerminated(uid));
+    if (ended.length + terminated.length === 0) return;
+    sidecars.tellEnded(podUid, ended, terminated);
     for (const uid of ended) this.#note(podUid, uid);
   }
 
   #known(podUid: string): CachedPod | undefined {
     const { world } = this.#components;
     return world.podOf(podUid) ?? world.gonePod(podUid)?.cached;
+  }
+
+  #hasTerminated(podUid: string): boolean {
+    const last = this.#known(podUid);
+    if (last !== undefined && observedPod(last).ended) return true;
+    return this.#components.world.podOf(podUid) === undefined && this.#hasEnded(podUid);
   }
 
   #hasEnded(podUid: string): boolean {

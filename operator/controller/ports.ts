@@ -38,8 +38,11 @@ export interface Sidecars {
    * @param ttlMs all work again after this unless it is ordered anew.
    */
   quiesce(podUid: string, capabilityUids: readonly string[], ttlMs: number): void;
-  /** Answers a sidecar that asks of nodes which it lost: these have certainly ended. */
-  tellEnded(podUid: string, nodeIds: readonly string[]): void;
+  /**
+   * Answers a sidecar that asks of nodes which it lost: these have certainly ended.
+   * @param terminated those of the report's `missingNodes` that can never run again.
+   */
+  tellEnded(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void;
   /** Undefined for a pod that was never assigned. */
   stateOf(podUid: string): SidecarState | undefined;
   /** Calls back with a pod whose state changed; at once, and as often as that happens. */

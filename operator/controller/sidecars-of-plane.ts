@@ -35,8 +35,8 @@ export class SidecarsOfPlane implements Sidecars {
     this.#plane?.quiesce(podUid, capabilityUids, ttlMs);
   }
 
-  tellEnded(podUid: string, nodeIds: readonly string[]): void {
-    this.#plane?.tellEnded(podUid, nodeIds);
+  tellEnded(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void {
+    this.#plane?.tellEnded(podUid, nodeIds, terminated);
   }
 
   stateOf(podUid: string): SidecarState | undefined {

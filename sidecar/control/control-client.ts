@@ -193,7 +193,7 @@ export class ControlClient {
         });
         break;
       case "nodesEnded":
-        node.nodesEnded(effect.nodeIds);
+        node.nodesEnded(effect.nodeIds, effect.terminated);
         break;
       case "machine":
         node.useMachine(effect.kubeNode);

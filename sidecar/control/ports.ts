@@ -27,8 +27,11 @@ export interface ControlledNode {
   configure(config: WholeConfig): Promise<ConfigOutcome>;
   /** Takes over the peers that the operator names, all of them. */
   usePeers(peers: readonly Peer[]): void;
-  /** These nodes have certainly ended: what there are copies of goes on here. */
-  nodesEnded(nodeIds: readonly string[]): void;
+  /**
+   * These nodes have certainly ended: what there are copies of goes on here.
+   * @param terminated those of `NodeStatus.missingNodes` that can never run again.
+   */
+  nodesEnded(nodeIds: readonly string[], terminated: readonly string[]): void;
   /** The machine that it runs on; empty when it is not known. */
   useMachine(kubeNode: string): void;
   /** These capabilities take nothing new from now on; all others do. */

@@ -36,7 +36,8 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   UNKNOWN_DEMAND: {
     title: "Unknown demand",
-    meaning: "The sidecar has no Demand of this name for your program.",
+    meaning:
+      "The sidecar has no Demand of this name for your program, or the ticket belongs to a Demand that it does not have.",
     remedy:
       "`GET /v1/demands` lists the ones it has. Compare the Demand's selector with the labels of your program.",
   },
@@ -85,7 +86,8 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   QUEUE_LOST: {
     title: "Queue lost",
-    meaning: "The item was lost. It was only in the memory of a pod that is gone.",
+    meaning:
+      "The item was lost. Its queue has ended with its pod, and no other pod or disk has the item or its outcome.",
     remedy:
       "Add the item again if you still need it. To survive this, set `queue.durability` of the Demand.",
   },
@@ -141,8 +143,10 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   QUEUE_AWAY: {
     title: "Queue away",
-    meaning: "The pod with the item does not answer, or another pod is taking over its queue.",
-    remedy: "Try again after `Retry-After`.",
+    meaning:
+      "The item was not found, but it may still exist: a pod does not respond, a queue is moving, or a disk is not in use.",
+    remedy:
+      "Try again after `Retry-After`. Do not add the item again. If it lasts, run `spillway status`.",
   },
   DRAINING: {
     title: "Draining",

@@ -59,6 +59,8 @@ export interface NodeStatus {
   readonly draining: boolean;
   /** Nodes that cannot be reached, and of whose queues there are copies here. */
   readonly lostNodes?: readonly string[];
+  /** Nodes that may have items of its Demands, and are not known to have terminated. */
+  readonly missingNodes?: readonly string[];
   /** End of the certificate in use, ms since 1970; 0 without one. */
   readonly certificateNotAfterMs: number;
 }

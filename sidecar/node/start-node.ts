@@ -76,8 +76,11 @@ export interface RunningNode {
   configure(resources: NodeResources, config: NodeConfig): void;
   /** Takes over the peers that the operator names, all of them each time. */
   configureControlPeers(peers: readonly NamedPeer[]): void;
-  /** These nodes have certainly ended: what there are copies of goes on here. */
-  nodesEnded(nodeIds: readonly string[]): void;
+  /**
+   * These nodes have certainly ended: what there are copies of goes on here.
+   * @param terminated those of `NodeStatus.missingNodes` that can never run again.
+   */
+  nodesEnded(nodeIds: readonly string[], terminated: readonly string[]): void;
   /** These capabilities take nothing new from now on; all others do. */
   quiesce(capabilities: ReadonlySet<string>): void;
   /**
@@ -192,7 +195,8 @@ async function begin(
     configureControlPeers: (peers) => {
       node.configureControlPeers(peers);
     },
-    nodesEnded: (nodeIds) => {
+    nodesEnded: (nodeIds, terminated) => {
+      node.sharing.directory.confirmTerminated(terminated);
       for (const host of node.demands.hosts.values()) host.podsEnded(nodeIds);
     },
     quiesce: (capabilities) => {
@@ -235,7 +239,7 @@ function serviceOf(
 ): RunningNode["service"] {
   return {
     configured: true,
-    work: workServiceOf(node.demands, node.sharing.items, node.capabilities),
+    work: workServiceOf(node.demands, node.sharing, node.capabilities),
     sessions,
     peers: () => node.neighbourhood.views(),
     readiness: () => health.readiness(),

@@ -31,6 +31,7 @@ export function nodeStatus(node: Node, facts: StatusFacts): NodeStatus {
     roundTrip: latencyOf(sessions.map(({ rttMs }) => rttMs).filter((ms) => ms !== undefined)),
     draining: facts.draining,
     lostNodes: [...new Set([...node.demands.hosts.values()].flatMap((host) => host.lostPods()))],
+    missingNodes: node.sharing.directory.unconfirmed(),
     certificateNotAfterMs: facts.certificateNotAfterMs,
   };
 }

@@ -43,7 +43,7 @@ export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
       takeJson(others, context);
       itemRoutes(others, context);
       demandRoutes(others, context);
-      redriveItemsRoute(others, context);
+      redriveItemsRoute(others, context, "demand");
       discardItemsRoute(others, context);
       capabilityRoutes(others, context, presences);
       contractRoutes(others, context);

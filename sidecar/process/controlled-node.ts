@@ -112,8 +112,8 @@ export class LateControlledNode implements ControlledNode {
     this.#node?.configureControlPeers(this.#namedPeers());
   }
 
-  nodesEnded(nodeIds: readonly string[]): void {
-    this.#node?.nodesEnded(nodeIds);
+  nodesEnded(nodeIds: readonly string[], terminated: readonly string[]): void {
+    this.#node?.nodesEnded(nodeIds, terminated);
   }
 
   useMachine(kubeNode: string): void {

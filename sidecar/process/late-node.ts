@@ -42,7 +42,7 @@ export function unconfiguredNode(health: Health): NodeService {
       demand: refuse,
       add: refuseLater,
       item: refuseLater,
-      items: refuse,
+      items: refuseLater,
       explain: refuseLater,
       waitForItem: refuseLater,
       cancel: refuseLater,

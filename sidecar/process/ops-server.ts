@@ -61,7 +61,8 @@ export class OpsServer {
       listCapabilitiesRoute(items, components);
       listSessionsRoute(items, components, false);
       takeJson(items, components);
-      redriveItemsRoute(items, components);
+      // `spillway redrive` calls each pod itself, and adds up what they report.
+      redriveItemsRoute(items, components, "pod");
       tierRoutes(items, components);
       explainSessionRoute(items, components);
     });

@@ -99,7 +99,7 @@ function recordOf(value: unknown): Readonly<Record<string, unknown>> | undefined
 type Without<T, K extends string> = T extends unknown ? Omit<T, K> : never;
 
 function work<T>(
-  { name, descriptorSet }: Resource,
+  { name, descriptorSet, roster }: Resource,
   { contract, ...written }: Readonly<Record<string, unknown>>,
   settings: Settings<T>,
   made: (resource: WorkResource<T>) => Without<ReadResource, "ignored">,
@@ -111,7 +111,7 @@ function work<T>(
   const read = readSettings(settings, written, "manifest");
   if (!read.ok) return { refused: read.problem };
   const resource = { name, contract: { request, response, descriptorSet }, settings: read.value };
-  return { ...made(resource), ignored: read.ignored };
+  return { ...made({ ...resource, ...(roster && { roster }) }), ignored: read.ignored };
 }
 
 function isMessageName(value: unknown): value is string {

@@ -188,7 +188,7 @@ function versionOf({ uid, generation }: Resource): ResourceVersion {
 
 function sameContent(a: Resource, b: Resource): boolean {
   const isSame = a.spec === b.spec && a.name === b.name && a.descriptorSet === b.descriptorSet;
-  return isSame && isDeepStrictEqual(a.sharing, b.sharing);
+  return isSame && isDeepStrictEqual([a.sharing, a.roster], [b.sharing, b.roster]);
 }
 
 function refused(message: string): { readonly refused: Verdict } {

@@ -27,6 +27,8 @@ import {
   LastingQueue,
   type OtherPod,
   type SystemCode,
+  type TicketParts,
+  type Tickets,
   type WorkPeer,
 } from "./engine/index.ts";
 import { judgeContracts } from "../contract/contract-difference.ts";
@@ -54,6 +56,8 @@ export interface DemandHostEvents {
   providersChanged(): void;
   /** A ticket has an outcome. */
   ended(ticket: string, viewOf: () => ItemView): void;
+  /** Another pod has the items now, so no outcome will come from this queue. */
+  handedOver(): void;
   /** Asks another pod about the copy of the queue. @returns undefined: nothing in time. */
   askPod(to: NodeId, request: CopyRequest): Promise<CopyAnswer | undefined>;
   /** Pods that have copies here are to be told that this one is ending. */
@@ -63,6 +67,7 @@ export interface DemandHostEvents {
 /** A queue with its surroundings. */
 export class DemandHost implements LinkOwner {
   readonly name: string;
+  readonly tickets: Tickets;
   readonly outcomes: OutcomeStreams;
   readonly backpressure: WorkerBackpressure;
   readonly #components: HostComponents;
@@ -76,9 +81,12 @@ export class DemandHost implements LinkOwner {
   readonly #drained = Promise.withResolvers<void>();
   #prepared: PreparedDemand;
   #onDisk: QueueOnDisk | undefined;
+  /** The process is ending, but a disk or a backup has the items, so they do not end with it. */
+  #isOutlived = false;
 
   constructor(prepared: PreparedDemand, components: HostComponents, events: DemandHostEvents) {
     this.name = prepared.name;
+    this.tickets = components.tickets.of(prepared.name);
     this.#components = components;
     this.#events = events;
     this.#prepared = prepared;
@@ -86,7 +94,7 @@ export class DemandHost implements LinkOwner {
       { name: prepared.name, contract: prepared.contract.work, options: prepared.options },
       {
         self: components.self,
-        tickets: components.tickets,
+        tickets: this.tickets,
         random: components.random,
         // Asked each time, for a running demand may get another contract.
         results: { check: (result) => sentenceOf(this.#prepared.contract, result) },
@@ -170,10 +178,10 @@ export class DemandHost implements LinkOwner {
     return item === undefined ? undefined : this.#wholeOf(item);
   }
 
-  /** Items in the order of their sequences. @param page.after sequence of the page before. */
-  list(page: Omit<ItemsQuery, "after"> & { readonly after?: number }): ItemsPage {
-    const { items, next } = this.#queue.list(page);
-    return { items: items.map((item) => this.viewOf(item)), more: next !== undefined };
+  /** Items in the order of their tickets. @param page.after last ticket of the page before. */
+  list(page: Omit<ItemsQuery, "after"> & { readonly after?: TicketParts }): ItemsPage {
+    const { items, more } = this.#queue.list(page);
+    return { items: items.map((item) => this.viewOf(item)), more };
   }
 
   /** Why the item does not move, while this queue knows it. */
@@ -269,7 +277,17 @@ export class DemandHost implements LinkOwner {
 
   /** See `LastingQueue.expectsItems`. */
   get expectsItems(): boolean {
-    return this.#lasting.expectsItems(this.#components.clock.nowMs());
+    return this.#lasting.expectsItems;
+  }
+
+  /** See `LastingQueue.isOnLastingDisk`. */
+  get isOnLastingDisk(): boolean {
+    return this.#lasting.isOnLastingDisk;
+  }
+
+  /** For an item that is not here: whether this queue continues the one that it ended in. */
+  hasDropped(ticket: TicketParts): boolean {
+    return !this.expectsItems && this.#queue.origins.covers(ticket);
   }
 
   /** See `LastingQueue.lostPods`. */
@@ -376,6 +394,7 @@ export class DemandHost implements LinkOwner {
   /** Ends every pending item with `code` and the host with it. */
   close(code: SystemCode, reason: string): void {
     if (code === "SHUTDOWN") tellLoss(this.name, this.#lasting, this.#components);
+    this.#isOutlived = code === "SHUTDOWN" && (this.#queue.isOnDisk || this.copy?.isWhole === true);
     this.#pump.handle({ type: "close", code, reason });
     if (this.#queue.isOnDisk && code !== "SHUTDOWN") void this.#disk?.forget();
     this.#pump.close();
@@ -452,6 +471,7 @@ export class DemandHost implements LinkOwner {
         this.#calls.answer(effect.call, effect.reply);
         break;
       case "outcome":
+        if (this.#isOutlived) break;
         this.outcomes.append(effect);
         this.#events.ended(effect.item.ticket, () => this.#wholeOf(effect.item));
         break;
@@ -480,6 +500,7 @@ export class DemandHost implements LinkOwner {
           { demand: this.name, to: effect.to, items: this.#queue.openItems },
           "another pod continues the queue",
         );
+        this.#events.handedOver();
         this.#drained.resolve();
         break;
       case "tookOver":

@@ -14,13 +14,21 @@ import type {
   ProducerService,
   Unsubscribe,
 } from "./work-service.ts";
-import { type CopyRequest, droppedOutcome, lostItem } from "./engine/index.ts";
+import {
+  type CopyRequest,
+  droppedOutcome,
+  invalidTicket,
+  lostItem,
+  parseTicket,
+  type TicketParts,
+} from "./engine/index.ts";
+import { withinBytes } from "./item-pages.ts";
 import { type MemoryLook, processMemory } from "../../runtime/process-memory.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
 import { DemandHost, type DemandHostEvents } from "./demand-host.ts";
 import type { HostComponents } from "./host-components.ts";
 import type { OutcomeWaiters } from "./outcome-streams.ts";
-import type { OtherQueue } from "./sharing/items-by-ticket.ts";
+import type { OtherQueue } from "./sharing/queue-directory.ts";
 import type { PreparedDemand } from "./work-options.ts";
 
 /** The items of a removed demand are kept for this long: its manifest may be missing by mistake. */
@@ -55,6 +63,7 @@ export class Demands {
   readonly #stopLooks = processMemory.listen((look) => this.memoryLooked(look));
   /** Memory of all ended items before memory became short, or the least since. */
   #endedBeforeBytes = Infinity;
+  #isClosed = false;
 
   constructor(components: DemandsComponents) {
     this.#components = components;
@@ -73,6 +82,11 @@ export class Demands {
   /** Hosts by name, for links; also of removed demands whose items are kept. */
   get hosts(): ReadonlyMap<string, DemandHost> {
     return this.#hosts;
+  }
+
+  /** Whether the node has ended. */
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   /** Hosts of the demands that the configuration has: those that providers may come to. */
@@ -119,25 +133,19 @@ export class Demands {
       : host.add(request, options, signal);
   }
 
-  /** Name of the demand that has an item; undefined: none has. */
-  demandOf(ticket: string): string | undefined {
-    const found = this.#find(ticket);
-    return found.ok ? found.value.host.name : undefined;
-  }
-
+  /** QUEUE_LOST, here and below, only means that this node does not have the item. */
   item(ticket: string): Result<ItemView> {
     const found = this.#find(ticket);
     return found.ok ? { ok: true, value: found.value.item } : found;
   }
 
+  /** One page of this node's own queue. */
   items(demand: string, { after, ...query }: ItemsQuery): Result<ItemsPage> {
     const host = this.#hosts.get(demand);
     if (host === undefined) return this.#unknown(demand);
-    if (after === undefined) return { ok: true, value: host.list(query) };
-    const resolved = this.#components.tickets.resolve(after);
-    return resolved.ok
-      ? { ok: true, value: host.list({ ...query, after: resolved.value }) }
-      : unusableCursor;
+    const cursor = after === undefined ? undefined : readTicket(after);
+    if (after !== undefined && cursor?.demand !== demand) return unusableCursor;
+    return { ok: true, value: withinBytes(host.list({ ...query, after: cursor })) };
   }
 
   explain(ticket: string): Result<ExplanationView> {
@@ -178,6 +186,7 @@ export class Demands {
     return found.value.host.redrive(found.value.sequence);
   }
 
+  /** Of this node's own queue. Tickets of items that are elsewhere select nothing. */
   async deadItems(
     demand: string,
     action: "redrive" | "discard",
@@ -188,13 +197,12 @@ export class Demands {
     if (tickets === undefined) return host.deadItems(action, which);
     const named = new Set<number>();
     for (const [index, ticket] of tickets.entries()) {
-      const resolved = this.#components.tickets.resolve(ticket);
-      if (!resolved.ok) {
-        const { refusal: told } = resolved;
-        const detail = told.code === "QUEUE_LOST" ? notThisPod : told.detail;
-        return { ok: false, refusal: { ...told, detail, fieldPath: `tickets[${index}]` } };
+      if (readTicket(ticket) === undefined) {
+        return { ok: false, refusal: { ...invalidTicket, fieldPath: `tickets[${index}]` } };
       }
-      named.add(resolved.value);
+      const resolved = host.tickets.resolve(ticket);
+      const sequence = resolved.ok ? resolved.value : host.adoptedAs(ticket);
+      if (sequence !== undefined) named.add(sequence);
     }
     return host.deadItems(action, { ...which, sequences: named });
   }
@@ -256,6 +264,7 @@ export class Demands {
 
   /** Ends every queue. */
   close(reason: string): void {
+    this.#isClosed = true;
     this.#drops.close();
     this.#stopLooks();
     for (const host of this.#hosts.values()) {
@@ -302,6 +311,10 @@ export class Demands {
         ended: (ticket, viewOf) => {
           this.#components.waiters.wake(ticket, viewOf);
         },
+        handedOver: () => {
+          // Each waiter looks again: those of this Demand go on waiting at the other pod.
+          this.#components.waiters.wakeAll();
+        },
         askPod: (nodeId, request) =>
           this.#components.askPod({ demand: demand.name, nodeId }, request),
         tellEnding: () => {
@@ -314,25 +327,31 @@ export class Demands {
   #find(
     ticket: string,
   ): Result<{ readonly host: DemandHost; readonly sequence: number; readonly item: ItemView }> {
-    const resolved = this.#components.tickets.resolve(ticket);
+    const parts = readTicket(ticket);
+    if (parts === undefined) return { ok: false, refusal: invalidTicket };
+    if (this.#isClosed) return shuttingDown;
+    const host = this.#hosts.get(parts.demand);
+    if (host === undefined) return this.#unknown(parts.demand);
+    const resolved = host.tickets.resolve(ticket);
     // Of another pod, or an earlier start of this one: unless its queue goes on here.
-    const isAdopted = !resolved.ok && resolved.refusal.code === "QUEUE_LOST";
-    if (!resolved.ok && !isAdopted) return resolved;
-    let isElsewhere = false;
-    for (const host of this.#hosts.values()) {
-      isElsewhere ||= host.hasLostItems;
-      const sequence = resolved.ok ? resolved.value : host.adoptedAs(ticket);
-      const item = sequence === undefined || host.isGiven ? undefined : host.item(sequence);
-      if (sequence !== undefined && item !== undefined) {
-        return { ok: true, value: { host, sequence, item } };
-      }
+    if (!resolved.ok && resolved.refusal.code !== "QUEUE_LOST") return resolved;
+    const sequence = resolved.ok ? resolved.value : host.adoptedAs(ticket);
+    const item = sequence === undefined || host.isGiven ? undefined : host.item(sequence);
+    if (sequence !== undefined && item !== undefined) {
+      return { ok: true, value: { host, sequence, item } };
     }
-    if (!resolved.ok) return resolved;
-    return { ok: false, refusal: isElsewhere ? lostItem : droppedOutcome() };
+    if (resolved.ok && !host.hasLostItems) return { ok: false, refusal: droppedOutcome() };
+    // A removed Demand retains its own items for a while, but cannot reach the other pods.
+    if (host.removedUntilMs !== Infinity) return this.#unknown(host.name);
+    return { ok: false, refusal: lostItem };
   }
 
   #unknown(name: string): ReturnType<typeof refusal> {
-    const known = [...this.#hosts.keys()].slice(0, 10).join(", ") || "none";
+    const known =
+      this.configured
+        .map((host) => host.name)
+        .slice(0, 10)
+        .join(", ") || "none";
     return refusal(
       "UNKNOWN_DEMAND",
       `This pod has no Demand ${name}. It has: ${known}. Check the name and the Demand's selector.`,
@@ -347,14 +366,31 @@ function isContinuedBy({ removedUntilMs, contract }: DemandHost, demand: Prepare
   return removedUntilMs === Infinity || hasSameRoute;
 }
 
-const notThisPod =
-  "The item is in the queue of another pod. Use POST /v1/items/{ticket}/redrive instead.";
+/**
+ * Visitors of a website can send any string as a ticket. Its names go into responses and into
+ * reports to the operator, which ends the stream of a sidecar that reports an invalid node id.
+ */
+function readTicket(text: string): TicketParts | undefined {
+  const parts = parseTicket(text);
+  return parts && validName.test(parts.demand) && validName.test(parts.nodeId) ? parts : undefined;
+}
+
+const validName = /^[-A-Za-z0-9.]{1,63}$/;
+
+const shuttingDown = {
+  ok: false,
+  refusal: {
+    code: "QUEUE_AWAY",
+    detail: "This sidecar is shutting down. Try again, or ask another pod of the Demand.",
+    retryAfterMs: 1_000,
+  },
+} as const;
 
 const unusableCursor = {
   ok: false,
   refusal: {
     code: "INVALID_ARGUMENT",
-    detail: "The cursor is no longer valid. Start the list again without a cursor.",
+    detail: "This is no cursor of this list. Send `next` of the page before, or no cursor.",
     fieldPath: "query.cursor",
   },
 } as const;

@@ -140,6 +140,7 @@ export class Node {
   configure(resources: WorkResources, staticPeers: readonly StaticPeer[]): void {
     const { demands, capabilities } = prepareWork(resources, this.#contracts);
     this.demands.configure(demands);
+    this.sharing.directory.configure(resources.demands);
     this.capabilities.configure(capabilities);
     this.#dialUnknown = capabilities.length > 0;
     this.neighbourhood.configurePeers(

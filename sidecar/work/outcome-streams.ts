@@ -125,7 +125,7 @@ export class OutcomeWaiters<View> {
 
   /**
    * @returns the item with its outcome, as it was told; undefined after `waitMs`, when `signal`
-   *   aborts and when the node ends.
+   *   aborts and after `wakeAll`.
    */
   wait(ticket: string, waitMs: number, signal?: AbortSignal): Promise<View | undefined> {
     if (waitMs <= 0 || signal?.aborted === true) return Promise.resolve(undefined);
@@ -162,7 +162,7 @@ export class OutcomeWaiters<View> {
     for (const wake of [...waiters]) wake(view);
   }
 
-  /** Wakes everybody: the node ends. */
+  /** Wakes everybody: the node ends, or has handed a queue over. */
   wakeAll(): void {
     for (const waiters of [...this.#byTicket.values()]) {
       for (const wake of [...waiters]) wake(undefined);

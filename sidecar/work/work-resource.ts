@@ -8,11 +8,21 @@ export interface ContractSource {
   readonly descriptorSet: string;
 }
 
+/** Every place that can have items of a Demand. */
+export interface QueueRoster {
+  /** Nodes that have had the Demand during this run. */
+  readonly nodes: readonly string[];
+  /** Nodes that left items of it on a disk which no sidecar reads. */
+  readonly stranded: readonly string[];
+}
+
 /** A Demand or a Capability of this node. */
 export interface WorkResource<Settings> {
   readonly name: string;
   readonly contract: ContractSource;
   readonly settings: Settings;
+  /** Of a Demand under `spillway up`. Absent: nobody has such a list. */
+  readonly roster?: QueueRoster;
 }
 
 /** What a node works by. */

@@ -7,7 +7,7 @@ import type { Capabilities } from "./capabilities.ts";
 import type { Demands } from "./demands.ts";
 import type { ItemState } from "./engine/index.ts";
 import type { ReasonCode } from "./http/reason-code.ts";
-import type { ItemsByTicket } from "./sharing/items-by-ticket.ts";
+import type { QueueSharing } from "./sharing/queue-sharing.ts";
 import type { CopyStatus } from "./work-status.ts";
 import type { Result } from "../http/refusal.ts";
 
@@ -101,7 +101,12 @@ export interface DeadItemsResult {
   readonly done: number;
   /** Others that the query means, which are still dead. */
   readonly left: number;
+  /** Node ids of pods that did not respond. Their items are in neither number. Absent: none. */
+  readonly unavailablePods?: readonly string[];
 }
+
+/** Whether a call covers the queues of all pods of a Demand, or only the queue of this pod. */
+export type QueueScope = "demand" | "pod";
 
 /** Which items of a demand are listed. */
 export interface ItemsQuery {
@@ -115,10 +120,12 @@ export interface ItemsQuery {
 
 /** A part of a demand's items. */
 export interface ItemsPage {
-  /** In the order in which they were added. */
+  /** In the order of `compareTickets`. */
   readonly items: readonly ItemView[];
   /** Whether others follow the last of them. */
   readonly more: boolean;
+  /** Node ids of pods that did not respond. Their items are missing. Absent: none. */
+  readonly unavailablePods?: readonly string[];
 }
 
 /** Why an item is where it is. */
@@ -269,14 +276,14 @@ export interface ProducerService {
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>>;
   /**
    * Wherever it is: another pod of the Demand may have it.
-   * Refusals: UNKNOWN_TICKET, OUTCOME_DROPPED, QUEUE_LOST, QUEUE_AWAY.
+   * Refusals: UNKNOWN_DEMAND, UNKNOWN_TICKET, OUTCOME_DROPPED, QUEUE_LOST, QUEUE_AWAY.
    */
   item(ticket: string): Promise<Result<ItemView>>;
   /**
-   * Items of a demand that its queue knows. Cost: a walk of the queue.
-   * Refusals: UNKNOWN_DEMAND, INVALID_ARGUMENT when `after` is no ticket of this node's.
+   * Items of a demand, from all of its pods. Cost: a walk of each queue.
+   * Refusals: UNKNOWN_DEMAND, INVALID_ARGUMENT when `after` is no ticket of this demand.
    */
-  items(demand: string, query: ItemsQuery): Result<ItemsPage>;
+  items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>>;
   /** Why the item is not moving. Refusals: as `item`. */
   explain(ticket: string): Promise<Result<ExplanationView>>;
   /**
@@ -293,12 +300,13 @@ export interface ProducerService {
   redrive(ticket: string): Promise<Result<ItemView>>;
   /**
    * Redrives dead items as far as the queue has room, or forgets them.
-   * Refusals: UNKNOWN_DEMAND, DRAINING, and of a ticket those of `item` but for OUTCOME_DROPPED.
+   * Refusals: UNKNOWN_DEMAND, DRAINING, UNKNOWN_TICKET.
    */
   deadItems(
     demand: string,
     action: "redrive" | "discard",
     query: DeadItemsQuery,
+    scope: QueueScope,
   ): Promise<Result<DeadItemsResult>>;
   /**
    * Every outcome of a demand from now on, or from after `afterId` as far as outcomes are kept.
@@ -382,11 +390,11 @@ export interface WorkService extends ProducerService, ProviderService {
 
 /**
  * Joins the queues and the pools of a node into the one service.
- * @param items by their tickets, also those of other pods.
+ * @param sharing reaches the items of other pods too.
  */
 export function workServiceOf(
   demands: Demands,
-  items: ItemsByTicket,
+  { items, allQueues }: Pick<QueueSharing, "items" | "allQueues">,
   capabilities: Capabilities,
 ): WorkService {
   return {
@@ -398,12 +406,13 @@ export function workServiceOf(
     demand: (name) => demands.demand(name),
     add: (...args) => demands.add(...args),
     item: (ticket) => items.item(ticket),
-    items: (...args) => demands.items(...args),
+    items: (...args) => allQueues.items(...args),
     explain: (ticket) => items.explain(ticket),
     waitForItem: (...args) => items.waitForItem(...args),
     cancel: (ticket) => items.cancel(ticket),
     redrive: (ticket) => items.redrive(ticket),
-    deadItems: (...args) => demands.deadItems(...args),
+    deadItems: (demand, action, query, scope) =>
+      (scope === "pod" ? demands : allQueues).deadItems(demand, action, query),
     subscribeOutcomes: (...args) => demands.subscribeOutcomes(...args),
     countReader: (...args) => demands.countReader(...args),
     capabilities: () => capabilities.capabilities(),

@@ -119,7 +119,8 @@ test("after an upgrade both versions work together, and an old pod's items are l
   await startWeb("web-new");
   await expectSessions();
   await expectWork();
-  await replaceProducer("410 QUEUE_LOST");
+  // The old version's tickets do not name their Demand.
+  await replaceProducer("404 UNKNOWN_TICKET");
 });
 
 test("on the way back they do too, and a sidecar says how many items it loses", async () => {

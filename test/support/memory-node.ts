@@ -177,7 +177,7 @@ export class MemoryNode implements NodeService, WorkService {
       : { ok: true, value: this.#view(item) };
   }
 
-  items(demand: string, { limit, state, after }: ItemsQuery): Result<ItemsPage> {
+  async items(demand: string, { limit, state, after }: ItemsQuery): Promise<Result<ItemsPage>> {
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
     if (after !== undefined && !this.#items.has(after)) return refuse("INVALID_ARGUMENT");
     const tickets = [...this.#items.keys()];

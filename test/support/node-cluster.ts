@@ -8,7 +8,7 @@ import type { AddOptions, PulledItem } from "../../sidecar/work/work-service.ts"
 import type { Incompatible } from "../../sidecar/node/index.ts";
 import type { QueueStore } from "../../sidecar/work/host-components.ts";
 import { Node } from "../../sidecar/work/node.ts";
-import type { WorkResources } from "../../sidecar/work/work-resource.ts";
+import type { QueueRoster, WorkResources } from "../../sidecar/work/work-resource.ts";
 import { type Logger, silentLogger } from "../../runtime/index.ts";
 import { CarrierTransport, MemoryNetwork } from "../../sidecar/peers/transport/index.ts";
 import { compileProto } from "./compile-proto.ts";
@@ -63,6 +63,8 @@ export interface ClusterNodeSpec {
     /** Outcomes kept. */
     readonly kept?: number;
     readonly durability?: "copy" | "disk";
+    /** As `spillway up` gives it. */
+    readonly roster?: QueueRoster;
   })[];
   readonly capabilities?: readonly (ClusterContract & {
     readonly concurrency?: number;
@@ -78,6 +80,8 @@ export interface ClusterNodeSpec {
   readonly isControlled?: boolean;
   /** Where queues with the durability `disk` go; taken at the start. */
   readonly queueFile?: () => QueueStore;
+  /** That disk outlives the pod; taken at the start. */
+  readonly isStateKept?: boolean;
   /** Taken at the start. @default nobody reads its log */
   readonly logger?: Logger;
 }
@@ -116,7 +120,8 @@ function resourcesOf({ demands = [], capabilities = [] }: ClusterNodeSpec): Work
         ...{ maxProviders, paused, retention: { maxItems: kept } },
         ...(durability && { queue: { durability } }),
       };
-      return { name, contract: contractOf(it), settings: settingsOf(demandSettings, written) };
+      const settings = settingsOf(demandSettings, written);
+      return { name, contract: contractOf(it), settings, roster: it.roster };
     }),
     capabilities: capabilities.map((it) => {
       const { name, concurrency, maxDemands } = it;
@@ -175,6 +180,7 @@ export class NodeCluster {
       endsRemoved,
       ...(spec.isControlled === true && { controlPeers: [] }),
       ...(queueFile && { queueFile }),
+      isStateKept: spec.isStateKept,
       wallClock: { nowEpochMs: () => this.nowEpochMs() },
       announceDemands: (demands) => {
         announced = demands;

@@ -143,7 +143,11 @@ export const opsRoutes = [
     what: "adds an item, without `Idempotency-Key`. With `Prefer: wait` it waits for the outcome",
   },
   { method: "GET", path: "/v1/items/{ticket}/explain", what: "says why an item is not moving" },
-  { method: "POST", path: "/v1/demands/{demand}/redrive", what: "tries dead items again" },
+  {
+    method: "POST",
+    path: "/v1/demands/{demand}/redrive",
+    what: "tries dead items again, in this pod only",
+  },
   { method: "GET", path: "/v1/demands", what: "lists Demands" },
   { method: "GET", path: "/v1/capabilities", what: "lists Capabilities" },
   { method: "GET", path: "/v1/tiers", what: "lists SessionTiers" },

@@ -131,7 +131,11 @@ export type ControlEffect =
   /** These are the peers now, all of them; only once a configuration was given. */
   | { readonly type: "peers"; readonly peers: readonly Peer[] }
   /** These nodes have certainly ended. */
-  | { readonly type: "nodesEnded"; readonly nodeIds: readonly string[] }
+  | {
+      readonly type: "nodesEnded";
+      readonly nodeIds: readonly string[];
+      readonly terminated: readonly string[];
+    }
   /** The machine that this node runs on, as each Welcome names it; empty when it is not known. */
   | { readonly type: "machine"; readonly kubeNode: string }
   /** These capabilities, by name, are to take nothing new; all others are. */

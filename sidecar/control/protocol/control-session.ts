@@ -248,7 +248,11 @@ export class ControlSession {
         this.#tellQuiet(nowMs);
         return;
       case "endedNodes":
-        this.#emit({ type: "nodesEnded", nodeIds: kind.value.nodeIds });
+        this.#emit({
+          type: "nodesEnded",
+          nodeIds: kind.value.nodeIds,
+          terminated: kind.value.terminatedNodeIds,
+        });
         return;
       case "refusal":
         this.#refused(kind.value, nowMs);

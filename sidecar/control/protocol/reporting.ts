@@ -129,6 +129,7 @@ export function reportOf(
     roundTrip: latencyReport(status.roundTrip),
     draining: status.draining,
     lostNodes: status.lostNodes?.slice(0, controlLimits.lostNodes) ?? [],
+    missingNodes: status.missingNodes?.slice(0, controlLimits.lostNodes) ?? [],
     certificateNotAfterMs: BigInt(Math.round(status.certificateNotAfterMs)),
   });
 }

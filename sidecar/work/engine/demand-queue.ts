@@ -36,10 +36,12 @@ import {
 } from "./item.ts";
 import { sameContract } from "./known-contracts.ts";
 import { recordOf } from "./item-record.ts";
-import { itemSnapshot, ticketOf } from "./item-snapshot.ts";
+import { itemSnapshot, ticketOf, ticketPartsOf } from "./item-snapshot.ts";
 import { providersOf, toProvider } from "./messages.ts";
 import type { DemandComponents } from "./ports.ts";
 import type { DemandSnapshot, ItemPage, OutcomeEntry } from "./snapshot.ts";
+import { parseTicket, type TicketParts } from "./ticket.ts";
+import { AdoptedOrigins, compareTickets } from "./ticket-origins.ts";
 
 /** Providers are told of changed numbers at most this often, ms. */
 const announcePeriodMs = 200;
@@ -50,6 +52,7 @@ const announcePeriodMs = 200;
  */
 export class DemandQueue {
   readonly name: string;
+  readonly origins = new AdoptedOrigins();
   readonly #state: DemandState;
   readonly #calls: DemandCalls;
   #announcedAtMs = -Infinity;
@@ -269,6 +272,8 @@ export class DemandQueue {
   /** Takes in items of another pod's queue. @returns what their deliveries are called. */
   adopt(items: readonly GivenItem[], nowMs: number): MovedLease[] {
     return items.flatMap((given) => {
+      const ticket = parseTicket(given.record.ticket);
+      if (ticket !== undefined) this.origins.add(ticket);
       const wire = adoptItem(this.#state, given, nowMs)?.lease?.wire;
       if (given.lease === undefined || wire === undefined) return [];
       const { sequence: fromSequence, delivery: fromDelivery } = given.lease;
@@ -325,25 +330,27 @@ export class DemandQueue {
   }
 
   /**
-   * Items in the order of their sequences. Cost: a walk of all items of the queue.
+   * Items in the order of `compareTickets`. Cost: a walk and a sort of all items of the queue.
    * @param page.limit 1 … 1,000.
-   * @param page.after sequence of the last item of the page before.
+   * @param page.after ticket of the last item of the page before.
    */
   list(page: {
     readonly limit: number;
     readonly state?: ItemState;
-    readonly after?: number;
+    readonly after?: TicketParts;
   }): ItemPage {
-    const items: ItemSnapshot[] = [];
-    for (const item of this.#state.store.all()) {
-      if (item.sequence <= (page.after ?? 0)) continue;
+    const { store, tickets } = this.#state;
+    const found = [];
+    for (const item of store.all()) {
       if (page.state !== undefined && item.state !== page.state) continue;
-      if (items.length >= Math.min(page.limit, 1_000)) {
-        return { items, next: items.at(-1)?.sequence };
-      }
-      items.push(itemSnapshot(item, this.#state.tickets));
+      const ticket = ticketPartsOf(item, tickets);
+      if (page.after !== undefined && compareTickets(ticket, page.after) <= 0) continue;
+      found.push({ item, ticket });
     }
-    return { items, next: undefined };
+    found.sort((one, other) => compareTickets(one.ticket, other.ticket));
+    const first = found.slice(0, Math.min(page.limit, 1_000));
+    const items = first.map(({ item }) => itemSnapshot(item, tickets));
+    return { items, more: found.length > items.length };
   }
 
   /** Outcomes after a number, as far as they are kept, oldest first, at most `limit`. */

@@ -78,5 +78,8 @@ export {
   lostItem,
   isTicket,
   parseTicket,
+  type TicketParts,
   Tickets,
 } from "./ticket.ts";
+export { invalidTicket } from "./refusal.ts";
+export { compareTickets } from "./ticket-origins.ts";

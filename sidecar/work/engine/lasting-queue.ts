@@ -26,8 +26,6 @@ const providersMs = 1_000;
 const silentMs = 6_000;
 /** Who has only outcomes does not wait for long until another pod takes them, ms. */
 const outcomesMs = 3_000;
-/** A pod whose disk stays is expected back for so long, ms. */
-const diskAwayMs = 600_000;
 
 /** See the head of the file. */
 export class LastingQueue {
@@ -37,8 +35,6 @@ export class LastingQueue {
   readonly #disk: DiskChanges;
   readonly #place: SecondPlace;
   readonly #others: OtherQueues;
-  /** Until when each pod is expected back that has left, the latest last. */
-  #awayUntilMs: number[] = [];
   #isStopping = false;
   /** Since when the program is over. */
   #overAtMs = Infinity;
@@ -107,12 +103,12 @@ export class LastingQueue {
   }
 
   /** Whether an item that no queue has now may still turn up. Nobody may call it lost then. */
-  expectsItems(nowMs: number): boolean {
-    const isDiskAway = this.#isKeptHere && this.#awayUntilMs.some((it) => nowMs < it);
-    return isDiskAway || this.isGiven || this.#others.hasOrphans;
+  get expectsItems(): boolean {
+    return this.isGiven || this.#others.hasOrphans;
   }
 
-  get #isKeptHere(): boolean {
+  /** Whether the queue is on a disk that outlives the pod. */
+  get isOnLastingDisk(): boolean {
     return this.#isStateKept && this.queue.isOnDisk;
   }
 
@@ -123,7 +119,7 @@ export class LastingQueue {
 
   /** Unfinished items that no other pod has confirmed, and that the next start will not find. */
   get unsavedItems(): number {
-    return this.#isHandedOver || this.#isKeptHere ? 0 : this.queue.openItems;
+    return this.#isHandedOver || this.isOnLastingDisk ? 0 : this.queue.openItems;
   }
 
   /** The sidecars whose queues were taken over, the latest last. */
@@ -176,7 +172,7 @@ export class LastingQueue {
         this.#disk.ended(input.write, input.isGood, nowMs);
         return;
       case "pods":
-        this.#countAway(this.#place.usePods(input.pods), nowMs);
+        this.#place.usePods(input.pods);
         this.#others.usePods(input.pods, nowMs);
         this.#taken?.claim.keepPods(input.pods.map(({ nodeId }) => nodeId));
         return;
@@ -214,13 +210,6 @@ export class LastingQueue {
         if (this.#isStill) this.#refuse(input);
         else this.#takeOwn(input, nowMs);
     }
-  }
-
-  /** A pod that comes back with its disk may have another id, so they are only counted. */
-  #countAway(fewer: number, nowMs: number): void {
-    const away = this.#awayUntilMs.filter((it) => nowMs < it).slice(Math.max(0, -fewer));
-    const more = Array.from({ length: Math.max(0, fewer) }, () => nowMs + diskAwayMs);
-    this.#awayUntilMs = [...away, ...more];
   }
 
   #takeOwn(input: DemandInput, nowMs: number): void {

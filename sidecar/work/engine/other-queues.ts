@@ -271,6 +271,8 @@ export class OtherQueues {
     }
     const items = this.#kept.take(owner, give);
     if (items === undefined) return refused;
+    // A planned hand-over is complete: the pod has issued no ticket that it does not account for.
+    this.#queue.origins.add({ ...owner, sequence: Infinity });
     // Other starts of the pod do not ask again.
     for (const it of this.#taken.values()) if (it.owner.nodeId === owner.nodeId) it.leases = [];
     this.#take({ owner, copy: give.copy, items, calls: [call], here: 0, leases: [] });

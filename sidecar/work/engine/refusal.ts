@@ -29,6 +29,12 @@ export interface WorkRefusal {
   readonly retryAfterMs?: number;
 }
 
+/** The refusal for a string that no sidecar can have issued as a ticket. */
+export const invalidTicket: WorkRefusal = {
+  code: "UNKNOWN_TICKET",
+  detail: "This is not a valid ticket. Use the ticket from the answer when the item was added.",
+};
+
 /** Expected outcomes are returned, not thrown. */
 export type WorkResult<T> =
   | { readonly ok: true; readonly value: T }

@@ -118,16 +118,14 @@ export class SecondPlace {
     return this.#copy?.keptTurn ?? Infinity;
   }
 
-  /** Other pods that have a queue of the Demand. @returns how many fewer than before. */
-  usePods(pods: readonly OtherPod[]): number {
+  /** Other pods that have a queue of the Demand. */
+  usePods(pods: readonly OtherPod[]): void {
     const nodeIds = new Set(pods.map(({ nodeId }) => nodeId));
-    const fewer = this.#pods.length - pods.length;
-    if (fewer < 0) this.#offerAtMs = 0;
+    if (pods.length > this.#pods.length) this.#offerAtMs = 0;
     this.#pods = pods;
     for (const nodeId of this.#endingPods)
       if (!nodeIds.has(nodeId)) this.#endingPods.delete(nodeId);
     this.#over = this.#over.filter(({ nodeId }) => nodeIds.has(nodeId));
-    return fewer;
   }
 
   /** This pod is ending: it cannot wait for its next turn to ask. */

@@ -94,8 +94,8 @@ export interface DemandSnapshot {
 /** A page of items. */
 export interface ItemPage {
   readonly items: readonly ItemSnapshot[];
-  /** Pass as `after` for the next page; undefined at the end. */
-  readonly next: number | undefined;
+  /** Whether more items follow the last one. */
+  readonly more: boolean;
 }
 
 /** An outcome of the queue's log. */

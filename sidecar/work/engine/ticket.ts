@@ -5,7 +5,7 @@
 import { LeaseTokenSchema, TicketSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import { readMessage } from "../../../runtime/pure/read-message.ts";
-import { refused, type WorkRefusal, type WorkResult } from "./refusal.ts";
+import { invalidTicket, refused, type WorkRefusal, type WorkResult } from "./refusal.ts";
 import { SipHash } from "./sip-hash.ts";
 import {
   base64Url,
@@ -16,11 +16,12 @@ import {
   pushWord,
 } from "./token-bytes.ts";
 
-/** Longest text that is looked at: a node id has at most 63 bytes. */
+/** Longest text that is looked at: a node id and a Demand's name have at most 63 bytes each. */
 const maxTextLength = 256;
 
 /** An item's name. */
 export interface TicketParts {
+  readonly demand: string;
   readonly nodeId: NodeId;
   readonly incarnation: Incarnation;
   readonly sequence: number;
@@ -37,12 +38,13 @@ export interface LeaseTokenParts {
 export const lostItem: WorkRefusal = {
   code: "QUEUE_LOST",
   detail:
-    "The item was lost, because its queue was only in the memory of a pod that is gone. Add " +
-    "the item again.",
+    "The item's queue has ended with its pod, and no other pod or disk has the item or its " +
+    "outcome. Add the item again.",
 };
 
 /**
- * The numbers and tickets of the items of one node's start, over all its demands.
+ * The numbers and tickets of the items of one node's start. Its Demands share the numbers, and a
+ * ticket names its Demand, so that every pod can tell whether it is the right one to ask.
  *
  * Programs give tickets to those who wait for a result, so nobody may guess the ticket of another:
  * each has a mark, made from its number and a secret key. Nothing is kept for it. Only this start
@@ -52,19 +54,25 @@ export const lostItem: WorkRefusal = {
  */
 export class Tickets {
   readonly #self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
+  readonly #key: Uint8Array;
+  readonly #demand: string;
   readonly #mark: SipHash;
   readonly #head: string;
   readonly #tail: readonly number[];
-  #last = 0;
+  #counter = { last: 0 };
 
   /** @param key 16 random bytes that only this start knows. */
   constructor(
     self: { readonly nodeId: NodeId; readonly incarnation: Incarnation },
     key: Uint8Array,
+    demand = "",
   ) {
     this.#self = self;
+    this.#key = key;
+    this.#demand = demand;
     this.#mark = new SipHash(key);
     const bytes: number[] = [];
+    if (demand !== "") bytes.push(0x2a, demand.length, ...utf8(demand));
     const id = utf8(self.nodeId);
     if (id.length > 0) bytes.push(0x0a, id.length, ...id);
     if (self.incarnation > 0) {
@@ -77,10 +85,23 @@ export class Tickets {
     this.#tail = bytes.slice(whole);
   }
 
+  /** The tickets of one Demand of this node. */
+  of(demand: string): Tickets {
+    const tickets = new Tickets(this.#self, this.#key, demand);
+    tickets.#counter = this.#counter;
+    return tickets;
+  }
+
   /** @returns the sequence of the next item, from 1. */
   next(): number {
-    this.#last += 1;
-    return this.#last;
+    this.#counter.last += 1;
+    return this.#counter.last;
+  }
+
+  /** What `parseTicket` would read from the ticket of an item. */
+  partsOf(sequence: number): TicketParts {
+    const { nodeId, incarnation } = this.#self;
+    return { demand: this.#demand, nodeId, incarnation, sequence };
   }
 
   /** The ticket of an item. */
@@ -102,13 +123,7 @@ export class Tickets {
    */
   resolve(text: string): WorkResult<number> {
     const parts = parseTicket(text);
-    if (parts === undefined) {
-      return refused({
-        code: "UNKNOWN_TICKET",
-        detail:
-          "This is not a valid ticket. Use the ticket from the answer when the item was added.",
-      });
-    }
+    if (parts === undefined) return refused(invalidTicket);
     const { nodeId, incarnation, sequence } = parts;
     if (nodeId !== this.#self.nodeId || incarnation < this.#self.incarnation) {
       return refused(lostItem);
@@ -174,11 +189,17 @@ export function isTicket(text: string): boolean {
 }
 
 function isAsWritten(bytes: Uint8Array): boolean {
-  if (endOfNumber(bytes, 0, 0x0a) !== 2) return false;
-  const idEnd = 2 + (bytes[1] ?? 0);
-  for (let at = 2; at < idEnd; at++) if ((bytes[at] ?? 0) >= 0x80) return false;
+  const idEnd = endOfAscii(bytes, endOfAscii(bytes, 0, 0x2a), 0x0a);
   const markAt = endOfNumber(bytes, endOfNumber(bytes, idEnd, 0x10), 0x18);
   return bytes[markAt] === 0x21 && bytes.length === markAt + 9;
+}
+
+/** @returns NaN unless a short ASCII string with this tag begins at `from`. */
+function endOfAscii(bytes: Uint8Array, from: number, tag: number): number {
+  if (endOfNumber(bytes, from, tag) !== from + 2) return NaN;
+  const end = from + 2 + (bytes[from + 1] ?? 0);
+  for (let at = from + 2; at < end; at++) if ((bytes[at] ?? 0) >= 0x80) return NaN;
+  return end;
 }
 
 /** @returns what the text names, or undefined when it is no lease token. */
@@ -223,6 +244,7 @@ export function leaseRefusal(text: string): WorkRefusal {
 }
 
 function ticketParts(ticket: {
+  readonly demand: string;
   readonly nodeId: string;
   readonly incarnation: bigint;
   readonly sequence: bigint;
@@ -231,7 +253,7 @@ function ticketParts(ticket: {
   const incarnation = Number(ticket.incarnation);
   if (!Number.isSafeInteger(sequence) || sequence < 1 || ticket.nodeId === "") return undefined;
   if (!Number.isSafeInteger(incarnation)) return undefined;
-  return { nodeId: ticket.nodeId, incarnation, sequence };
+  return { demand: ticket.demand, nodeId: ticket.nodeId, incarnation, sequence };
 }
 
 /** Takes as long wherever the texts differ: a mark cannot be found letter by letter. */
@@ -247,7 +269,7 @@ function tokenBytes(text: string): Uint8Array | undefined {
   return text.length === 0 || text.length > maxTextLength ? undefined : fromBase64Url(text);
 }
 
-/** Node ids are ASCII (`[-A-Za-z0-9.]{1,63}`), checked where they enter. */
+/** Node ids and names of Demands have at most 63 ASCII characters, checked where they enter. */
 function utf8(ascii: string): number[] {
   return Array.from(ascii, (letter) => letter.charCodeAt(0) & 0x7f);
 }

@@ -1,12 +1,13 @@
 /** Redrives or discards the dead items of a demand, many in one call. */
 import type { FastifyInstance } from "fastify";
 import { durationOf } from "../../http/duration-field.ts";
-import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
+import { jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
-import { ticketSchema } from "./item-schemas.ts";
+import type { QueueScope } from "../work-service.ts";
+import { ticketSchema, unavailablePodsSchema } from "./item-schemas.ts";
 
 interface DeadItemsRoute {
   Params: { demand: string };
@@ -47,16 +48,21 @@ const bodySchema = closedObject({
 
 const count = { type: "integer", minimum: 0 } as const;
 
+const uncounted =
+  "If the response has `unavailablePods`, the items of these pods are in neither number: " +
+  "repeat the call later.";
+
 interface DeadItemsSpec {
   readonly action: "redrive" | "discard";
   /** Names the count in the answer. */
   readonly done: "redriven" | "discarded";
+  readonly scope: QueueScope;
   readonly summary: string;
   readonly description: string;
 }
 
 function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadItemsSpec): void {
-  const { action, done, summary, description } = spec;
+  const { action, done, scope, summary, description } = spec;
   app.route<DeadItemsRoute>({
     method: "POST",
     url: `/v1/demands/:demand/${action}`,
@@ -70,14 +76,14 @@ function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadIt
       // What is discarded cannot be had back: a call that says nothing discards nothing.
       body: action === "discard" ? { ...bodySchema, minProperties: 1 } : bodySchema,
       response: {
-        200: jsonAnswer(
-          `How many items were ${done}, and how many matching ones are left.`,
-          answerObject({ [done]: count, left: count }),
-        ),
+        200: jsonAnswer(`How many items were ${done}, and how many matching ones are left.`, {
+          type: "object",
+          required: [done, "left"],
+          properties: { [done]: count, left: count, unavailablePods: unavailablePodsSchema },
+        }),
         ...problemAnswers(
           "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
-          "QUEUE_LOST",
           ...(action === "redrive" ? (["DRAINING"] as const) : []),
         ),
       },
@@ -86,26 +92,34 @@ function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadIt
       const { tickets, code, olderThan, limit } = request.body;
       const olderThanMs = durationOf(olderThan, "olderThan");
       if (!olderThanMs.ok) return sendProblem(reply, olderThanMs.refusal);
-      const result = await context.node.work.deadItems(request.params.demand, action, {
+      const query = {
         limit: limit ?? tickets?.length ?? apiLimits.defaultPageItems,
         tickets,
         code,
         olderThanMs: olderThanMs.value,
-      });
+      };
+      const result = await context.node.work.deadItems(request.params.demand, action, query, scope);
       if (!result.ok) return sendProblem(reply, result.refusal);
-      return reply.send({ [done]: result.value.done, left: result.value.left });
+      const { done: changed, ...rest } = result.value;
+      return reply.send({ [done]: changed, ...rest });
     },
   });
 }
 
 /** Tries dead items again, a portion at a time. */
-export function redriveItemsRoute(app: FastifyInstance, context: WorkContext): void {
+export function redriveItemsRoute(
+  app: FastifyInstance,
+  context: WorkContext,
+  scope: QueueScope,
+): void {
   deadItemsRoute(app, context, {
     action: "redrive",
     done: "redriven",
-    summary: "Tries dead items again, the oldest first.",
+    scope,
+    summary: "Tries dead items again, in all pods of the Demand. In each pod the oldest go first.",
     description:
-      "The call stops at `limit`, or when the queue is full. Repeat it while `left` is above 0.",
+      "The call stops at `limit`, or when the queues are full. Repeat it while `left` is above 0. " +
+      uncounted,
   });
 }
 
@@ -114,9 +128,11 @@ export function discardItemsRoute(app: FastifyInstance, context: WorkContext): v
   deadItemsRoute(app, context, {
     action: "discard",
     done: "discarded",
-    summary: "Deletes dead items, the oldest first.",
+    scope: "demand",
+    summary: "Deletes dead items, in all pods of the Demand. In each pod the oldest go first.",
     description:
       "Their requests and outcomes are deleted too. Their tickets then answer " +
-      "`OUTCOME_DROPPED`. Send at least one field, so that nothing is deleted by mistake.",
+      "`OUTCOME_DROPPED`. Send at least one field, so that nothing is deleted by mistake. " +
+      uncounted,
   });
 }

@@ -2,15 +2,16 @@
 import type { FastifyInstance } from "fastify";
 import type { StreamingContext, WorkContext } from "./work-context.ts";
 import { type EventStream, type ServerEvent, tooManyStreams } from "../../http/event-stream.ts";
+import { resultOf } from "../item-pages.ts";
 import { itemJsonText } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { pageOf, type PageQuery } from "../../http/page.ts";
-import type { ItemState, ItemsPage, ItemView, OutcomeEvent } from "../work-service.ts";
+import type { ItemState, ItemsPage, OutcomeEvent } from "../work-service.ts";
 import { jsonMediaType } from "../../http/media-type.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
-import { itemSchema, itemStateSchema } from "./item-schemas.ts";
+import { itemSchema, itemStateSchema, unavailablePodsSchema } from "./item-schemas.ts";
 
 const tag = { tags: ["Work, producer side"] } as const;
 const number = { type: "number" } as const;
@@ -150,29 +151,36 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       ...tag,
       operationId: "listItems",
       summary:
-        "Lists the items of a Demand, the oldest first. With `state`, only those in this state.",
+        "Lists the items of a Demand, from all of its pods. With `state`, only those in this state.",
       description:
-        "Ended items are listed while their outcome is kept. A page may have fewer than `limit` if results are large.",
+        "Items that were added at the same pod are listed together, the oldest first. Any pod of " +
+        "the Demand accepts the cursor. Ended items are listed while their outcome is kept. A " +
+        "page may have fewer than `limit` if results are large. If a page has `unavailablePods`, " +
+        "the items of these pods are missing from it.",
       params: demandParams,
       querystring: closedObject({ ...pageQuerySchema.properties, state: itemStateSchema }),
       response: {
         200: jsonAnswer("One page of the list.", {
           type: "object",
           required: ["items"],
-          properties: { items: { type: "array", items: itemSchema }, next: text },
+          properties: {
+            items: { type: "array", items: itemSchema },
+            next: text,
+            unavailablePods: unavailablePodsSchema,
+          },
         }),
         ...problemAnswers("UNKNOWN_DEMAND"),
       },
     },
     handler: async (request, reply) => {
       const { limit = apiLimits.defaultPageItems, cursor, state } = request.query;
-      const found = context.node.work.items(request.params.demand, {
+      const found = await context.node.work.items(request.params.demand, {
         limit,
         state,
         after: cursor,
       });
       if (!found.ok) return sendProblem(reply, found.refusal);
-      const body = pageText(withinBytes(found.value), context);
+      const body = pageText(found.value, context);
       return reply.type(`${jsonMediaType}; charset=utf-8`).send(body);
     },
   });
@@ -182,7 +190,7 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
  * Each item becomes text at once: decoded, a result of 4 KiB can take megabytes. The page ends
  * early if the text becomes too long.
  */
-function pageText({ items, more }: ItemsPage, context: WorkContext): Buffer {
+function pageText({ items, more, unavailablePods }: ItemsPage, context: WorkContext): Buffer {
   const texts: Buffer[] = [];
   let bytes = 0;
   for (const item of items) {
@@ -192,34 +200,13 @@ function pageText({ items, more }: ItemsPage, context: WorkContext): Buffer {
     bytes += text.length;
   }
   const next = more || texts.length < items.length ? items[texts.length - 1]?.ticket : undefined;
+  const rest = JSON.stringify({ next, unavailablePods });
   const comma = Buffer.from(",");
   return Buffer.concat([
     Buffer.from('{"items":['),
     ...texts.flatMap((text, index) => (index === 0 ? [text] : [comma, text])),
-    Buffer.from(next === undefined ? "]}" : `],"next":${JSON.stringify(next)}}`),
+    Buffer.from(rest === "{}" ? "]}" : `],${rest.slice(1)}`),
   ]);
-}
-
-/** Cuts a page where its results become too large for one answer; one item is always told. */
-function withinBytes(page: ItemsPage): ItemsPage {
-  let bytes = 0;
-  const end = page.items.findIndex((item, index) => {
-    bytes += resultOf(item).length;
-    return index > 0 && bytes > apiLimits.pageResultBytes;
-  });
-  return end === -1 ? page : { items: page.items.slice(0, end), more: true };
-}
-
-/** The part of an item that may be large. */
-function resultOf({ outcome }: ItemView): Uint8Array | string {
-  switch (outcome?.kind) {
-    case "result":
-      return outcome.result;
-    case "error":
-      return outcome.error.message + outcome.error.details;
-    default:
-      return "";
-  }
 }
 
 interface OutcomesRoute {

@@ -150,6 +150,7 @@ function lookRoute(app: FastifyInstance, context: WorkContext): void {
       response: {
         200: itemAnswer,
         ...problemAnswers(
+          "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
           "QUEUE_LOST",
           "OUTCOME_DROPPED",
@@ -186,7 +187,13 @@ export function explainRoute(app: FastifyInstance, context: WorkContext): void {
       params: ticketParams,
       response: {
         200: jsonAnswer("The state and the reasons.", explanationSchema),
-        ...problemAnswers("UNKNOWN_TICKET", "QUEUE_LOST", "OUTCOME_DROPPED", "QUEUE_AWAY"),
+        ...problemAnswers(
+          "UNKNOWN_DEMAND",
+          "UNKNOWN_TICKET",
+          "QUEUE_LOST",
+          "OUTCOME_DROPPED",
+          "QUEUE_AWAY",
+        ),
       },
     },
     handler: async (request, reply) => {
@@ -209,6 +216,7 @@ function cancelRoute(app: FastifyInstance, context: WorkContext): void {
       response: {
         200: itemAnswer,
         ...problemAnswers(
+          "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
           "ALREADY_ENDED",
           "QUEUE_LOST",

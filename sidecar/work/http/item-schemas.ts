@@ -140,3 +140,12 @@ export const explanationSchema = {
     },
   },
 } as const;
+
+/** Part of a response that covers all pods of a Demand. */
+export const unavailablePodsSchema = {
+  type: "array",
+  items: { type: "string" },
+  description:
+    "Pods that did not respond, so their items are not covered. In a cluster each is named by " +
+    "its `metadata.uid`. Absent if all pods responded.",
+} as const;

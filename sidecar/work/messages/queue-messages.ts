@@ -111,6 +111,7 @@ export function answerOfBytes(bytes: Uint8Array): FromQueue | undefined {
   const { kind } = message ?? {};
   const isSane =
     (kind?.case !== "item" || isSaneItem(kind.value)) &&
+    (kind?.case !== "page" || kind.value.items.every(isSaneItem)) &&
     (kind?.case !== "offered" || isTime(kind.value.runningMs)) &&
     (kind?.case !== "taken" || kind.value.leases.every(({ toSequence }) => isSafe(toSequence)));
   return isSane ? message : undefined;

@@ -1,32 +1,40 @@
 /**
- * Items by their tickets, wherever they are: this pod's queues, or those that other pods have of
- * the same Demands. An item may be with another pod than the one that gave its ticket.
+ * Items by their tickets, wherever they are. A ticket names its Demand and the pod that issued it,
+ * but the item may have moved since: with a hand-over, a failover or a disk.
+ *
+ * A pod looks in its own queue first, then asks the issuer, then all other pods of the Demand. The
+ * result is the first of these that applies:
+ *
+ * 1. `UNKNOWN_DEMAND`: this pod does not have the Demand, so it cannot ask anybody.
+ * 2. A pod has the item, and its response is passed on.
+ * 3. `OUTCOME_DROPPED`: a pod has, or continues, the queue in which the item ended.
+ * 4. `QUEUE_AWAY`: a pod did not respond, a queue is moving, or a place that may have the item
+ *    cannot be asked (queue-directory.ts). Every pod that is asked adds its own doubts.
+ * 5. `QUEUE_LOST`: every place is accounted for, and none knows the item.
+ *
+ * A call that waits for an outcome repeats the search until its time is over, also after
+ * `QUEUE_AWAY`. A queue wakes its waiters when it is handed over, so they follow the item at once.
  */
 import { type Item, ItemVerb } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Timers, WallClock } from "../../../runtime/index.ts";
 import type { Refusal, Result } from "../../http/refusal.ts";
 import type { Demands } from "../demands.ts";
-import { parseTicket } from "../engine/index.ts";
+import { droppedOutcome, parseTicket, type TicketParts } from "../engine/index.ts";
 import { itemViewOfMessage } from "../messages/item-messages.ts";
 import { explanationOf, refusalOf } from "../messages/queue-messages.ts";
 import type { ExplanationView, ItemView, ProducerService } from "../work-service.ts";
-import { away, longestWaitMs } from "./queue-answers.ts";
+import { longestWaitMs } from "./queue-answers.ts";
+import { awayAt, doubtOf, inTransit } from "./queue-away.ts";
 import type { Answered, QueueCalls } from "./queue-calls.ts";
-
-/** A queue of another pod. */
-export interface OtherQueue {
-  readonly demand: string;
-  readonly nodeId: NodeId;
-}
+import type { OtherQueue, QueueDirectory } from "./queue-directory.ts";
 
 /** What it works with. */
 export interface ItemsByTicketComponents {
   readonly clock: Clock;
   readonly wallClock: WallClock;
   readonly timers: Timers;
-  /** Queues that other pods have of this pod's Demands, as far as they are known. */
-  readonly queues: () => readonly OtherQueue[];
+  readonly directory: Pick<QueueDirectory, "queuesOf" | "checkIssuer">;
   readonly callsTo: (queue: OtherQueue) => QueueCalls;
 }
 
@@ -36,6 +44,14 @@ interface Wish<T> {
   readonly waitMs?: number;
   /** @returns undefined: the answer is none. */
   readonly read: (answer: Answered, queue: OtherQueue) => T | undefined;
+}
+
+/** What the pods that do not have an item have responded. */
+interface Misses {
+  /** Pods that responded. */
+  readonly responded: Set<NodeId>;
+  /** `OUTCOME_DROPPED` and `QUEUE_AWAY`. */
+  readonly refusals: Refusal[];
 }
 
 type ByTicket = Pick<ProducerService, "item" | "explain" | "waitForItem" | "cancel" | "redrive">;
@@ -104,14 +120,14 @@ export class ItemsByTicket implements ByTicket {
   ): Promise<Result<ItemView>> {
     const { clock } = this.#components;
     const untilMs = clock.nowMs() + waitMs;
+    const leftMs = (): number => Math.max(0, untilMs - clock.nowMs());
     for (;;) {
       const beganMs = clock.nowMs();
-      const leftMs = Math.max(0, untilMs - beganMs);
-      const own = await this.#own.waitForItem(ticket, leftMs, signal);
-      const found = await this.#waitElsewhere(ticket, own, Math.min(leftMs, longestWaitMs));
-      const isOver = clock.nowMs() >= untilMs || signal?.aborted === true;
+      const own = await this.#own.waitForItem(ticket, leftMs(), signal);
+      const found = await this.#waitElsewhere(ticket, own, Math.min(leftMs(), longestWaitMs));
+      const isOver = leftMs() === 0 || signal?.aborted === true || this.#own.isClosed;
       if (isOver || (found.ok && found.value.outcome !== undefined)) return found;
-      if (!found.ok && found.refusal !== away) return found;
+      if (!found.ok && found.refusal.code !== "QUEUE_AWAY") return found;
       // Another pod may answer at once, whatever wait it was asked for.
       if (clock.nowMs() < beganMs + lookAgainMs) await this.#pause(lookAgainMs);
     }
@@ -149,20 +165,17 @@ export class ItemsByTicket implements ByTicket {
     return isLost(own) ? ((await this.#search(ticket, wish)) ?? own) : own;
   }
 
-  /** First who gave the ticket, then all others. @returns undefined: nobody has it. */
+  /** First the issuer of the ticket, then all others. @returns undefined: the item is lost. */
   async #search<T>(ticket: string, wish: Wish<T>): Promise<Result<T> | undefined> {
-    const { clock, queues } = this.#components;
-    const giver = parseTicket(ticket)?.nodeId;
-    const all = queues();
-    let isAway = clock.nowMs() < this.#startedMs + hearsOfOthersMs;
-    const ask = async (queue: OtherQueue) => {
-      const answer = await this.#ask(queue, ticket, wish);
-      isAway ||= answer === "away";
-      return answer === "away" ? undefined : answer;
-    };
-    const givers = all.filter(({ nodeId }) => nodeId === giver);
-    const others = all.filter(({ nodeId }) => nodeId !== giver);
-    for (const [name = "", some] of [[giver, givers] as const, ["", others] as const]) {
+    const parts = parseTicket(ticket);
+    if (parts === undefined) return undefined;
+    const { demand, nodeId: issuer } = parts;
+    const { present } = this.#components.directory.queuesOf(demand);
+    const misses: Misses = { responded: new Set(), refusals: [] };
+    const ask = (nodeId: NodeId) => this.#ask({ demand, nodeId }, ticket, wish, misses);
+    const issuers = present.filter((nodeId) => nodeId === issuer);
+    const others = present.filter((nodeId) => nodeId !== issuer);
+    for (const [name, some] of [[issuer, issuers] as const, ["", others] as const]) {
       if (some.length === 0) continue;
       const search = () => firstOf(some.map(ask));
       // Waits have a bound of their own.
@@ -172,10 +185,26 @@ export class ItemsByTicket implements ByTicket {
       const found = isWait ? await search() : await this.#counted(name, search);
       if (found !== undefined) return found;
     }
-    // It may have come here meanwhile, or be about to.
-    isAway ||= this.#own.demandOf(ticket) !== undefined;
-    isAway ||= [...this.#own.hosts.values()].some(({ expectsItems }) => expectsItems);
-    return isAway ? { ok: false, refusal: away } : undefined;
+    // It may have come here meanwhile.
+    const refusal = isLost(this.#own.item(ticket)) ? this.#whyNotLost(parts, misses) : inTransit;
+    return refusal && { ok: false, refusal };
+  }
+
+  /** No pod has responded with the item. @returns undefined: it is certainly lost. */
+  #whyNotLost(ticket: TicketParts, { responded, refusals }: Misses): Refusal | undefined {
+    const { clock, directory } = this.#components;
+    const host = this.#own.hosts.get(ticket.demand);
+    if (host === undefined) return inTransit;
+    if (host.hasDropped(ticket) || refusals.some(({ code }) => code === "OUTCOME_DROPPED")) {
+      return droppedOutcome();
+    }
+    // Read again: pods may have come and gone during the search.
+    const queues = directory.queuesOf(ticket.demand);
+    if (directory.checkIssuer(ticket.nodeId, queues) === "missing") return awayAt([ticket.nodeId]);
+    const silent = queues.present.filter((nodeId) => !responded.has(nodeId));
+    const isNew = !queues.hasRoster && clock.nowMs() < this.#startedMs + hearsOfOthersMs;
+    const missing = [...queues.missing, ...silent];
+    return doubtOf(host, { ...queues, missing }) ?? refusals[0] ?? (isNew ? inTransit : undefined);
   }
 
   async #counted<T>(name: NodeId, search: () => Promise<T>): Promise<T> {
@@ -192,25 +221,31 @@ export class ItemsByTicket implements ByTicket {
     }
   }
 
-  /** @returns undefined: the item is not there. */
+  /** @returns undefined: the pod has not responded with the item, and `misses` says how. */
   async #ask<T>(
     queue: OtherQueue,
     ticket: string,
     { verb, waitMs = 0, read }: Wish<T>,
-  ): Promise<Result<T> | undefined | "away"> {
+    misses: Misses,
+  ): Promise<Result<T> | undefined> {
     // What is left of a wait is seldom a whole number, and the message takes no other.
     const value = { ticket, verb, waitMs: Math.ceil(waitMs) };
     const calls = this.#components.callsTo(queue);
     // One call finds out when it is back: each that waited for it would keep others waiting.
-    if (calls.isSilent) return "away";
+    if (calls.isSilent) return undefined;
     const answer = await calls.ask({ case: "item", value }, waitMs);
-    if (answer?.case === "refused") {
-      const refusal = refusalOf(answer.value);
-      if (refusal?.code === away.code) return "away";
-      return refusal && { ok: false, refusal };
+    if (answer?.case !== "refused") {
+      const found = read(answer, queue);
+      return found === undefined ? undefined : { ok: true, value: found };
     }
-    const told = read(answer, queue);
-    return told === undefined ? "away" : { ok: true, value: told };
+    const refusal = refusalOf(answer.value);
+    // The Demand has just been taken from that pod, which may still retain its items.
+    if (refusal?.code === "UNKNOWN_DEMAND") return undefined;
+    const isMiss = refusal?.code === "QUEUE_AWAY" || refusal?.code === "OUTCOME_DROPPED";
+    if (refusal !== undefined && !isMiss) return { ok: false, refusal };
+    misses.responded.add(queue.nodeId);
+    if (refusal !== undefined) misses.refusals.push(refusal);
+    return undefined;
   }
 
   #pause(delayMs: number): Promise<void> {

@@ -1,14 +1,16 @@
 /** Answers other pods of a Demand: about items of this pod's queue, and copies of theirs. */
 import {
+  type DeadItemsCall,
   type ItemCall,
   ItemVerb,
+  type ListCall,
   type ToQueue,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../../runtime/index.ts";
-import type { Result } from "../../http/refusal.ts";
+import type { Refusal, Result } from "../../http/refusal.ts";
 import type { LinkId, LinkOwner, Links } from "../../peers/links.ts";
 import type { Demands } from "../demands.ts";
-import type { WorkPeer } from "../engine/index.ts";
+import { droppedOutcome, itemStates, parseTicket, type WorkPeer } from "../engine/index.ts";
 import { itemMessageOf } from "../messages/item-messages.ts";
 import {
   bytesOfAnswer,
@@ -17,6 +19,8 @@ import {
   type QueueAnswer,
 } from "../messages/queue-messages.ts";
 import type { ItemView } from "../work-service.ts";
+import { doubtOf, inTransit } from "./queue-away.ts";
+import type { QueueDirectory } from "./queue-directory.ts";
 
 /** Longest wait of one call, ms: who waits for longer asks again. */
 export const longestWaitMs = 10_000;
@@ -26,14 +30,8 @@ export interface QueueAnswersComponents {
   readonly links: Pick<Links, "refuse" | "sendLazily">;
   readonly wallClock: WallClock;
   readonly logger: Logger;
+  readonly directory: Pick<QueueDirectory, "queuesOf">;
 }
-
-/** For an item that nobody has found, and that is not known to be lost. */
-export const away = {
-  code: "QUEUE_AWAY",
-  detail: "The pod with this item does not answer, or another pod is taking over. Try again.",
-  retryAfterMs: 1_000,
-} as const;
 
 const notHere: QueueAnswer = { case: "refused", value: {} };
 
@@ -98,16 +96,43 @@ export class QueueAnswers implements LinkOwner {
   async #answer(kind: ToQueue["kind"]): Promise<QueueAnswer> {
     // Whoever sent a kind of a later version knows that this one may be older.
     if (kind.case === undefined) return notHere;
-    if (kind.case !== "item") {
-      const host = this.#demands.hosts.get(this.#demand);
-      return (await host?.podAsked(this.#pod, kind)) ?? notHere;
-    }
+    if (kind.case === "item") return this.#item(kind.value);
+    if (kind.case === "list") return this.#list(kind.value);
+    if (kind.case === "deadItems") return this.#deadItems(kind.value);
+    const host = this.#demands.hosts.get(this.#demand);
+    return (await host?.podAsked(this.#pod, kind)) ?? notHere;
+  }
+
+  /** "Not here" is a vote for `QUEUE_LOST`, so this pod says it only if it has no doubt itself. */
+  async #item(call: ItemCall): Promise<QueueAnswer> {
+    const ticket = parseTicket(call.ticket);
     // A pod of one Demand has no business with the items of others.
-    const of = this.#demands.demandOf(kind.value.ticket);
-    if (of !== undefined && of !== this.#demand) return notHere;
-    const answer = await this.#carryOut(kind.value);
-    const mayCome = answer === notHere && this.#demands.hosts.get(this.#demand)?.expectsItems;
-    return mayCome === true ? { case: "refused", value: away } : answer;
+    if (ticket?.demand !== this.#demand) return notHere;
+    const answer = await this.#carryOut(call);
+    const host = this.#demands.hosts.get(this.#demand);
+    if (answer !== notHere || host === undefined) return answer;
+    if (host.hasDropped(ticket)) return refusedAs(droppedOutcome());
+    const doubt = doubtOf(host, this.#components.directory.queuesOf(this.#demand));
+    return doubt === undefined ? notHere : refusedAs(doubt);
+  }
+
+  #list({ limit, after, state: name }: ListCall): QueueAnswer {
+    if (this.#demands.hosts.get(this.#demand)?.isGiven === true) return refusedAs(inTransit);
+    const state = itemStates.find((known) => known === name);
+    if (state !== name) return { case: "page", value: {} };
+    const page = this.#demands.items(this.#demand, { limit, after, state });
+    if (!page.ok) return refusedAs(page.refusal);
+    const nowEpochMs = this.#components.wallClock.nowEpochMs();
+    const items = page.value.items.map((item) => itemMessageOf(item, nowEpochMs));
+    return { case: "page", value: { items, more: page.value.more } };
+  }
+
+  async #deadItems(call: DeadItemsCall): Promise<QueueAnswer> {
+    const { discard, limit, tickets, code, olderThanMs } = call;
+    const query = { limit, code, olderThanMs, tickets: tickets.length > 0 ? tickets : undefined };
+    const action = discard ? "discard" : "redrive";
+    const result = await this.#demands.deadItems(this.#demand, action, query);
+    return result.ok ? { case: "deadItemsDone", value: result.value } : refusedAs(result.refusal);
   }
 
   async #carryOut({ ticket, verb, waitMs }: ItemCall): Promise<QueueAnswer> {
@@ -123,7 +148,7 @@ export class QueueAnswers implements LinkOwner {
         return this.#shown(await demands.redrive(ticket));
       case ItemVerb.EXPLAIN: {
         const explained = demands.explain(ticket);
-        return explained.ok ? explainedOf(explained.value) : refusedAs(explained);
+        return explained.ok ? explainedOf(explained.value) : refusedAs(explained.refusal);
       }
       default:
         return notHere;
@@ -131,21 +156,22 @@ export class QueueAnswers implements LinkOwner {
   }
 
   #shown(found: Result<ItemView>): QueueAnswer {
-    if (!found.ok) return refusedAs(found);
+    if (!found.ok) return refusedAs(found.refusal);
     const nowEpochMs = this.#components.wallClock.nowEpochMs();
     return { case: "item", value: itemMessageOf(found.value, nowEpochMs) };
   }
 }
 
 function payloadBytesOf(answer: QueueAnswer): number {
-  if (answer.case !== "item") return 0;
-  const { request, outcome } = answer.value;
-  const kind = outcome?.kind;
-  return (request?.length ?? 0) + (kind?.case === "result" ? kind.value.length : 0);
+  const listed = answer.case === "page" ? (answer.value.items ?? []) : [];
+  const items = answer.case === "item" ? [answer.value] : listed;
+  return items.reduce((sum, { request, outcome }) => {
+    const kind = outcome?.kind;
+    return sum + (request?.length ?? 0) + (kind?.case === "result" ? kind.value.length : 0);
+  }, 0);
 }
 
-function refusedAs({ refusal }: Extract<Result<never>, { readonly ok: false }>): QueueAnswer {
-  const { code, detail, retryAfterMs } = refusal;
+function refusedAs({ code, detail, retryAfterMs }: Refusal): QueueAnswer {
   return code === "QUEUE_LOST"
     ? notHere
     : { case: "refused", value: { code, detail, retryAfterMs } };

@@ -8,14 +8,16 @@ import type { CopyAnswer, CopyRequest, OtherPod } from "../engine/index.ts";
 import type { HostComponents } from "../host-components.ts";
 import { QueueAnswers } from "./queue-answers.ts";
 import { bytesOfAnswer, type QueueAnswer } from "../messages/queue-messages.ts";
-import { ItemsByTicket, type OtherQueue } from "./items-by-ticket.ts";
+import { AllQueues } from "./all-queues.ts";
+import { ItemsByTicket } from "./items-by-ticket.ts";
+import { type OtherQueue, QueueDirectory } from "./queue-directory.ts";
 import { type Answered, QueueCalls, queuesService } from "./queue-calls.ts";
 import { copiesShares } from "../../../runtime/pure/short-memory.ts";
 import { processMemory } from "../../../runtime/process-memory.ts";
 
 /** What it works with. */
 export interface QueueSharingComponents
-  extends Pick<HostComponents, "clock" | "wallClock" | "timers" | "logger"> {
+  extends Pick<HostComponents, "self" | "clock" | "wallClock" | "timers" | "logger"> {
   readonly neighbourhood: Pick<Neighbourhood, "links" | "want">;
   /** Nodes that have a queue of the same Demand, by its name. */
   readonly queues: () => ReadonlyMap<string, readonly OtherPod[]>;
@@ -39,6 +41,8 @@ const ending: QueueAnswer = { case: "ending", value: {} };
 export class QueueSharing {
   /** Items of all these queues. */
   readonly items: ItemsByTicket;
+  readonly allQueues: AllQueues;
+  readonly directory: QueueDirectory;
   readonly #demands: Demands;
   readonly #components: QueueSharingComponents;
   readonly #served: NamedLinks;
@@ -57,11 +61,11 @@ export class QueueSharing {
     this.#demands = demands;
     this.#components = components;
     this.#served = new NamedLinks(components.neighbourhood.links, queuesService);
-    this.items = new ItemsByTicket(demands, {
-      ...components,
-      queues: () => this.#queues(),
-      callsTo: (queue) => this.#callsTo(queue),
-    });
+    this.directory = new QueueDirectory(components.self.nodeId, components.queues);
+    const callsTo = (queue: OtherQueue): QueueCalls => this.#callsTo(queue);
+    const withOthers = { ...components, directory: this.directory, callsTo };
+    this.items = new ItemsByTicket(demands, withOthers);
+    this.allQueues = new AllQueues(demands, withOthers);
   }
 
   /** Queues of this pod or of others came or went. */
@@ -74,6 +78,7 @@ export class QueueSharing {
     }
     for (const [name, pods] of queues) {
       if (isSame(this.#pods.get(name), pods)) continue;
+      this.directory.update(name, pods);
       this.#noteLeaving(name, pods);
       this.#pods.set(name, pods);
       this.#serve(name);
@@ -160,7 +165,7 @@ export class QueueSharing {
   #accept(demand: string, link: LinkId, pod: LinkPeer): LinkOwner {
     this.#lookAtMemoryLater();
     const { neighbourhood, wallClock, logger } = this.#components;
-    const components = { links: neighbourhood.links, wallClock, logger };
+    const components = { links: neighbourhood.links, wallClock, logger, directory: this.directory };
     const answers = new QueueAnswers({ demand, pod }, this.#demands, components);
     const links = this.#links.get(demand) ?? new Map<LinkId, NodeId>();
     this.#links.set(demand, links.set(link, pod.nodeId));
@@ -182,12 +187,6 @@ export class QueueSharing {
     for (const cancel of this.#leaving.values()) cancel();
     for (const { calls } of this.#calls.values()) calls.close();
     this.#calls.clear();
-  }
-
-  #queues(): readonly OtherQueue[] {
-    return [...this.#components.queues()].flatMap(([demand, pods]) =>
-      pods.map(({ nodeId }) => ({ demand, nodeId })),
-    );
   }
 
   #callsTo(queue: OtherQueue): QueueCalls {

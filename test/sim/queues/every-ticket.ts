@@ -56,8 +56,8 @@ export class EveryTicket implements Watcher, WorkLog {
   }
 
   /** Items can be discarded before the queue says that it took them over. */
-  afterDemand(demand: ObservedDemand, _turn: unknown, nowMs: number): void {
-    if (demand.lasting.expectsItems(nowMs)) this.#expecting.add(demand.id);
+  afterDemand(demand: ObservedDemand): void {
+    if (demand.lasting.expectsItems) this.#expecting.add(demand.id);
     else if (this.#expecting.delete(demand.id)) this.#learnUnsaid(demand);
   }
 

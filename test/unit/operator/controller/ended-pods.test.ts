@@ -48,7 +48,8 @@ function rig(
     },
     sidecars: {
       stateOf: (uid) => (uid === "web-0" ? { ...state, attached: true, report } : state),
-      tellEnded: (_podUid, nodeIds) => told.push(...nodeIds),
+      tellEnded: (_podUid, nodeIds, terminated) =>
+        told.push(...nodeIds, ...terminated.map((uid) => `terminated ${uid}`)),
     },
     recorder: { record: ({ regarding, note }) => notes.push(`${regarding.name}: ${note}`) },
     clock,
@@ -103,4 +104,18 @@ test("a sidecar that invents lost pods causes one event", () => {
     expect(after(30_000)).toHaveLength(64);
   }
   expect(notes).toHaveLength(1);
+});
+
+test("a missing pod has terminated only when it can never run again, and causes no event", () => {
+  const answerAfter = (ms: number, ...lost: Parameters<typeof rig>) => {
+    const { after, notes, report } = rig(...lost);
+    Object.assign(report, { lostNodes: [], missingNodes: ["web-1"] });
+    return [...after(ms), ...notes];
+  };
+  expect(answerAfter(0, { phase: "Succeeded" })).toEqual(["terminated web-1"]);
+  expect(answerAfter(30_000, undefined)).toEqual(["terminated web-1"]);
+  expect(answerAfter(29_999, undefined)).toEqual([]);
+  // Its node is unreachable, and may come back.
+  expect(answerAfter(3_600_000, { phase: "Running" })).toEqual([]);
+  expect(answerAfter(3_600_000, undefined, { namespace: "bank" })).toEqual([]);
 });

@@ -1,5 +1,5 @@
 import { statSync } from "node:fs";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { createProgramBudget } from "../../../../sidecar/http/program-budget.ts";
 import { OpsServer } from "../../../../sidecar/process/ops-server.ts";
 import { apiMetrics } from "../../../../sidecar/http/metrics.ts";
@@ -114,9 +114,12 @@ describe("the ops listener", () => {
 
   test("redrives dead items", async () => {
     const { node, call } = opsServer();
+    const deadItems = vi.spyOn(node.work, "deadItems");
     const answer = await call("/v1/demands/pictures/redrive", {}, "POST", { limit: 5 });
     expect([answer.statusCode, answer.json()]).toEqual([200, { redriven: 0, left: 0 }]);
     expect(node.deadQueries).toEqual([{ action: "redrive", limit: 5 }]);
+    // The command calls every pod, and would count each item many times.
+    expect(deadItems.mock.lastCall?.at(-1)).toBe("pod");
   });
 
   test("lists demands and capabilities", async () => {

@@ -3,7 +3,7 @@ import { workServiceOf } from "../../../../sidecar/work/work-service.ts";
 import { type ClusterNode, NodeCluster } from "../../../support/node-cluster.ts";
 
 function workOf({ node }: ClusterNode) {
-  return workServiceOf(node.demands, node.sharing.items, node.capabilities);
+  return workServiceOf(node.demands, node.sharing, node.capabilities);
 }
 
 test("a contract is resolved once, for the node and its API, over all configurations", async () => {
@@ -29,20 +29,20 @@ test("items are listed from the queue, page after page, and a foreign cursor is 
     const ticket = await cluster.add(started, demand);
     if (demand === "ask") tickets.push(ticket);
   }
-  const first = work.items("ask", { limit: 2 });
+  const first = await work.items("ask", { limit: 2 });
   expect(first).toMatchObject({ ok: true, value: { more: true } });
   const told = first.ok ? first.value.items.map(({ ticket }) => ticket) : [];
   expect(told).toEqual(tickets.slice(0, 2));
-  const last = work.items("ask", { limit: 2, after: told[1] ?? "" });
+  const last = await work.items("ask", { limit: 2, after: told[1] ?? "" });
   expect(last).toMatchObject({ value: { more: false, items: [{ ticket: tickets[2] }] } });
-  expect(work.items("ask", { limit: 2, state: "dead" })).toEqual({
+  expect(await work.items("ask", { limit: 2, state: "dead" })).toEqual({
     ok: true,
     value: { items: [], more: false },
   });
-  expect(work.items("nothing", { limit: 2 })).toMatchObject({
+  expect(await work.items("nothing", { limit: 2 })).toMatchObject({
     refusal: { code: "UNKNOWN_DEMAND" },
   });
-  expect(work.items("ask", { limit: 2, after: "abc" })).toMatchObject({
+  expect(await work.items("ask", { limit: 2, after: "abc" })).toMatchObject({
     refusal: { code: "INVALID_ARGUMENT", fieldPath: "query.cursor" },
   });
 });
@@ -71,15 +71,16 @@ test("dead items are read with their request and errors, and redriven by ticket"
 
   const foreign = await cluster.add(other, "ask");
   const query = { limit: 10, tickets: [ticket, foreign] };
-  expect(await work.deadItems("ask", "redrive", query)).toMatchObject({
-    refusal: { code: "QUEUE_LOST", fieldPath: "tickets[1]" },
+  const invalid = { ...query, tickets: [ticket, "abc"] };
+  expect(await work.deadItems("ask", "redrive", invalid, "pod")).toMatchObject({
+    refusal: { code: "UNKNOWN_TICKET", fieldPath: "tickets[1]" },
   });
-  expect(await work.deadItems("ask", "redrive", { ...query, tickets: [ticket] })).toEqual({
+  expect(await work.deadItems("ask", "redrive", query, "pod")).toEqual({
     ok: true,
     value: { done: 1, left: 0 },
   });
   expect(await work.redrive(ticket)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
-  expect(await work.deadItems("nothing", "discard", query)).toMatchObject({
+  expect(await work.deadItems("nothing", "discard", query, "demand")).toMatchObject({
     refusal: { code: "UNKNOWN_DEMAND" },
   });
 });

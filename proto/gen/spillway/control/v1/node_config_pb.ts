@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/control/v1/node_config.proto.
  */
 export const file_spillway_control_v1_node_config: GenFile = /*@__PURE__*/
-  fileDesc("CiVzcGlsbHdheS9jb250cm9sL3YxL25vZGVfY29uZmlnLnByb3RvEhNzcGlsbHdheS5jb250cm9sLnYxIo4ECgpOb2RlQ29uZmlnEhIKCmNsdXN0ZXJfaWQYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEg8KB25vZGVfaWQYAyABKAkSFAoMc3RhdGVfZm9sZGVyGAQgASgJEi8KCGlkZW50aXR5GAUgASgLMh0uc3BpbGx3YXkuY29udHJvbC52MS5JZGVudGl0eRIxCglsaXN0ZW5lcnMYBiABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkxpc3RlbmVycxIxCglkaXNjb3ZlcnkYByABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkRpc2NvdmVyeRI7Cg9kZXNjcmlwdG9yX3NldHMYCiADKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkRlc2NyaXB0b3JTZXQSLgoLZHJhaW5fZ3JhY2UYCyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SHAoUc2hhcmVkX21lbW9yeV9mb2xkZXIYDSABKAkSMAoJcmVzb3VyY2VzGA4gAygLMh0uc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZRIZChFvd25fcHJvZ3JhbXNfb25seRgPIAEoCBITCgtzdGF0ZV9ieXRlcxgQIAEoBEoECAgQCUoECAkQCkoECAwQDVIHZGVtYW5kc1IMY2FwYWJpbGl0aWVzUgV0aWVycyKcAQoIUmVzb3VyY2USCwoDdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAQSDAoEa2luZBgDIAEoCRIMCgRuYW1lGAQgASgJEgwKBHNwZWMYBSABKAkSFgoOZGVzY3JpcHRvcl9zZXQYBiABKAkSLQoHc2hhcmluZxgHIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuU2hhcmluZyKYAQoHU2hhcmluZxIOCgZmcm9udHMYASADKAkSKgoGb3duZXJzGAIgAygLMhouc3BpbGx3YXkuY29udHJvbC52MS5Pd25lchIvCgtuZXh0X293bmVycxgDIAMoCzIaLnNwaWxsd2F5LmNvbnRyb2wudjEuT3duZXISDQoFZXBvY2gYBCABKAQSEQoJaGFzaF9zZWVkGAUgASgJIiYKBU93bmVyEgwKBG5hbWUYASABKAkSDwoHbm9kZV9pZBgCIAEoCSJ4CghJZGVudGl0eRIYChBjZXJ0aWZpY2F0ZV9maWxlGAEgASgJEhgKEHByaXZhdGVfa2V5X2ZpbGUYAiABKAkSDwoHY2FfZmlsZRgDIAEoCRIYChBjbHVzdGVyX2tleV9maWxlGAQgASgJEg0KBW5vX2NhGAUgASgIIs0BCglMaXN0ZW5lcnMSMAoEcGVlchgBIAEoCzIiLnNwaWxsd2F5LmNvbnRyb2wudjEuU29ja2V0QWRkcmVzcxISCgphcHBfc29ja2V0GAIgASgJEjEKBWFkbWluGAMgASgLMiIuc3BpbGx3YXkuY29udHJvbC52MS5Tb2NrZXRBZGRyZXNzEhIKCnJlYWR5X2ZpbGUYBSABKAkSEgoKb3BzX3NvY2tldBgGIAEoCRIUCgx1bnNhdmVkX2ZpbGUYByABKAlKBAgEEAVSA29wcyIrCg1Tb2NrZXRBZGRyZXNzEgwKBGhvc3QYASABKAkSDAoEcG9ydBgCIAEoDSKSAQoJRGlzY292ZXJ5EjEKCW11bHRpY2FzdBgBIAEoCzIeLnNwaWxsd2F5LmNvbnRyb2wudjEuTXVsdGljYXN0EjUKDHN0YXRpY19wZWVycxgCIAMoCzIfLnNwaWxsd2F5LmNvbnRyb2wudjEuU3RhdGljUGVlchIbChNhZHZlcnRpc2VfYWRkcmVzc2VzGAMgAygJIoABCglNdWx0aWNhc3QSDQoFZ3JvdXAYASABKAkSDAoEcG9ydBgCIAEoDRISCgppbnRlcmZhY2VzGAMgAygJEikKBnBlcmlvZBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIXCg9za2lwX2ludGVyZmFjZXMYBSABKAkiOQoKU3RhdGljUGVlchIPCgdub2RlX2lkGAEgASgJEgwKBGhvc3QYAiABKAkSDAoEcG9ydBgDIAEoDSIuCg1EZXNjcmlwdG9yU2V0EgwKBGhhc2gYASABKAkSDwoHY29udGVudBgCIAEoDGIGcHJvdG8z", [file_google_protobuf_duration]);
+  fileDesc("CiVzcGlsbHdheS9jb250cm9sL3YxL25vZGVfY29uZmlnLnByb3RvEhNzcGlsbHdheS5jb250cm9sLnYxIo4ECgpOb2RlQ29uZmlnEhIKCmNsdXN0ZXJfaWQYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEg8KB25vZGVfaWQYAyABKAkSFAoMc3RhdGVfZm9sZGVyGAQgASgJEi8KCGlkZW50aXR5GAUgASgLMh0uc3BpbGx3YXkuY29udHJvbC52MS5JZGVudGl0eRIxCglsaXN0ZW5lcnMYBiABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkxpc3RlbmVycxIxCglkaXNjb3ZlcnkYByABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkRpc2NvdmVyeRI7Cg9kZXNjcmlwdG9yX3NldHMYCiADKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkRlc2NyaXB0b3JTZXQSLgoLZHJhaW5fZ3JhY2UYCyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SHAoUc2hhcmVkX21lbW9yeV9mb2xkZXIYDSABKAkSMAoJcmVzb3VyY2VzGA4gAygLMh0uc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZRIZChFvd25fcHJvZ3JhbXNfb25seRgPIAEoCBITCgtzdGF0ZV9ieXRlcxgQIAEoBEoECAgQCUoECAkQCkoECAwQDVIHZGVtYW5kc1IMY2FwYWJpbGl0aWVzUgV0aWVycyLOAQoIUmVzb3VyY2USCwoDdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAQSDAoEa2luZBgDIAEoCRIMCgRuYW1lGAQgASgJEgwKBHNwZWMYBSABKAkSFgoOZGVzY3JpcHRvcl9zZXQYBiABKAkSLQoHc2hhcmluZxgHIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuU2hhcmluZxIwCgZyb3N0ZXIYCCABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlF1ZXVlUm9zdGVyIi4KC1F1ZXVlUm9zdGVyEg0KBW5vZGVzGAEgAygJEhAKCHN0cmFuZGVkGAIgAygJIpgBCgdTaGFyaW5nEg4KBmZyb250cxgBIAMoCRIqCgZvd25lcnMYAiADKAsyGi5zcGlsbHdheS5jb250cm9sLnYxLk93bmVyEi8KC25leHRfb3duZXJzGAMgAygLMhouc3BpbGx3YXkuY29udHJvbC52MS5Pd25lchINCgVlcG9jaBgEIAEoBBIRCgloYXNoX3NlZWQYBSABKAkiJgoFT3duZXISDAoEbmFtZRgBIAEoCRIPCgdub2RlX2lkGAIgASgJIngKCElkZW50aXR5EhgKEGNlcnRpZmljYXRlX2ZpbGUYASABKAkSGAoQcHJpdmF0ZV9rZXlfZmlsZRgCIAEoCRIPCgdjYV9maWxlGAMgASgJEhgKEGNsdXN0ZXJfa2V5X2ZpbGUYBCABKAkSDQoFbm9fY2EYBSABKAgizQEKCUxpc3RlbmVycxIwCgRwZWVyGAEgASgLMiIuc3BpbGx3YXkuY29udHJvbC52MS5Tb2NrZXRBZGRyZXNzEhIKCmFwcF9zb2NrZXQYAiABKAkSMQoFYWRtaW4YAyABKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLlNvY2tldEFkZHJlc3MSEgoKcmVhZHlfZmlsZRgFIAEoCRISCgpvcHNfc29ja2V0GAYgASgJEhQKDHVuc2F2ZWRfZmlsZRgHIAEoCUoECAQQBVIDb3BzIisKDVNvY2tldEFkZHJlc3MSDAoEaG9zdBgBIAEoCRIMCgRwb3J0GAIgASgNIpIBCglEaXNjb3ZlcnkSMQoJbXVsdGljYXN0GAEgASgLMh4uc3BpbGx3YXkuY29udHJvbC52MS5NdWx0aWNhc3QSNQoMc3RhdGljX3BlZXJzGAIgAygLMh8uc3BpbGx3YXkuY29udHJvbC52MS5TdGF0aWNQZWVyEhsKE2FkdmVydGlzZV9hZGRyZXNzZXMYAyADKAkigAEKCU11bHRpY2FzdBINCgVncm91cBgBIAEoCRIMCgRwb3J0GAIgASgNEhIKCmludGVyZmFjZXMYAyADKAkSKQoGcGVyaW9kGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3NraXBfaW50ZXJmYWNlcxgFIAEoCSI5CgpTdGF0aWNQZWVyEg8KB25vZGVfaWQYASABKAkSDAoEaG9zdBgCIAEoCRIMCgRwb3J0GAMgASgNIi4KDURlc2NyaXB0b3JTZXQSDAoEaGFzaBgBIAEoCRIPCgdjb250ZW50GAIgASgMYgZwcm90bzM", [file_google_protobuf_duration]);
 
 /**
  * The configuration of one sidecar. `resources` and `descriptor_sets` are taken over while it runs; a
@@ -180,6 +180,13 @@ export type Resource = Message<"spillway.control.v1.Resource"> & {
    * @generated from field: spillway.control.v1.Sharing sharing = 7;
    */
   sharing?: Sharing | undefined;
+
+  /**
+   * All queues of a Demand, where `spillway up` knows them. Absent: nobody has such a list.
+   *
+   * @generated from field: spillway.control.v1.QueueRoster roster = 8;
+   */
+  roster?: QueueRoster | undefined;
 };
 
 /**
@@ -188,6 +195,34 @@ export type Resource = Message<"spillway.control.v1.Resource"> & {
  */
 export const ResourceSchema: GenMessage<Resource> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_node_config, 1);
+
+/**
+ * Every place that can have items of a Demand.
+ *
+ * @generated from message spillway.control.v1.QueueRoster
+ */
+export type QueueRoster = Message<"spillway.control.v1.QueueRoster"> & {
+  /**
+   * Nodes that have had the Demand during this run.
+   *
+   * @generated from field: repeated string nodes = 1;
+   */
+  nodes: string[];
+
+  /**
+   * Nodes that left items of it on a disk which no sidecar reads.
+   *
+   * @generated from field: repeated string stranded = 2;
+   */
+  stranded: string[];
+};
+
+/**
+ * Describes the message spillway.control.v1.QueueRoster.
+ * Use `create(QueueRosterSchema)` to create a new message.
+ */
+export const QueueRosterSchema: GenMessage<QueueRoster> = /*@__PURE__*/
+  messageDesc(file_spillway_control_v1_node_config, 2);
 
 /**
  * Who takes part in a SessionTier that pods share. What a node does follows from where it is named.
@@ -236,7 +271,7 @@ export type Sharing = Message<"spillway.control.v1.Sharing"> & {
  * Use `create(SharingSchema)` to create a new message.
  */
 export const SharingSchema: GenMessage<Sharing> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 2);
+  messageDesc(file_spillway_control_v1_node_config, 3);
 
 /**
  * Who keeps the sessions of a SessionTier.
@@ -264,7 +299,7 @@ export type Owner = Message<"spillway.control.v1.Owner"> & {
  * Use `create(OwnerSchema)` to create a new message.
  */
 export const OwnerSchema: GenMessage<Owner> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 3);
+  messageDesc(file_spillway_control_v1_node_config, 4);
 
 /**
  * Credentials, by file so that no key stands in a configuration.
@@ -313,7 +348,7 @@ export type Identity = Message<"spillway.control.v1.Identity"> & {
  * Use `create(IdentitySchema)` to create a new message.
  */
 export const IdentitySchema: GenMessage<Identity> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 4);
+  messageDesc(file_spillway_control_v1_node_config, 5);
 
 /**
  * Addresses of the listeners.
@@ -370,7 +405,7 @@ export type Listeners = Message<"spillway.control.v1.Listeners"> & {
  * Use `create(ListenersSchema)` to create a new message.
  */
 export const ListenersSchema: GenMessage<Listeners> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 5);
+  messageDesc(file_spillway_control_v1_node_config, 6);
 
 /**
  * A host and a port.
@@ -398,7 +433,7 @@ export type SocketAddress = Message<"spillway.control.v1.SocketAddress"> & {
  * Use `create(SocketAddressSchema)` to create a new message.
  */
 export const SocketAddressSchema: GenMessage<SocketAddress> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 6);
+  messageDesc(file_spillway_control_v1_node_config, 7);
 
 /**
  * Sources of neighbours; all that are set run at once.
@@ -433,7 +468,7 @@ export type Discovery = Message<"spillway.control.v1.Discovery"> & {
  * Use `create(DiscoverySchema)` to create a new message.
  */
 export const DiscoverySchema: GenMessage<Discovery> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 7);
+  messageDesc(file_spillway_control_v1_node_config, 8);
 
 /**
  * Multicast discovery.
@@ -482,7 +517,7 @@ export type Multicast = Message<"spillway.control.v1.Multicast"> & {
  * Use `create(MulticastSchema)` to create a new message.
  */
 export const MulticastSchema: GenMessage<Multicast> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 8);
+  messageDesc(file_spillway_control_v1_node_config, 9);
 
 /**
  * A peer that is named in the configuration.
@@ -517,7 +552,7 @@ export type StaticPeer = Message<"spillway.control.v1.StaticPeer"> & {
  * Use `create(StaticPeerSchema)` to create a new message.
  */
 export const StaticPeerSchema: GenMessage<StaticPeer> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 9);
+  messageDesc(file_spillway_control_v1_node_config, 10);
 
 /**
  * A google.protobuf.FileDescriptorSet.
@@ -545,5 +580,5 @@ export type DescriptorSet = Message<"spillway.control.v1.DescriptorSet"> & {
  * Use `create(DescriptorSetSchema)` to create a new message.
  */
 export const DescriptorSetSchema: GenMessage<DescriptorSet> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 10);
+  messageDesc(file_spillway_control_v1_node_config, 11);
 

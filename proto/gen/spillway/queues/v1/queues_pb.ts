@@ -15,7 +15,7 @@ import type { JsonObject, Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/queues.proto.
  */
 export const file_spillway_queues_v1_queues: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcXVldWVzLnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEirQIKB1RvUXVldWUSDAoEY2FsbBgBIAEoBBIsCgRpdGVtGAIgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1DYWxsSAASKgoFb2ZmZXIYAyABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuT2ZmZXJIABIuCgdyZWNvcmRzGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlY29yZHNIABIoCgRnaXZlGAUgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkdpdmVIABIsCgZmb3JnZXQYBiABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuRm9yZ2V0SAASKgoFY2xhaW0YByABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQ2xhaW1IAEIGCgRraW5kIpMDCglGcm9tUXVldWUSDAoEY2FsbBgBIAEoBBIoCgRpdGVtGAIgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1IABIuCgdyZWZ1c2VkGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlZnVzZWRIABIyCglleHBsYWluZWQYBCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuRXhwbGFpbmVkSAASLgoHb2ZmZXJlZBgFIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5PZmZlcmVkSAASKAoEa2VwdBgGIAEoCzIYLnNwaWxsd2F5LnF1ZXVlcy52MS5LZXB0SAASKgoFdGFrZW4YByABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuVGFrZW5IABIsCgZlbmRpbmcYCCABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuRW5kaW5nSAASLgoHY2xhaW1lZBgJIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DbGFpbWVkSABCBgoEa2luZCIHCgVPZmZlciJECgdPZmZlcmVkEhIKCmlzX3dpbGxpbmcYASABKAgSEgoKcnVubmluZ19tcxgCIAEoARIRCglpc19lbmRpbmcYAyABKAgiVgoHUmVjb3JkcxIMCgRjb3B5GAEgASgNEisKB3JlY29yZHMYAiADKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkEhAKCGlzX3dob2xlGAMgASgIIkIKBlJlY29yZBIQCghzZXF1ZW5jZRgBIAEoBBImCgRpdGVtGAIgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkl0ZW0iBgoES2VwdCJGCgRHaXZlEgwKBGNvcHkYASABKA0SMAoGbGVhc2VzGAIgAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLlJ1bm5pbmdMZWFzZSKUAQoMUnVubmluZ0xlYXNlEhAKCHNlcXVlbmNlGAEgASgEEhAKCGRlbGl2ZXJ5GAIgASgNEg8KB25vZGVfaWQYAyABKAkSEwoLaW5jYXJuYXRpb24YBCABKAQSEgoKY2FwYWJpbGl0eRgFIAEoCRIXCgpydW5uaW5nX21zGAYgASgBSACIAQFCDQoLX3J1bm5pbmdfbXMiTAoFVGFrZW4SEwoLaW5jYXJuYXRpb24YASABKAQSLgoGbGVhc2VzGAIgAygLMh4uc3BpbGx3YXkucXVldWVzLnYxLk1vdmVkTGVhc2UiZAoKTW92ZWRMZWFzZRIVCg1mcm9tX3NlcXVlbmNlGAEgASgEEhUKDWZyb21fZGVsaXZlcnkYAiABKA0SEwoLdG9fc2VxdWVuY2UYAyABKAQSEwoLdG9fZGVsaXZlcnkYBCABKA0iFgoGRm9yZ2V0EgwKBGNvcHkYASABKA0iCAoGRW5kaW5nIkwKBUNsYWltEg8KB25vZGVfaWQYASABKAkSEwoLaW5jYXJuYXRpb24YAiABKAQSDAoEY29weRgDIAEoDRIPCgd0aWNrZXRzGAQgAygJIiwKB0NsYWltZWQSEAoIaXNfb2xkZXIYASABKAgSDwoHdGlja2V0cxgCIAMoCSJXCghJdGVtQ2FsbBIOCgZ0aWNrZXQYASABKAkSKgoEdmVyYhgCIAEoDjIcLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtVmVyYhIPCgd3YWl0X21zGAMgASgNIlcKB1JlZnVzZWQSDAoEY29kZRgBIAEoCRIOCgZkZXRhaWwYAiABKAkSGwoOcmV0cnlfYWZ0ZXJfbXMYAyABKA1IAIgBAUIRCg9fcmV0cnlfYWZ0ZXJfbXMiRwoJRXhwbGFpbmVkEg0KBXN0YXRlGAEgASgJEisKB3JlYXNvbnMYAiADKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuUmVhc29uIk8KBlJlYXNvbhIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSJgoFZmFjdHMYAyABKAsyFy5nb29nbGUucHJvdG9idWYuU3RydWN0IqoFCgRJdGVtEg4KBnRpY2tldBgBIAEoCRINCgVzdGF0ZRgCIAEoCRIQCghwcmlvcml0eRgDIAEoDRIWCg5jcmVhdGVkX21zX2FnbxgEIAEoARIQCghhY3F1aXJlZBgFIAEoDRIOCgZmYWlsZWQYBiABKA0SCwoDcnVuGAcgASgNEhMKC3JlYWR5X2luX21zGAggASgBEhYKCXN1Ym1pdHRlchgJIAEoCUgAiAEBEhUKCHByb3ZpZGVyGAogASgJSAGIAQESLgoIcHJvZ3Jlc3MYCyABKAsyHC5zcGlsbHdheS5xdWV1ZXMudjEuUHJvZ3Jlc3MSLAoHb3V0Y29tZRgMIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5PdXRjb21lEg8KB3JlcXVlc3QYDSABKAwSMAoGZXJyb3JzGA4gAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLkF0dGVtcHRFcnJvchIQCghkZWxpdmVyeRgPIAEoDRIbCg5kZWFkbGluZV9pbl9tcxgQIAEoAUgCiAEBEhgKC2xpZmV0aW1lX21zGBEgASgBSAOIAQESGQoMb3JkZXJpbmdfa2V5GBIgASgJSASIAQESHAoPaWRlbXBvdGVuY3lfa2V5GBMgASgJSAWIAQESDgoGZGlnZXN0GBQgASgJEhMKC3RyYWNlcGFyZW50GBUgASgJEhQKDHJlYWR5X21zX2FnbxgWIAEoARIQCghwb3NpdGlvbhgXIAEoARITCgtpbnRlcnJ1cHRlZBgYIAEoDUIMCgpfc3VibWl0dGVyQgsKCV9wcm92aWRlckIRCg9fZGVhZGxpbmVfaW5fbXNCDgoMX2xpZmV0aW1lX21zQg8KDV9vcmRlcmluZ19rZXlCEgoQX2lkZW1wb3RlbmN5X2tleSItCghQcm9ncmVzcxIMCgR0ZXh0GAEgASgJEhMKC3NhaWRfbXNfYWdvGAIgASgBIpoBCgdPdXRjb21lEgsKA3J1bhgBIAEoDRIQCgZyZXN1bHQYAiABKAxIABI1CgVlcnJvchgDIAEoCzIkLnNwaWxsd2F5LnF1ZXVlcy52MS5BcHBsaWNhdGlvbkVycm9ySAASMQoGc3lzdGVtGAQgASgLMh8uc3BpbGx3YXkucXVldWVzLnYxLlN5c3RlbUVycm9ySABCBgoEa2luZCJVChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCSIsCgtTeXN0ZW1FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkiOwoMQXR0ZW1wdEVycm9yEhEKBGNvZGUYASABKAlIAIgBARIPCgdtZXNzYWdlGAIgASgJQgcKBV9jb2RlKn0KCEl0ZW1WZXJiEhkKFUlURU1fVkVSQl9VTlNQRUNJRklFRBAAEhIKDklURU1fVkVSQl9MT09LEAESFQoRSVRFTV9WRVJCX0VYUExBSU4QAhIUChBJVEVNX1ZFUkJfQ0FOQ0VMEAMSFQoRSVRFTV9WRVJCX1JFRFJJVkUQBGIGcHJvdG8z", [file_google_protobuf_struct]);
+  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcXVldWVzLnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEilAMKB1RvUXVldWUSDAoEY2FsbBgBIAEoBBIsCgRpdGVtGAIgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1DYWxsSAASKgoFb2ZmZXIYAyABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuT2ZmZXJIABIuCgdyZWNvcmRzGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlY29yZHNIABIoCgRnaXZlGAUgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkdpdmVIABIsCgZmb3JnZXQYBiABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuRm9yZ2V0SAASKgoFY2xhaW0YByABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQ2xhaW1IABIsCgRsaXN0GAggASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxpc3RDYWxsSAASNwoKZGVhZF9pdGVtcxgJIAEoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5EZWFkSXRlbXNDYWxsSABCBgoEa2luZCL7AwoJRnJvbVF1ZXVlEgwKBGNhbGwYASABKAQSKAoEaXRlbRgCIAEoCzIYLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtSAASLgoHcmVmdXNlZBgDIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWZ1c2VkSAASMgoJZXhwbGFpbmVkGAQgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkV4cGxhaW5lZEgAEi4KB29mZmVyZWQYBSABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuT2ZmZXJlZEgAEigKBGtlcHQYBiABKAsyGC5zcGlsbHdheS5xdWV1ZXMudjEuS2VwdEgAEioKBXRha2VuGAcgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlRha2VuSAASLAoGZW5kaW5nGAggASgLMhouc3BpbGx3YXkucXVldWVzLnYxLkVuZGluZ0gAEi4KB2NsYWltZWQYCSABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuQ2xhaW1lZEgAEigKBHBhZ2UYCiABKAsyGC5zcGlsbHdheS5xdWV1ZXMudjEuUGFnZUgAEjwKD2RlYWRfaXRlbXNfZG9uZRgLIAEoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5EZWFkSXRlbXNEb25lSABCBgoEa2luZCIHCgVPZmZlciJECgdPZmZlcmVkEhIKCmlzX3dpbGxpbmcYASABKAgSEgoKcnVubmluZ19tcxgCIAEoARIRCglpc19lbmRpbmcYAyABKAgiVgoHUmVjb3JkcxIMCgRjb3B5GAEgASgNEisKB3JlY29yZHMYAiADKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkEhAKCGlzX3dob2xlGAMgASgIIkIKBlJlY29yZBIQCghzZXF1ZW5jZRgBIAEoBBImCgRpdGVtGAIgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkl0ZW0iBgoES2VwdCJGCgRHaXZlEgwKBGNvcHkYASABKA0SMAoGbGVhc2VzGAIgAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLlJ1bm5pbmdMZWFzZSKUAQoMUnVubmluZ0xlYXNlEhAKCHNlcXVlbmNlGAEgASgEEhAKCGRlbGl2ZXJ5GAIgASgNEg8KB25vZGVfaWQYAyABKAkSEwoLaW5jYXJuYXRpb24YBCABKAQSEgoKY2FwYWJpbGl0eRgFIAEoCRIXCgpydW5uaW5nX21zGAYgASgBSACIAQFCDQoLX3J1bm5pbmdfbXMiTAoFVGFrZW4SEwoLaW5jYXJuYXRpb24YASABKAQSLgoGbGVhc2VzGAIgAygLMh4uc3BpbGx3YXkucXVldWVzLnYxLk1vdmVkTGVhc2UiZAoKTW92ZWRMZWFzZRIVCg1mcm9tX3NlcXVlbmNlGAEgASgEEhUKDWZyb21fZGVsaXZlcnkYAiABKA0SEwoLdG9fc2VxdWVuY2UYAyABKAQSEwoLdG9fZGVsaXZlcnkYBCABKA0iFgoGRm9yZ2V0EgwKBGNvcHkYASABKA0iCAoGRW5kaW5nIkwKBUNsYWltEg8KB25vZGVfaWQYASABKAkSEwoLaW5jYXJuYXRpb24YAiABKAQSDAoEY29weRgDIAEoDRIPCgd0aWNrZXRzGAQgAygJIiwKB0NsYWltZWQSEAoIaXNfb2xkZXIYASABKAgSDwoHdGlja2V0cxgCIAMoCSJVCghMaXN0Q2FsbBINCgVsaW1pdBgBIAEoDRISCgVzdGF0ZRgCIAEoCUgAiAEBEhIKBWFmdGVyGAMgASgJSAGIAQFCCAoGX3N0YXRlQggKBl9hZnRlciI9CgRQYWdlEicKBWl0ZW1zGAEgAygLMhguc3BpbGx3YXkucXVldWVzLnYxLkl0ZW0SDAoEbW9yZRgCIAEoCCJzCg1EZWFkSXRlbXNDYWxsEg8KB2Rpc2NhcmQYASABKAgSDQoFbGltaXQYAiABKA0SDwoHdGlja2V0cxgDIAMoCRIRCgRjb2RlGAQgASgJSACIAQESFQoNb2xkZXJfdGhhbl9tcxgFIAEoAUIHCgVfY29kZSIrCg1EZWFkSXRlbXNEb25lEgwKBGRvbmUYASABKA0SDAoEbGVmdBgCIAEoDSJXCghJdGVtQ2FsbBIOCgZ0aWNrZXQYASABKAkSKgoEdmVyYhgCIAEoDjIcLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtVmVyYhIPCgd3YWl0X21zGAMgASgNIlcKB1JlZnVzZWQSDAoEY29kZRgBIAEoCRIOCgZkZXRhaWwYAiABKAkSGwoOcmV0cnlfYWZ0ZXJfbXMYAyABKA1IAIgBAUIRCg9fcmV0cnlfYWZ0ZXJfbXMiRwoJRXhwbGFpbmVkEg0KBXN0YXRlGAEgASgJEisKB3JlYXNvbnMYAiADKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuUmVhc29uIk8KBlJlYXNvbhIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSJgoFZmFjdHMYAyABKAsyFy5nb29nbGUucHJvdG9idWYuU3RydWN0IqoFCgRJdGVtEg4KBnRpY2tldBgBIAEoCRINCgVzdGF0ZRgCIAEoCRIQCghwcmlvcml0eRgDIAEoDRIWCg5jcmVhdGVkX21zX2FnbxgEIAEoARIQCghhY3F1aXJlZBgFIAEoDRIOCgZmYWlsZWQYBiABKA0SCwoDcnVuGAcgASgNEhMKC3JlYWR5X2luX21zGAggASgBEhYKCXN1Ym1pdHRlchgJIAEoCUgAiAEBEhUKCHByb3ZpZGVyGAogASgJSAGIAQESLgoIcHJvZ3Jlc3MYCyABKAsyHC5zcGlsbHdheS5xdWV1ZXMudjEuUHJvZ3Jlc3MSLAoHb3V0Y29tZRgMIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5PdXRjb21lEg8KB3JlcXVlc3QYDSABKAwSMAoGZXJyb3JzGA4gAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLkF0dGVtcHRFcnJvchIQCghkZWxpdmVyeRgPIAEoDRIbCg5kZWFkbGluZV9pbl9tcxgQIAEoAUgCiAEBEhgKC2xpZmV0aW1lX21zGBEgASgBSAOIAQESGQoMb3JkZXJpbmdfa2V5GBIgASgJSASIAQESHAoPaWRlbXBvdGVuY3lfa2V5GBMgASgJSAWIAQESDgoGZGlnZXN0GBQgASgJEhMKC3RyYWNlcGFyZW50GBUgASgJEhQKDHJlYWR5X21zX2FnbxgWIAEoARIQCghwb3NpdGlvbhgXIAEoARITCgtpbnRlcnJ1cHRlZBgYIAEoDUIMCgpfc3VibWl0dGVyQgsKCV9wcm92aWRlckIRCg9fZGVhZGxpbmVfaW5fbXNCDgoMX2xpZmV0aW1lX21zQg8KDV9vcmRlcmluZ19rZXlCEgoQX2lkZW1wb3RlbmN5X2tleSItCghQcm9ncmVzcxIMCgR0ZXh0GAEgASgJEhMKC3NhaWRfbXNfYWdvGAIgASgBIpoBCgdPdXRjb21lEgsKA3J1bhgBIAEoDRIQCgZyZXN1bHQYAiABKAxIABI1CgVlcnJvchgDIAEoCzIkLnNwaWxsd2F5LnF1ZXVlcy52MS5BcHBsaWNhdGlvbkVycm9ySAASMQoGc3lzdGVtGAQgASgLMh8uc3BpbGx3YXkucXVldWVzLnYxLlN5c3RlbUVycm9ySABCBgoEa2luZCJVChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCSIsCgtTeXN0ZW1FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkiOwoMQXR0ZW1wdEVycm9yEhEKBGNvZGUYASABKAlIAIgBARIPCgdtZXNzYWdlGAIgASgJQgcKBV9jb2RlKn0KCEl0ZW1WZXJiEhkKFUlURU1fVkVSQl9VTlNQRUNJRklFRBAAEhIKDklURU1fVkVSQl9MT09LEAESFQoRSVRFTV9WRVJCX0VYUExBSU4QAhIUChBJVEVNX1ZFUkJfQ0FOQ0VMEAMSFQoRSVRFTV9WRVJCX1JFRFJJVkUQBGIGcHJvdG8z", [file_google_protobuf_struct]);
 
 /**
  * A request.
@@ -81,6 +81,22 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
      */
     value: Claim;
     case: "claim";
+  } | {
+    /**
+     * A page of this queue's items.
+     *
+     * @generated from field: spillway.queues.v1.ListCall list = 8;
+     */
+    value: ListCall;
+    case: "list";
+  } | {
+    /**
+     * Redrive or discard dead items of this queue.
+     *
+     * @generated from field: spillway.queues.v1.DeadItemsCall dead_items = 9;
+     */
+    value: DeadItemsCall;
+    case: "deadItems";
   } | { case: undefined; value?: undefined };
 };
 
@@ -167,6 +183,22 @@ export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
      */
     value: Claimed;
     case: "claimed";
+  } | {
+    /**
+     * Response to ToQueue.list.
+     *
+     * @generated from field: spillway.queues.v1.Page page = 10;
+     */
+    value: Page;
+    case: "page";
+  } | {
+    /**
+     * Response to ToQueue.dead_items.
+     *
+     * @generated from field: spillway.queues.v1.DeadItemsDone dead_items_done = 11;
+     */
+    value: DeadItemsDone;
+    case: "deadItemsDone";
   } | { case: undefined; value?: undefined };
 };
 
@@ -562,6 +594,146 @@ export const ClaimedSchema: GenMessage<Claimed> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 14);
 
 /**
+ * See ToQueue.list.
+ *
+ * @generated from message spillway.queues.v1.ListCall
+ */
+export type ListCall = Message<"spillway.queues.v1.ListCall"> & {
+  /**
+   * 1 to 1,000.
+   *
+   * @generated from field: uint32 limit = 1;
+   */
+  limit: number;
+
+  /**
+   * Name of a state. Absent: items in every state.
+   *
+   * @generated from field: optional string state = 2;
+   */
+  state?: string | undefined;
+
+  /**
+   * The page begins after this ticket. Absent: it is the first page.
+   *
+   * @generated from field: optional string after = 3;
+   */
+  after?: string | undefined;
+};
+
+/**
+ * Describes the message spillway.queues.v1.ListCall.
+ * Use `create(ListCallSchema)` to create a new message.
+ */
+export const ListCallSchema: GenMessage<ListCall> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_queues, 15);
+
+/**
+ * See FromQueue.page.
+ *
+ * @generated from message spillway.queues.v1.Page
+ */
+export type Page = Message<"spillway.queues.v1.Page"> & {
+  /**
+   * In the order of their tickets.
+   *
+   * @generated from field: repeated spillway.queues.v1.Item items = 1;
+   */
+  items: Item[];
+
+  /**
+   * More items follow the last one.
+   *
+   * @generated from field: bool more = 2;
+   */
+  more: boolean;
+};
+
+/**
+ * Describes the message spillway.queues.v1.Page.
+ * Use `create(PageSchema)` to create a new message.
+ */
+export const PageSchema: GenMessage<Page> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_queues, 16);
+
+/**
+ * See ToQueue.dead_items. An item is selected if all filters match.
+ *
+ * @generated from message spillway.queues.v1.DeadItemsCall
+ */
+export type DeadItemsCall = Message<"spillway.queues.v1.DeadItemsCall"> & {
+  /**
+   * Discard the items instead of redriving them.
+   *
+   * @generated from field: bool discard = 1;
+   */
+  discard: boolean;
+
+  /**
+   * Most items to change. 0 only counts them.
+   *
+   * @generated from field: uint32 limit = 2;
+   */
+  limit: number;
+
+  /**
+   * Empty: any ticket.
+   *
+   * @generated from field: repeated string tickets = 3;
+   */
+  tickets: string[];
+
+  /**
+   * Code of the outcome. Absent: any code.
+   *
+   * @generated from field: optional string code = 4;
+   */
+  code?: string | undefined;
+
+  /**
+   * Dead for at least this long.
+   *
+   * @generated from field: double older_than_ms = 5;
+   */
+  olderThanMs: number;
+};
+
+/**
+ * Describes the message spillway.queues.v1.DeadItemsCall.
+ * Use `create(DeadItemsCallSchema)` to create a new message.
+ */
+export const DeadItemsCallSchema: GenMessage<DeadItemsCall> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_queues, 17);
+
+/**
+ * See FromQueue.dead_items_done.
+ *
+ * @generated from message spillway.queues.v1.DeadItemsDone
+ */
+export type DeadItemsDone = Message<"spillway.queues.v1.DeadItemsDone"> & {
+  /**
+   * Items that were redriven or discarded.
+   *
+   * @generated from field: uint32 done = 1;
+   */
+  done: number;
+
+  /**
+   * Selected items that are still dead.
+   *
+   * @generated from field: uint32 left = 2;
+   */
+  left: number;
+};
+
+/**
+ * Describes the message spillway.queues.v1.DeadItemsDone.
+ * Use `create(DeadItemsDoneSchema)` to create a new message.
+ */
+export const DeadItemsDoneSchema: GenMessage<DeadItemsDone> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_queues, 18);
+
+/**
  * What is wanted of an item.
  *
  * @generated from message spillway.queues.v1.ItemCall
@@ -592,7 +764,7 @@ export type ItemCall = Message<"spillway.queues.v1.ItemCall"> & {
  * Use `create(ItemCallSchema)` to create a new message.
  */
 export const ItemCallSchema: GenMessage<ItemCall> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 15);
+  messageDesc(file_spillway_queues_v1_queues, 19);
 
 /**
  * Why nothing was done.
@@ -627,7 +799,7 @@ export type Refused = Message<"spillway.queues.v1.Refused"> & {
  * Use `create(RefusedSchema)` to create a new message.
  */
 export const RefusedSchema: GenMessage<Refused> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 16);
+  messageDesc(file_spillway_queues_v1_queues, 20);
 
 /**
  * Why an item is where it is.
@@ -655,7 +827,7 @@ export type Explained = Message<"spillway.queues.v1.Explained"> & {
  * Use `create(ExplainedSchema)` to create a new message.
  */
 export const ExplainedSchema: GenMessage<Explained> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 17);
+  messageDesc(file_spillway_queues_v1_queues, 21);
 
 /**
  * One reason.
@@ -690,7 +862,7 @@ export type Reason = Message<"spillway.queues.v1.Reason"> & {
  * Use `create(ReasonSchema)` to create a new message.
  */
 export const ReasonSchema: GenMessage<Reason> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 18);
+  messageDesc(file_spillway_queues_v1_queues, 22);
 
 /**
  * An item as it is.
@@ -873,7 +1045,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
  * Use `create(ItemSchema)` to create a new message.
  */
 export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 19);
+  messageDesc(file_spillway_queues_v1_queues, 23);
 
 /**
  * How far an application says that it is.
@@ -901,7 +1073,7 @@ export type Progress = Message<"spillway.queues.v1.Progress"> & {
  * Use `create(ProgressSchema)` to create a new message.
  */
 export const ProgressSchema: GenMessage<Progress> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 20);
+  messageDesc(file_spillway_queues_v1_queues, 24);
 
 /**
  * What a run came to.
@@ -951,7 +1123,7 @@ export type Outcome = Message<"spillway.queues.v1.Outcome"> & {
  * Use `create(OutcomeSchema)` to create a new message.
  */
 export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 21);
+  messageDesc(file_spillway_queues_v1_queues, 25);
 
 /**
  * An error that the application raised.
@@ -993,7 +1165,7 @@ export type ApplicationError = Message<"spillway.queues.v1.ApplicationError"> & 
  * Use `create(ApplicationErrorSchema)` to create a new message.
  */
 export const ApplicationErrorSchema: GenMessage<ApplicationError> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 22);
+  messageDesc(file_spillway_queues_v1_queues, 26);
 
 /**
  * Why the queue ended the item.
@@ -1021,7 +1193,7 @@ export type SystemError = Message<"spillway.queues.v1.SystemError"> & {
  * Use `create(SystemErrorSchema)` to create a new message.
  */
 export const SystemErrorSchema: GenMessage<SystemError> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 23);
+  messageDesc(file_spillway_queues_v1_queues, 27);
 
 /**
  * Why an attempt failed.
@@ -1049,7 +1221,7 @@ export type AttemptError = Message<"spillway.queues.v1.AttemptError"> & {
  * Use `create(AttemptErrorSchema)` to create a new message.
  */
 export const AttemptErrorSchema: GenMessage<AttemptError> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 24);
+  messageDesc(file_spillway_queues_v1_queues, 28);
 
 /**
  * What is to be done.

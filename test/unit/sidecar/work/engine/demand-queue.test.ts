@@ -1,6 +1,6 @@
 /** Deadline, delay, cancel, drain, dead letters, retention, changed options. */
 import { describe, expect, test } from "vitest";
-import { DemandRig, rigContract, sentTo } from "../../../../support/demand-rig.ts";
+import { rigTickets, DemandRig, rigContract, sentTo } from "../../../../support/demand-rig.ts";
 import { queueOptions } from "../../../../support/engine-options.ts";
 
 describe("delay and deadline", () => {
@@ -194,10 +194,10 @@ describe("lists", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 5; index++) rig.add();
     const first = rig.queue.list({ limit: 2 });
-    expect(first).toMatchObject({ items: [{ sequence: 1 }, { sequence: 2 }], next: 2 });
-    const last = rig.queue.list({ limit: 3, after: 2 });
+    expect(first).toMatchObject({ items: [{ sequence: 1 }, { sequence: 2 }], more: true });
+    const last = rig.queue.list({ limit: 3, after: rigTickets("web-0", 7).partsOf(2) });
     expect(last.items.map((item) => item.sequence)).toEqual([3, 4, 5]);
-    expect(last.next).toBeUndefined();
+    expect(last.more).toBe(false);
   });
 });
 

@@ -73,15 +73,6 @@ describe("a queue on a disk", () => {
     expect(turn(1, add(1))).toEqual([]);
   });
 
-  test("expects the items of a pod that has left, until one comes back or 10 minutes are over", () => {
-    const { turn, whole } = lasting("disk", {}, true);
-    turn(0, { type: "pods", pods: [{ nodeId: "web-1" }] });
-    turn(1, { type: "pods", pods: [] });
-    expect([whole.expectsItems(2), whole.expectsItems(600_001)]).toEqual([true, false]);
-    turn(3, { type: "pods", pods: [{ nodeId: "new web-1" }] });
-    expect(whole.expectsItems(4)).toBe(false);
-  });
-
   test("has a delivery there before the worker gets it", () => {
     const { rig, turn } = lasting();
     rig.provider("worker", 1);

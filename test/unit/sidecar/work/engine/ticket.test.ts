@@ -16,6 +16,7 @@ import {
 import { rigTickets } from "../../../../support/demand-rig.ts";
 
 const nodeId = fc.stringMatching(/^[-A-Za-z0-9.]{1,63}$/);
+const demandName = fc.stringMatching(/^[-a-z0-9]{1,63}$/);
 const incarnation = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const sequence = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
 const delivery = fc.integer({ min: 1, max: 2 ** 32 - 1 });
@@ -26,18 +27,25 @@ function messageOf(ticket: string) {
   return fromBinary(TicketSchema, Buffer.from(ticket, "base64url"));
 }
 
-function textOf(message: TicketMessage): string {
-  return Buffer.from(toBinary(TicketSchema, message)).toString("base64url");
+/** The generated codec's bytes, with the Demand first. */
+function textOf({ demand, ...rest }: TicketMessage): string {
+  const parts = [create(TicketSchema, { demand }), { ...rest, demand: "" }];
+  return Buffer.concat(parts.map((it) => toBinary(TicketSchema, it))).toString("base64url");
 }
 
 test("a ticket is base64url of work.v1.Ticket, equal to the generated codec's", () => {
   fc.assert(
-    fc.property(nodeId, incarnation, sequence, (id, start, number) => {
-      const text = rigTickets(id, start).write(number);
+    fc.property(nodeId, incarnation, sequence, demandName, (id, start, number, demand) => {
+      const text = rigTickets(id, start).of(demand).write(number);
       const message = messageOf(text);
       expect(message).toMatchObject({ incarnation: BigInt(start), sequence: BigInt(number) });
       expect(textOf(message)).toBe(text);
-      expect(parseTicket(text)).toEqual({ nodeId: id, incarnation: start, sequence: number });
+      expect(parseTicket(text)).toEqual({
+        demand,
+        nodeId: id,
+        incarnation: start,
+        sequence: number,
+      });
     }),
   );
 });
@@ -126,7 +134,7 @@ test("a lease of an earlier start is stale, any other text is no lease", () => {
 
 test("the quick check agrees with the parser, whichever byte of a ticket is changed", () => {
   const self = { nodeId: "web-0", incarnation: 1_700_000_000_000 };
-  const bytes = Buffer.from(new Tickets(self, new Uint8Array(16)).write(300), "base64url");
+  const bytes = Buffer.from(new Tickets(self, new Uint8Array(16), "echo").write(300), "base64url");
   const changed = [...bytes.keys()].flatMap((at) => [
     bytes.subarray(0, at),
     ...Array.from({ length: 256 }, (_, byte) => Buffer.from(bytes.with(at, byte))),

@@ -174,22 +174,6 @@ describe("items of a demand", () => {
     expect([shown.length, next]).toEqual([2, "t2"]);
   });
 
-  test("with large results end a page sooner, after one item at least", async () => {
-    const fixture = await apiFixture();
-    for (const mebibytes of [5, 3, 1, 1]) {
-      await fixture.node.add("pictures", new Uint8Array(), {});
-      const pulled = await fixture.node.pull("resizer", { max: 1, waitMs: 0 });
-      const lease = pulled.ok ? (pulled.value[0]?.lease ?? "") : "";
-      const result = new Uint8Array(mebibytes * 1024 * 1024);
-      await fixture.node.settle(lease, { verb: "complete", result });
-    }
-    const first = await listed(fixture, "");
-    expect([first.items.length, first.next]).toEqual([1, "t1"]);
-    const second = await listed(fixture, "?cursor=t1");
-    expect([second.items.length, second.next]).toEqual([2, "t3"]);
-    expect((await listed(fixture, "?cursor=t3")).items).toHaveLength(1);
-  });
-
   test.each([
     ["/v1/demands/other/items", 404, "UNKNOWN_DEMAND"],
     [`${items}?state=gone`, 400, "INVALID_ARGUMENT"],

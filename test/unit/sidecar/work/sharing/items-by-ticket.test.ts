@@ -6,7 +6,12 @@ import type { Result } from "../../../../../sidecar/http/refusal.ts";
 import { Tickets } from "../../../../../sidecar/work/engine/index.ts";
 import { bytesOfAnswer, callOfBytes } from "../../../../../sidecar/work/messages/queue-messages.ts";
 import { QueueCalls, queuesService } from "../../../../../sidecar/work/sharing/queue-calls.ts";
-import { knowEachOther, NodeCluster } from "../../../../support/node-cluster.ts";
+import {
+  type ClusterNode,
+  type ClusterNodeSpec,
+  knowEachOther,
+  NodeCluster,
+} from "../../../../support/node-cluster.ts";
 
 const demands = [{ name: "echo" }];
 const capabilities = [{ name: "echo" }];
@@ -183,7 +188,7 @@ describe("an item of another pod of the Demand", () => {
     await cluster.time.elapse(10_000);
     const { items } = second.node.sharing;
     const givers = ["nobody", "web-2"].map(
-      (nodeId) => new Tickets({ nodeId, incarnation: 1 }, new Uint8Array(16)),
+      (nodeId) => new Tickets({ nodeId, incarnation: 1 }, new Uint8Array(16), "echo"),
     );
     for (let sequence = 1; sequence <= 1_100; sequence += 1) {
       for (const tickets of givers) void items.item(tickets.write(sequence));
@@ -215,4 +220,148 @@ describe("an item of another pod of the Demand", () => {
     expect(await cluster.after(calls.ask({ case: "item", value }), 5_000)).toBeUndefined();
     calls.close();
   });
+});
+
+/** Ends a pod as planned, in the order of a real sidecar. */
+async function stop(cluster: NodeCluster, pod: ClusterNode): Promise<void> {
+  await cluster.after(pod.node.stopping(), 1_000);
+  await cluster.after(pod.node.drain(), 5_000);
+  pod.node.close("the pod ends");
+  await cluster.time.elapse(10);
+  await pod.kill();
+}
+
+/** The state of an item, or the code of the refusal. */
+async function lookUp(cluster: NodeCluster, pod: ClusterNode, ticket: string): Promise<string> {
+  const found = await cluster.after(pod.node.sharing.items.item(ticket), 20_000);
+  return found.ok ? found.value.state : found.refusal.code;
+}
+
+/** Pods web-0, web-1, … that know each other, and have been running for a while. */
+async function podsOf(count: number, spec: ClusterNodeSpec = { demands }) {
+  const cluster = new NodeCluster();
+  const pods: ClusterNode[] = [];
+  while (pods.length < count) pods.push(await cluster.start(`web-${pods.length}`, spec));
+  await cluster.time.elapse(10_000);
+  knowEachOther(...pods);
+  await cluster.time.elapse(1_000);
+  return { cluster, pods: pods as [ClusterNode, ClusterNode, ClusterNode] };
+}
+
+/** A disk that accepts every write, and starts empty. */
+const emptyDisk = () => ({
+  hasRoomFor: () => true,
+  release: async () => undefined,
+  list: () => [],
+  write: async () => undefined,
+});
+
+describe("a program that waits for an item", () => {
+  test.each(["first", "second"] as const)(
+    "at the %s pod gets its outcome after a hand-over",
+    async (where) => {
+      const { cluster, worker, ticket, at, ...pods } = await twoPods();
+      const { lease } = await cluster.pull(worker, "echo");
+      const waiting = pods[where].node.sharing.items.waitForItem(ticket, 60_000);
+      await cluster.time.elapse(1_000);
+      if (where === "second") await stop(cluster, pods.first);
+      else await cluster.after(pods.first.node.drain(), 5_000);
+      await cluster.time.elapse(1_000);
+      await at(worker.node.capabilities.settle(lease, { verb: "complete", result }));
+      expect(await cluster.after(waiting, 4_000)).toMatchObject({ value: { outcome: { result } } });
+    },
+  );
+
+  test("gets no outcome from a sidecar that ends while the item stays on its disk", async () => {
+    const onDisk = [{ name: "echo", durability: "disk" as const }];
+    const { cluster, pods } = await podsOf(1, { demands: onDisk, queueFile: emptyDisk });
+    const ticket = await cluster.after(cluster.add(pods[0], "echo"), 1_000);
+    await cluster.time.elapse(1_000);
+    const waiting = pods[0].node.sharing.items.waitForItem(ticket, 60_000);
+    pods[0].node.close("the sidecar ends");
+    expect(await cluster.after(waiting, 1_000)).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+  });
+});
+
+describe("an item is not called lost", () => {
+  test("by a pod without its Demand, whether that has other Demands or none", async () => {
+    const { cluster, worker, ticket } = await twoPods();
+    const other = await cluster.start("other", { demands: [{ name: "mails" }] });
+    await cluster.time.elapse(10_000);
+    for (const pod of [worker, other]) {
+      expect(await lookUp(cluster, pod, ticket)).toBe("UNKNOWN_DEMAND");
+    }
+  });
+
+  test("while the pod that issued it is unknown, until that has terminated", async () => {
+    const { cluster, pods } = await podsOf(1);
+    const { directory } = pods[0].node.sharing;
+    const ticket = await cluster.add(await cluster.start("new", { demands }), "echo");
+    expect(await lookUp(cluster, pods[0], ticket)).toBe("QUEUE_AWAY");
+    expect(directory.unconfirmed()).toEqual(["new"]);
+    directory.confirmTerminated(["new"]);
+    expect(await lookUp(cluster, pods[0], ticket)).toBe("QUEUE_LOST");
+    expect(directory.unconfirmed()).toEqual([]);
+  });
+
+  test("while the pod that took it over is missing, also by a pod that never knew that one", async () => {
+    const { cluster, pods } = await podsOf(2);
+    const [first, second] = pods;
+    const ticket = await cluster.add(first, "echo");
+    await stop(cluster, first);
+    const third = await cluster.start("web-2", { demands });
+    await cluster.time.elapse(1_000);
+    knowEachOther(second, third);
+    await cluster.time.elapse(1_000);
+    const fourth = await cluster.start("web-3", { demands });
+    await cluster.time.elapse(10_000);
+    knowEachOther(third, fourth);
+    await cluster.time.elapse(3_600_000);
+    for (const { node } of [third, fourth]) node.sharing.directory.confirmTerminated(["web-0"]);
+    expect(await lookUp(cluster, third, ticket)).toBe("QUEUE_AWAY");
+    expect(await lookUp(cluster, fourth, ticket)).toBe("QUEUE_AWAY");
+    third.node.sharing.directory.confirmTerminated(["web-1"]);
+    expect(await lookUp(cluster, fourth, ticket)).toBe("QUEUE_LOST");
+  });
+
+  test.each([
+    [{ nodes: ["web-0", "gone"], stranded: [] }, "QUEUE_AWAY"],
+    [{ nodes: ["web-0"], stranded: ["gone"] }, "QUEUE_AWAY"],
+    [{ nodes: ["web-0"], stranded: [] }, "QUEUE_LOST"],
+    // In a cluster, where nobody knows the claims of pods that are gone.
+    [undefined, "QUEUE_AWAY"],
+  ])("while a disk may have it: with the roster %j it is %s", async (roster, code) => {
+    const onDisk = [{ name: "echo", durability: "disk" as const, roster }];
+    const spec = { demands: onDisk, queueFile: emptyDisk, isStateKept: true };
+    const { cluster, pods } = await podsOf(1, spec);
+    const ticket = new Tickets({ nodeId: "gone", incarnation: 1 }, new Uint8Array(16), "echo");
+    pods[0].node.sharing.directory.confirmTerminated(["gone"]);
+    expect(await lookUp(cluster, pods[0], ticket.write(1))).toBe(code);
+  });
+
+  test("if it has ended and was dropped, before or after a hand-over", async () => {
+    const { cluster, pods } = await podsOf(3, { demands: [{ name: "echo", kept: 1 }] });
+    const [first, ...others] = pods;
+    const cancel = (pod: ClusterNode, ticket: string) =>
+      cluster.after(pod.node.sharing.items.cancel(ticket), 20_000);
+    const tickets: string[] = [];
+    while (tickets.length < 3) tickets.push(await cluster.add(first, "echo"));
+    const [last = "", after = "", before = ""] = tickets;
+    for (const ticket of [before, after]) await cancel(first, ticket);
+    await stop(cluster, first);
+    knowEachOther(...others);
+    await cancel(pods[1], last);
+    for (const pod of others) {
+      pod.node.sharing.directory.confirmTerminated(["web-0"]);
+      expect(await lookUp(cluster, pod, before)).toBe("OUTCOME_DROPPED");
+      expect(await lookUp(cluster, pod, after)).toBe("OUTCOME_DROPPED");
+    }
+  });
+});
+
+test("an invented ticket cannot put an invalid node id into a report to the operator", async () => {
+  const { cluster, pods } = await podsOf(1);
+  const invented = new Tickets({ nodeId: "no id!", incarnation: 1 }, new Uint8Array(16), "echo");
+  expect(await lookUp(cluster, pods[0], invented.write(1))).toBe("UNKNOWN_TICKET");
+  expect(pods[0].node.sharing.directory.unconfirmed()).toEqual([]);
 });

@@ -75,7 +75,9 @@ test("what is no message is asked of nobody, and answered as a failure", async (
 
 test("a burst of requests for a large item of another pod is served completely", async () => {
   const { cluster, evil, ask } = await threePods();
-  const ticket = new Tickets({ nodeId: "gone", incarnation: 1 }, new Uint8Array(16)).write(1);
+  const ticket = new Tickets({ nodeId: "gone", incarnation: 1 }, new Uint8Array(16), "echo").write(
+    1,
+  );
   const result = new Uint8Array(1_048_576);
   const outcome = { run: 1, kind: { case: "result", value: result } } as const;
   const records = [{ sequence: 1n, item: create(ItemSchema, { ticket, state: "done", outcome }) }];

@@ -1,0 +1,112 @@
+/**
+ * Calls that cover the queues of all pods of a Demand: lists, redrive and discard. A pod that does
+ * not respond fails no call. The response names it, so that nobody takes a part for the whole.
+ */
+import type { WallClock } from "../../../runtime/index.ts";
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import type { Result } from "../../http/refusal.ts";
+import type { Demands } from "../demands.ts";
+import { mergePages } from "../item-pages.ts";
+import { itemViewOfMessage } from "../messages/item-messages.ts";
+import type { DeadItemsQuery, DeadItemsResult, ItemsPage, ItemsQuery } from "../work-service.ts";
+import type { QueueCalls } from "./queue-calls.ts";
+import type { OtherQueue, QueueDirectory } from "./queue-directory.ts";
+
+/** What it works with. */
+export interface AllQueuesComponents {
+  readonly self: { readonly nodeId: NodeId };
+  readonly wallClock: WallClock;
+  readonly directory: Pick<QueueDirectory, "queuesOf">;
+  readonly callsTo: (queue: OtherQueue) => QueueCalls;
+}
+
+type Action = "redrive" | "discard";
+
+/** Sends a call to this pod's queue and to the others, and joins the responses. */
+export class AllQueues {
+  readonly #own: Demands;
+  readonly #components: AllQueuesComponents;
+
+  constructor(own: Demands, components: AllQueuesComponents) {
+    this.#own = own;
+    this.#components = components;
+  }
+
+  /** Every queue sends its page after the cursor. Each is merged as it comes, to bound memory. */
+  async items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>> {
+    const own = this.#own.items(demand, query);
+    if (!own.ok) return own;
+    const { self, directory } = this.#components;
+    const { present, missing } = directory.queuesOf(demand);
+    // What a queue has after its hand-over is out of date.
+    const isGiven = this.#own.hosts.get(demand)?.isGiven === true;
+    const unavailable = isGiven ? [...missing, self.nodeId] : [...missing];
+    let merged: ItemsPage = isGiven ? { items: [], more: false } : own.value;
+    await Promise.all(
+      present.map(async (nodeId) => {
+        const page = await this.#pageOf({ demand, nodeId }, query);
+        if (page === undefined) unavailable.push(nodeId);
+        else merged = mergePages(merged, page, query.limit);
+      }),
+    );
+    return { ok: true, value: { ...merged, ...named(unavailable) } };
+  }
+
+  /**
+   * This pod goes first. The others count their items at the same time, so that silent pods cost
+   * one timeout together. Then those that have items use up the limit, one after the other.
+   */
+  async deadItems(
+    demand: string,
+    action: Action,
+    query: DeadItemsQuery,
+  ): Promise<Result<DeadItemsResult>> {
+    const own = await this.#own.deadItems(demand, action, query);
+    if (!own.ok) return own;
+    const { present, missing } = this.#components.directory.queuesOf(demand);
+    const ask = (nodeId: NodeId, limit: number) =>
+      this.#deadItemsOf({ demand, nodeId }, action, { ...query, limit });
+    const counts = await Promise.all(present.map((nodeId) => ask(nodeId, 0)));
+    const unavailable = [...missing];
+    let { done, left } = own.value;
+    let allowed = query.limit - done;
+    for (const [index, nodeId] of present.entries()) {
+      const counted = counts[index];
+      const limit = Math.min(allowed, counted?.left ?? 0);
+      const result = limit === 0 ? counted : await ask(nodeId, limit);
+      // A call without a response may have been carried out.
+      allowed -= Math.min(limit, result?.done ?? limit);
+      if (result === undefined) unavailable.push(nodeId);
+      done += result?.done ?? 0;
+      left += result?.left ?? 0;
+    }
+    return { ok: true, value: { done, left, ...named(unavailable) } };
+  }
+
+  async #pageOf(queue: OtherQueue, query: ItemsQuery): Promise<ItemsPage | undefined> {
+    const { callsTo, wallClock } = this.#components;
+    const response = await callsTo(queue).ask({ case: "list", value: query });
+    if (response?.case !== "page") return undefined;
+    const nowEpochMs = wallClock.nowEpochMs();
+    const items = response.value.items.flatMap((message) => {
+      const item = itemViewOfMessage(message, queue.demand, nowEpochMs);
+      // Lists do not have the request and the errors of a dead item.
+      return item === undefined ? [] : [{ ...item, deadLetter: undefined }];
+    });
+    return { items, more: response.value.more };
+  }
+
+  async #deadItemsOf(
+    queue: OtherQueue,
+    action: Action,
+    { tickets = [], ...query }: DeadItemsQuery,
+  ): Promise<DeadItemsResult | undefined> {
+    const value = { ...query, tickets: [...tickets], discard: action === "discard" };
+    const response = await this.#components.callsTo(queue).ask({ case: "deadItems", value });
+    return response?.case === "deadItemsDone" ? response.value : undefined;
+  }
+}
+
+function named(nodeIds: readonly NodeId[]): Pick<ItemsPage, "unavailablePods"> {
+  return nodeIds.length === 0 ? {} : { unavailablePods: [...new Set(nodeIds)].sort() };
+}

@@ -1,0 +1,41 @@
+/** The reasons for `QUEUE_AWAY`: an item that nobody has found may still exist. */
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import type { Refusal } from "../../http/refusal.ts";
+import type { DemandHost } from "../demand-host.ts";
+import type { QueuesOfDemand } from "./queue-directory.ts";
+
+/** Pods that one refusal names. */
+const maxNamed = 5;
+
+function away(detail: string): Refusal {
+  return { code: "QUEUE_AWAY", detail, retryAfterMs: 1_000 };
+}
+
+/** The item may be between two queues, or in one that this pod is about to discover. */
+export const inTransit = away(
+  "The item may be moving to another pod, or this pod does not know all others yet. Try again.",
+);
+
+const onUnknownClaim = away(
+  "No running pod has the item, but it may be on the volume of a pod that is gone. Start that " +
+    "pod again. `spillway status` names the claims of removed replicas.",
+);
+
+/** These pods may have the item. */
+export function awayAt(nodeIds: readonly NodeId[]): Refusal {
+  const more = nodeIds.length > maxNamed ? ` and ${nodeIds.length - maxNamed} more` : "";
+  return away(
+    `The item may be in a queue that does not respond: ${nodeIds.slice(0, maxNamed).join(", ")}` +
+      `${more}. Try again. If this lasts, run \`spillway status\`.`,
+  );
+}
+
+/** @returns why this pod cannot rule out that an item exists which no present pod has. */
+export function doubtOf(
+  host: Pick<DemandHost, "expectsItems" | "isOnLastingDisk">,
+  { missing, hasRoster }: QueuesOfDemand,
+): Refusal | undefined {
+  if (host.expectsItems) return inTransit;
+  if (missing.length > 0) return awayAt(missing);
+  return host.isOnLastingDisk && !hasRoster ? onUnknownClaim : undefined;
+}

@@ -1,0 +1,122 @@
+/**
+ * Where the items of a Demand can be, and whether this pod can ask all of these places.
+ *
+ * `QUEUE_LOST` makes a program add its item again, so it needs proof. That no known pod has the
+ * item is no proof: discovery hears of a new pod late, and forgets a pod that is frozen, cut off or
+ * restarting. So besides the pods that are *present* in discovery, this file tracks those that are
+ * *missing*: they may have items, and cannot be asked.
+ *
+ * Under `spillway up` the configuration has a roster of all queues of the Demand, including those
+ * on disks that no sidecar reads. Whatever is on the roster and not present is missing.
+ *
+ * Without a roster, a pod is missing from the moment it leaves discovery until it comes back, or
+ * until the operator confirms that it has terminated. The sidecar asks with its periodic reports.
+ * The pod that issued a ticket needs the same confirmation, even if this pod has never seen it.
+ * Without an operator nothing is ever confirmed, and the doubt stays.
+ *
+ * Nobody knows what is on the claim of a pod that is gone. So without a roster, a Demand whose
+ * queues are on such disks never calls an item lost.
+ */
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import { RecentMap } from "../../../runtime/pure/recent-map.ts";
+import type { OtherPod } from "../engine/index.ts";
+import type { QueueRoster } from "../work-resource.ts";
+
+/** A queue of another pod. */
+export interface OtherQueue {
+  readonly demand: string;
+  readonly nodeId: NodeId;
+}
+
+/** The other pods that have a queue of one Demand. */
+export interface QueuesOfDemand {
+  /** Discovery lists them. They may still fail to respond. */
+  readonly present: readonly NodeId[];
+  /** They may have items, and cannot be asked. */
+  readonly missing: readonly NodeId[];
+  /** Whether these are all places that can have items, disks included. */
+  readonly hasRoster: boolean;
+}
+
+/** Sizes of what is remembered. Beyond them the oldest entry is forgotten. */
+const remembered = { departed: 10_000, issuers: 32, terminated: 10_000 } as const;
+
+/** Knows the other queues of each Demand of this pod. */
+export class QueueDirectory {
+  readonly #self: NodeId;
+  readonly #discovered: () => ReadonlyMap<string, readonly OtherPod[]>;
+  #rosters: ReadonlyMap<string, QueueRoster | undefined> = new Map();
+  readonly #present = new Map<string, ReadonlySet<NodeId>>();
+  readonly #departed = new RecentMap<string, OtherQueue>(remembered.departed);
+  /** Issuers of tickets that were asked for. Visitors can invent any number of them. */
+  readonly #issuers = new RecentMap<NodeId, true>(remembered.issuers);
+  readonly #terminated = new RecentMap<NodeId, true>(remembered.terminated);
+
+  /** @param discovered the other pods of each Demand, as discovery lists them now. */
+  constructor(self: NodeId, discovered: () => ReadonlyMap<string, readonly OtherPod[]>) {
+    this.#self = self;
+    this.#discovered = discovered;
+  }
+
+  /** Takes the rosters of a new configuration. */
+  configure(demands: readonly { readonly name: string; readonly roster?: QueueRoster }[]): void {
+    this.#rosters = new Map(demands.map(({ name, roster }) => [name, roster]));
+    for (const name of this.#present.keys()) {
+      if (!this.#rosters.has(name)) this.#present.delete(name);
+    }
+  }
+
+  /** Notes who has left. Call it with every change of discovery. */
+  update(demand: string, pods: readonly OtherPod[]): void {
+    const present = new Set(pods.map(({ nodeId }) => nodeId));
+    for (const nodeId of this.#present.get(demand) ?? []) {
+      if (present.has(nodeId) || this.#terminated.has(nodeId)) continue;
+      this.#departed.set(`${nodeId}/${demand}`, { demand, nodeId });
+    }
+    for (const nodeId of present) this.#departed.delete(`${nodeId}/${demand}`);
+    this.#present.set(demand, present);
+  }
+
+  /** The other queues of a Demand at this moment. */
+  queuesOf(demand: string): QueuesOfDemand {
+    const pods = this.#discovered().get(demand);
+    if (pods === undefined) return { present: [], missing: [], hasRoster: false };
+    this.update(demand, pods);
+    const present = pods.map(({ nodeId }) => nodeId);
+    const roster = this.#rosters.get(demand);
+    if (roster === undefined) {
+      const departed = [...this.#departed.values()].filter((it) => it.demand === demand);
+      return { present, missing: departed.map(({ nodeId }) => nodeId), hasRoster: false };
+    }
+    const absent = roster.nodes.filter((it) => it !== this.#self && !present.includes(it));
+    return { present, missing: [...new Set([...absent, ...roster.stranded])], hasRoster: true };
+  }
+
+  /**
+   * Whether the pod that issued a ticket is missing too. If so, the operator is asked about it.
+   * @param queues of the ticket's Demand.
+   */
+  checkIssuer(nodeId: NodeId, { present, hasRoster }: QueuesOfDemand): "missing" | "accounted" {
+    const isKnown = nodeId === this.#self || present.includes(nodeId);
+    if (hasRoster || isKnown || this.#terminated.has(nodeId)) return "accounted";
+    this.#issuers.set(nodeId, true);
+    return "missing";
+  }
+
+  /** Pods of which the operator is to confirm that they have terminated, the latest first. */
+  unconfirmed(): readonly NodeId[] {
+    const departed = [...this.#departed.values()].map(({ nodeId }) => nodeId);
+    return [...new Set([...departed, ...this.#issuers.keys()].reverse())];
+  }
+
+  /** The operator says that these pods can never run again. */
+  confirmTerminated(nodeIds: readonly NodeId[]): void {
+    for (const nodeId of nodeIds) {
+      this.#terminated.set(nodeId, true);
+      this.#issuers.delete(nodeId);
+    }
+    for (const [key, { nodeId }] of this.#departed) {
+      if (this.#terminated.has(nodeId)) this.#departed.delete(key);
+    }
+  }
+}
