@@ -278,16 +278,15 @@ export class SidecarDemandLink implements DemandLink {
       this.#polled.delete(ticket);
       const message = "The sidecar's answer about the item is not valid JSON.";
       this.#listener.onOutcome(ticket, systemOutcome("INVALID_RESULT", message, 1));
-    } else if (answer.status === 200) {
-      this.#tell(ticket, answer.json);
-    } else if (answer.status === 503) {
-      // It may be with a pod that does not answer now.
-      this.#polled.add(ticket);
     } else if ([404, 410].includes(answer.status)) {
+      // Only the sidecar may say QUEUE_LOST, which makes a program add the item again.
       const { code, message } = refusalOf(answer.status, answer.json);
-      const lost = code === "OUTCOME_DROPPED" ? code : "QUEUE_LOST";
       this.#polled.delete(ticket);
-      this.#listener.onOutcome(ticket, systemOutcome(lost, message, 1));
+      this.#listener.onOutcome(ticket, systemOutcome(code, message, 1));
+    } else {
+      // The item may be at another pod by now, and the stream has only the outcomes of this one.
+      this.#polled.add(ticket);
+      if (answer.status === 200) this.#tell(ticket, answer.json);
     }
   }
 

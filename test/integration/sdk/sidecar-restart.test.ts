@@ -6,7 +6,7 @@ import {
   StringValueSchema as Text,
   UInt32ValueSchema as Count,
 } from "@bufbuild/protobuf/wkt";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { Capability, Demand } from "../../../sidecar/sdk/index.ts";
 import type { CapabilityFunction } from "../../../sidecar/sdk/index.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -51,16 +51,35 @@ describe("a Demand", () => {
     await queue.announced;
   });
 
-  test("tells QUEUE_LOST when the queue went with the sidecar, and goes on", async () => {
+  const refusals = ["QUEUE_LOST", "OUTCOME_DROPPED", "UNKNOWN_DEMAND", "UNKNOWN_TICKET"] as const;
+
+  test.each(refusals)("reports %s when the new sidecar says so, and goes on", async (code) => {
     await sidecar.start(textNode());
     const queue = demand();
     const lost = queue.addWorkItem({ value: "a" });
     await lost.id;
     await sidecar.stop();
-    await sidecar.start(textNode());
-    expect(await lost.outcome).toMatchObject({ kind: "system", system: { code: "QUEUE_LOST" } });
+    const next = textNode();
+    vi.spyOn(next, "item").mockResolvedValueOnce({ ok: false, refusal: { code, detail: "" } });
+    await sidecar.start(next);
+    expect(await lost.outcome).toMatchObject({ kind: "system", system: { code } });
     expect(await queue.addWorkItem({ value: "b" }).id).toBe("t1");
     expect(host.warnings.map(({ code }) => code)).toContain("SIDECAR_UNREACHABLE");
+  });
+
+  test("gets the outcome of an item that has moved to another pod", async () => {
+    const before = textNode();
+    await sidecar.start(before);
+    const ticket = demand().addWorkItem({ value: "a" });
+    const id = await ticket.id;
+    await sidecar.stop();
+    // The new sidecar finds the item elsewhere, but its stream has only its own outcomes.
+    const next = textNode();
+    const item = vi.spyOn(next, "item").mockImplementation((asked) => before.item(asked));
+    await sidecar.start(next);
+    await eventually(() => item.mock.settledResults.length > 0);
+    await before.cancel(id);
+    expect(await ticket.outcome).toMatchObject({ system: { code: "CANCELLED" } });
   });
 
   test("that cannot reach its sidecar says so, with the path, within seconds", async () => {
