@@ -30,7 +30,7 @@ const timeoutMs = 10_000;
 /** Characters of a refused ticket that are told. */
 const maxToldTicket = 64;
 
-/** Sidecars that are asked at most until one answers. */
+/** Sidecars that are asked at most until one answers, without those that lack the Demand. */
 const maxAsked = 20;
 
 /**
@@ -66,28 +66,41 @@ function givenFirst(places: readonly Place[], ticket: string): readonly Place[] 
   return [...gave, ...places.filter((place) => !gave.includes(place))];
 }
 
+/**
+ * Refusals, the most telling first; other codes come before all of them. A sidecar without the
+ * Demand or without a configuration knows nothing about the item.
+ */
+const refusalOrder = [
+  "OUTCOME_DROPPED",
+  "QUEUE_AWAY",
+  "QUEUE_LOST",
+  "UNKNOWN_DEMAND",
+  "NOT_CONFIGURED",
+];
+
+function codeOf({ answer }: Asked): string {
+  return problemOf(answer.body)?.code ?? "";
+}
+
 /** @returns the first answer that explains; else the one that says most. */
 async function askEach(places: readonly Place[], ticket: string): Promise<Asked> {
   let silence: InspectError | undefined;
-  let refusal: Asked | undefined;
-  for (const place of places.slice(0, maxAsked)) {
+  const refusals: Asked[] = [];
+  let askedCount = 0;
+  for (const place of places) {
+    if (askedCount >= maxAsked) break;
     const answer = await place.ask({ method: "GET", path: pathOf(ticket), timeoutMs });
-    if (!answer.ok) {
-      silence ??= silent(place, answer);
-      continue;
-    }
-    if (answer.status === 200) return { place, answer };
-    // Without a configuration a sidecar knows nothing, and one without the Demand no other queue.
-    const isAway = problemOf(answer.body)?.code === "QUEUE_AWAY";
-    if (
-      refusal === undefined ||
-      isAway ||
-      problemOf(refusal.answer.body)?.code === "NOT_CONFIGURED"
-    ) {
-      refusal = { place, answer };
-    }
+    if (answer.ok && answer.status === 200) return { place, answer };
+    if (answer.ok) refusals.push({ place, answer });
+    else silence ??= silent(place, answer);
+    // A namespace may have many workers before the first pod of the Demand.
+    if (!answer.ok || codeOf({ place, answer }) !== "UNKNOWN_DEMAND") askedCount += 1;
   }
-  if (refusal !== undefined) return refusal;
+  const rank = (asked: Asked): number => refusalOrder.indexOf(codeOf(asked));
+  const [best] = refusals.sort((one, other) => rank(one) - rank(other));
+  // The silent sidecar may be the only one that has the Demand.
+  const isInconclusive = best === undefined || (silence && codeOf(best) === "UNKNOWN_DEMAND");
+  if (!isInconclusive) return best;
   const remedy = "Start programs with sidecars first.";
   throw silence ?? new InspectError("NOTHING_ANSWERS", "there is no sidecar to ask", remedy);
 }

@@ -46,6 +46,18 @@ describe("explain", () => {
     expect(body).toMatchObject({ code: "QUEUE_AWAY" });
   });
 
+  test("looks past any number of pods without the Demand", async () => {
+    const unknown = problem(404, "UNKNOWN_DEMAND");
+    const workers = Object.fromEntries(Array.from({ length: 30 }, (_, at) => [`w${at}`, unknown]));
+    const { body } = await explainItem(
+      places({ ...workers, a: problem(410, "QUEUE_LOST") }),
+      "t-1",
+    );
+    expect(body).toMatchObject({ code: "QUEUE_LOST" });
+    const silent = explainItem(places({ ...workers, a: gone }), "t-1");
+    await expect(silent).rejects.toMatchObject({ code: "NOTHING_ANSWERS" });
+  });
+
   test("asks who gave the ticket first, then others", async () => {
     const asked: string[] = [];
     const lost = problem(410, "QUEUE_LOST");
