@@ -20,6 +20,7 @@ import { refuseMissing } from "./namespace-exists.ts";
 import { placeOfPod } from "./pod-place.ts";
 import { isRunning, type Pod, types } from "./resources.ts";
 import { needlesslySharedNodes } from "./shared-nodes.ts";
+import { strandedClaims } from "./stranded-claims.ts";
 
 /** Which namespace, with whose permissions. */
 export interface NamespaceOptions {
@@ -94,6 +95,7 @@ export class ClusterNamespace {
       demands,
       capabilities,
       tiers,
+      stranded: await strandedClaims(this.#access, { namespace: this.#namespace, demands, pods }),
       notAsked,
       sharedNodes: await needlesslySharedNodes(this.#access, pods),
       nowEpochMs,

@@ -45,6 +45,8 @@ export interface ObservedNamespace {
   readonly demands: readonly ReadStored<StoredDemand>[];
   readonly capabilities: readonly ReadStored<StoredCapability>[];
   readonly tiers: readonly ReadStored<StoredSessionTier>[];
+  /** Claims that may hold a queue which no sidecar reads. Absent: none. */
+  readonly stranded?: readonly Problem[];
   /** Why no sidecar could be asked. */
   readonly notAsked: ClusterError | undefined;
   /** Messages about relief pods that share a node without need. @default none */
@@ -106,6 +108,7 @@ export function clusterStatus(seen: ObservedNamespace): ClusterStatus {
       ...seen.pods.flatMap((it) => podProblems(it, seen.namespace)),
       ...notAskedProblems(seen),
       ...lossProblems(seen),
+      ...(seen.stranded ?? []),
       ...work.problems.map(({ code, text }) => ({ code, text: withNames(text, names) })),
       ...demands.flatMap((it) => conditionProblems("Demand", it, finished.demands)),
       ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),

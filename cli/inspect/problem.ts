@@ -21,6 +21,8 @@ export const problemCodes = [
   "DEMAND_REMOVED",
   /** Items have idempotency keys or ordering keys, but each pod of the Demand has its own. */
   "KEYS_NOT_SHARED",
+  /** A queue is on a disk that no sidecar reads, such as that of a removed replica. */
+  "QUEUE_STRANDED",
   /** A Demand is paused: nothing is granted. */
   "DEMAND_PAUSED",
   /** The application of a Capability gets no items. The sentence says why. */

@@ -62,7 +62,7 @@ export interface ObservedProgram {
 
 /** Puts the status together. @param record with the folder as commands name it. */
 export function folderStatus(
-  record: Pick<RunRecord, "folder" | "warnings" | "notInEffect">,
+  record: Pick<RunRecord, "folder" | "warnings" | "stranded" | "notInEffect">,
   observed: readonly ObservedProgram[],
 ): FolderStatus {
   const { problems, ...work } = workStatus(withoutEnded(observed), record.folder);
@@ -75,6 +75,7 @@ export function folderStatus(
       ...observed.flatMap(lossProblems),
       ...problems,
       ...unshared.map(notShared),
+      ...(record.stranded ?? []).map((text) => problem("QUEUE_STRANDED", text)),
       ...record.warnings.map((warning) => problem("SELECTS_NO_PROGRAM", warning)),
       ...record.notInEffect.map((reason) => problem("CHANGE_NOT_IN_EFFECT", reason)),
     ]),

@@ -6,6 +6,7 @@ import { stringify } from "yaml";
 import {
   type NodeConfig,
   NodeConfigSchema,
+  type QueueRosterSchema,
   type Resource,
   type SharingSchema,
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
@@ -34,6 +35,9 @@ export interface ReplicaPlace {
   readonly paths: ReplicaPaths;
 }
 
+/** Every place that can have items of a Demand, as node ids. */
+export type Roster = MessageInitShape<typeof QueueRosterSchema>;
+
 /** All replicas of a run. */
 export interface RunPlaces {
   /** Random: keys of sessions that outlive a run are made from it. */
@@ -41,6 +45,8 @@ export interface RunPlaces {
   readonly places: readonly ReplicaPlace[];
   /** UDP port on which their sidecars hear each other. */
   readonly discoveryPort: number;
+  /** By the name of the Demand. @default sidecars never know that they have asked every queue */
+  readonly rosters?: ReadonlyMap<string, Roster>;
 }
 
 /** Where the files of a replica lie. */
@@ -116,7 +122,9 @@ export function nodeConfigOf(
     },
     ownProgramsOnly: process.platform === "linux",
     resources: [
-      ...demands.map((it) => workResource(it.resource, it)),
+      ...demands.map((it) =>
+        workResource(it.resource, it, run.rosters?.get(it.resource.metadata.name)),
+      ),
       ...capabilities.map((it) => workResource(atPort(it.resource, place.port), it)),
       ...tiers.map(({ resource }) => {
         const { name } = resource.metadata;
@@ -162,10 +170,12 @@ function descriptorSets(list: readonly Resolved<Demand | Capability>[]) {
 function workResource(
   resource: Demand | Capability,
   { descriptorSet }: Resolved<Demand | Capability>,
+  roster?: Roster,
 ): Resource {
   return sidecarResource(resource, {
     name: resource.metadata.name,
     descriptorSet: descriptorSet.hash,
+    roster,
   });
 }
 

@@ -40,7 +40,7 @@ export interface RunContext {
 /** What the record of a run says. */
 export function recordOf(
   { runId, folder, up }: RunContext,
-  told: Pick<RunRecord, "programs" | "warnings" | "notInEffect">,
+  told: Pick<RunRecord, "programs" | "warnings" | "stranded" | "notInEffect">,
 ): RunRecord {
   return { runId, bootId: bootId(), folder: folder.path, name: folder.name, up, ...told };
 }

@@ -60,6 +60,8 @@ const recordSchema = z.object({
   programs: z.array(programSchema),
   /** What works but is most likely not meant, a sentence each. */
   warnings: z.array(z.string()),
+  /** Queues on disks that no sidecar reads, a sentence each. */
+  stranded: z.array(z.string()).optional(),
   /** Why changed files are not in effect, a sentence each. */
   notInEffect: z.array(z.string()).default([]),
 });

@@ -23,6 +23,7 @@ import { LocalError } from "./local-error.ts";
 import { drainGraceMs, isOnDisk, nodeConfigOf, nodeConfigYaml } from "./node-config.ts";
 import type { Output, ReadySummary } from "./output.ts";
 import { isPortFree } from "./port-plan.ts";
+import { QueueRosters } from "./queue-rosters.ts";
 import type { Replica } from "./replica.ts";
 import { recordOf, type RunContext } from "./run-plan.ts";
 import { writeRunRecord } from "./run-record.ts";
@@ -62,6 +63,7 @@ export class RunningFolder {
   /** Why changed files are not in effect, a sentence each. */
   readonly #notInEffect = new Map<FolderChange, readonly string[]>();
   #replicas: readonly Replica[] = [];
+  #rosters: QueueRosters | undefined;
   #watch: FolderWatch | undefined;
   #reloading: Promise<void> = Promise.resolve();
   #ending: Promise<void> | undefined;
@@ -78,9 +80,12 @@ export class RunningFolder {
   /** Takes the replicas, before they are started, and writes their configurations. */
   adopt(replicas: readonly Replica[]): void {
     this.#replicas = replicas;
+    const plans = replicas.map(({ plan }) => plan);
+    this.#rosters = new QueueRosters(this.#context, plans, this.#manifests);
     this.#output.names(replicas.flatMap(({ plan, sidecarName }) => [plan.name, sidecarName]));
     this.#writeConfigs();
     this.record();
+    for (const text of this.#rosters.warnings(this.#manifests)) this.#output.event("warn", text);
   }
 
   /** Writes `run.json` anew. To be called when anything of it changed. */
@@ -90,6 +95,7 @@ export class RunningFolder {
     const told = {
       programs: this.#replicas.map((replica) => replica.recorded()),
       warnings: [...this.#warnings],
+      stranded: this.#rosters?.warnings(this.#manifests),
       notInEffect: [...this.#notInEffect.values()].flat(),
     };
     writeRunRecord(this.#context.stateFolder, recordOf(this.#context, told));
@@ -260,9 +266,10 @@ export class RunningFolder {
   #writeConfigs(): string[] {
     const changed: string[] = [];
     const places = this.#replicas.map(({ plan }) => plan);
+    const rosters = this.#rosters?.update(this.#manifests);
     for (const plan of places) {
       const { sessionSeed, discovery } = this.#context;
-      const run = { sessionSeed, places, discoveryPort: discovery.port };
+      const run = { sessionSeed, places, discoveryPort: discovery.port, rosters };
       const text = nodeConfigYaml(nodeConfigOf(this.#manifests, plan, run));
       if (this.#configTexts.get(plan.name) === text) continue;
       this.#configTexts.set(plan.name, text);

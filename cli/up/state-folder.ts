@@ -110,7 +110,7 @@ export function replicaPaths(
   return {
     configFile: join(own, "config.yaml"),
     stateFolder: join(own, "state"),
-    keptFolder: join(keptFolder, name, "state"),
+    keptFolder: keptStateFolder(keptFolder, name),
     certificateFile: join(own, "certificate.pem"),
     privateKeyFile: join(own, "private-key.pem"),
     caFile: join(stateFolder, "ca.pem"),
@@ -122,6 +122,11 @@ export function replicaPaths(
     unsavedFile: join(own, "unsaved.json"),
     sharedMemoryFolder: join(memoryFolder, name),
   };
+}
+
+/** Where a replica stores what outlives a run. @param name `PROGRAM-REPLICA`. */
+export function keptStateFolder(keptFolder: string, name: string): string {
+  return join(keptFolder, name, "state");
 }
 
 /**

@@ -338,6 +338,31 @@ export class QueueLog {
   }
 }
 
+/**
+ * Reads the log in a folder without changing it.
+ * @returns the items of each wanted queue, by their keys.
+ * @throws Node's errors of the file system.
+ */
+export function readQueues(
+  folder: string,
+  isWanted: (queue: string) => boolean,
+): ReadonlyMap<string, ReadonlyMap<string, Uint8Array>> {
+  const queues = new Map<string, Map<string, Uint8Array>>();
+  const names = readdirSync(folder).filter((name) => fileName.test(name));
+  for (const name of names.sort()) {
+    for (const { queue, isWhole, items } of framesOf(readFileSync(join(folder, name)))) {
+      if (!isWanted(queue)) continue;
+      const stored = (isWhole ? undefined : queues.get(queue)) ?? new Map<string, Uint8Array>();
+      queues.set(queue, stored);
+      for (const { key, bytes } of items) {
+        if (bytes === undefined) stored.delete(key);
+        else stored.set(key, bytes);
+      }
+    }
+  }
+  return queues;
+}
+
 /** Runs jobs in the order in which they come, also after one that fails. */
 class OneByOne {
   #last: Promise<unknown> = Promise.resolve();

@@ -224,6 +224,8 @@ export const rooms: readonly Room[] = [
       "operator/manifests",
       "operator/injection",
       "sidecar/sessions",
+      // To find queues on disks that no sidecar reads.
+      "sidecar/store/queue-log.ts",
     ],
     ["@bufbuild/buf", "@bufbuild/protobuf", "commander", "undici", "ws", "yaml", "zod"],
   ),

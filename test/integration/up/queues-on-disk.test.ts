@@ -86,6 +86,45 @@ test("items are there again after a sidecar was killed, and after up was ended a
   );
 });
 
+test("an item on the disk of a removed replica is away, and status names its queue", async () => {
+  vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const port = await freePort();
+  const folder = writeFolder(temporaryFolder(), {
+    demand: demandManifest((it) => (it.spec.queue = { durability: "Disk" })),
+    files: { "program.mjs": program },
+  });
+  const startAs = async (name: string) => {
+    writeFileSync(join(folder, "apps.yaml"), stringify({ apps: [{ ...app("web", port), name }] }));
+    const running = await startFolder(folder, port);
+    onTestFinished(() => running.remove());
+    const { programs, problems } = running.status();
+    const stranded = problems.filter((text) => text.includes("is stranded"));
+    return { running, socketPath: programs[0]?.sidecar.socketPath ?? "", stranded };
+  };
+  const first = await startAs("web");
+  const tickets = await addTen(first.socketPath);
+  await first.running.end("SIGINT");
+
+  const without = await startAs("shop");
+  expect(without.stranded).toEqual([expect.stringMatching(/thumbnails at web-0.*\(10\)/)]);
+  const { text } = await socketCall(without.socketPath, { path: `/v1/items/${tickets[0]}` });
+  expect(JSON.parse(text)).toMatchObject({
+    code: "QUEUE_AWAY",
+    detail: expect.stringContaining("web-0"),
+  });
+  const list = await socketCall(without.socketPath, { path: "/v1/demands/thumbnails/items" });
+  expect(JSON.parse(list.text)).toEqual({
+    items: [],
+    unavailablePods: [expect.stringContaining("web-0")],
+  });
+  await without.running.end("SIGINT");
+
+  const back = await startAs("web");
+  expect(back.stranded).toEqual([]);
+  expect(await statesOf(back.socketPath, tickets)).toEqual({ ready: 10 });
+});
+
 test("without Disk, Ctrl-C says how many items are lost and how to keep them", async () => {
   const port = await freePort();
   const files = { "program.mjs": program };

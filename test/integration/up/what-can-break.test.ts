@@ -5,11 +5,15 @@
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { afterAll, beforeAll, test } from "vitest";
+import { create, toBinary } from "@bufbuild/protobuf";
+import { afterAll, beforeAll, test, vi } from "vitest";
 import { stringify } from "yaml";
 import { makeClusterCredentials, makeNodeCredentials } from "../../../cli/up/credentials.ts";
 import { nameFolder } from "../../../cli/up/folder-name.ts";
-import { replicaPaths } from "../../../cli/up/state-folder.ts";
+import { keptStateFolder, replicaPaths } from "../../../cli/up/state-folder.ts";
+import { ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { silentLogger } from "../../../runtime/index.ts";
+import { QueueLog } from "../../../sidecar/store/queue-log.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { FolderContent } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../support/manifests.ts";
@@ -178,6 +182,18 @@ async function forget(): Promise<void> {
   process.kill(up.sidecarPidOf("forgetful-0"), "SIGKILL");
 }
 
+/** An earlier run has left an item on the disk of a replica that apps.yaml no longer has. */
+async function strand(): Promise<void> {
+  const home = join(dirname(places.folder), "state-home");
+  vi.stubEnv("XDG_STATE_HOME", home);
+  const folder = keptStateFolder(join(home, "spillway", nameFolder(places.folder).hash8), "gone-0");
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const log = new QueueLog(folder, silentLogger);
+  const bytes = toBinary(ItemSchema, create(ItemSchema, { state: "ready" }));
+  await log.write("stranded", { items: [{ key: "ticket", bytes }], isWhole: true }, Date.now());
+  await log.close();
+}
+
 /** Its sidecar is started again with a certificate that the others do not trust. */
 async function estrange(name: string): Promise<void> {
   const [state = ""] = readdirSync(places.runtimeFolder);
@@ -195,6 +211,7 @@ async function estrange(name: string): Promise<void> {
 
 beforeAll(async () => {
   places = prepareUp(await brokenFolder(), atEnd);
+  await strand();
   up = new UpProcess({ ...places, sidecar, atEnd });
   await up.ready();
   await vanish();

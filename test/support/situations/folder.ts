@@ -66,6 +66,13 @@ export const folderSituations: readonly Situation[] = [
     made: "folder",
   },
   {
+    name: "stranded",
+    what: "A replica with `durability: Disk` was removed. Its items wait on its disk, and their tickets get `QUEUE_AWAY`.",
+    says: { status: ["QUEUE_STRANDED", "is stranded"] },
+    next: "Raise `replicas` again, and the items continue. In a cluster, `status` names the claim: see [queues.md](queues.md#on-a-disk).",
+    made: "folder",
+  },
+  {
     name: "mistaken",
     what: "A changed file has a mistake, or needs a restart.",
     says: { status: ["CHANGE_NOT_IN_EFFECT", "The old version still runs"] },

@@ -1,0 +1,103 @@
+/**
+ * Every place that can have items of a Demand. Sidecars get this roster, and call an item lost only
+ * when all of these places have said that they do not have it.
+ *
+ * A queue is *stranded* if an earlier run left it on a disk that no sidecar of this run reads: its
+ * replica was removed or renamed, or the Demand no longer selects it or no longer says `Disk`.
+ */
+import { existsSync, readdirSync } from "node:fs";
+import { fromBinary } from "@bufbuild/protobuf";
+import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { selects } from "../../resources/index.ts";
+import { readQueues } from "../../sidecar/store/queue-log.ts";
+import type { LoadedManifests } from "./load-folder.ts";
+import { isOnDisk, type Roster } from "./node-config.ts";
+import type { ReplicaPlan } from "./replica.ts";
+import type { RunContext } from "./run-plan.ts";
+import { keptStateFolder } from "./state-folder.ts";
+
+type Replica = Pick<ReplicaPlan, "name" | "nodeId" | "labels" | "isRelief">;
+type Manifests = Pick<LoadedManifests, "demands">;
+
+interface StrandedQueue {
+  /** `PROGRAM-REPLICA`. */
+  readonly replica: string;
+  readonly nodeId: string;
+  readonly demand: string;
+  readonly folder: string;
+  /** Items that can still run: those without an outcome, and dead ones. */
+  readonly unfinished: number;
+}
+
+/** The rosters of one run. */
+export class QueueRosters {
+  readonly #replicas: readonly Replica[];
+  readonly #leftBehind: readonly StrandedQueue[];
+  /** Nobody leaves it: a sidecar retains its items for a while after it has lost the Demand. */
+  readonly #nodes = new Map<string, Set<string>>();
+
+  /** Reads the disks, so make it before any sidecar starts. */
+  constructor(
+    { keptFolder, folder }: Pick<RunContext, "keptFolder" | "folder">,
+    replicas: readonly Replica[],
+    manifests: Manifests,
+  ) {
+    this.#replicas = replicas.filter(({ isRelief }) => !isRelief);
+    const names = keptFolder !== undefined && existsSync(keptFolder) ? readdirSync(keptFolder) : [];
+    this.#leftBehind = names.flatMap((replica) => {
+      const path = keptStateFolder(keptFolder ?? "", replica);
+      if (!existsSync(path)) return [];
+      const queues = readQueues(path, (demand) => !this.#isRead({ replica, demand }, manifests));
+      return [...queues].flatMap(([demand, items]) => {
+        if (items.size === 0) return [];
+        const unfinished = [...items.values()].filter(canStillRun).length;
+        return { replica, nodeId: `${replica}.${folder.hash8}`, demand, folder: path, unfinished };
+      });
+    });
+  }
+
+  /** Takes the manifests that apply from now on. @returns the roster of each Demand. */
+  update(manifests: Manifests): ReadonlyMap<string, Roster> {
+    const stranded = this.#stranded(manifests);
+    const rosters = manifests.demands.map(({ resource: { metadata, spec } }) => {
+      const nodes = this.#nodes.get(metadata.name) ?? new Set<string>();
+      this.#nodes.set(metadata.name, nodes);
+      for (const { labels, nodeId } of this.#replicas) {
+        if (selects(spec.selector, labels)) nodes.add(nodeId);
+      }
+      const own = stranded.filter(({ demand }) => demand === metadata.name);
+      const roster = { nodes: [...nodes], stranded: own.map(({ nodeId }) => nodeId) };
+      return [metadata.name, roster] as const;
+    });
+    return new Map(rosters);
+  }
+
+  /** A warning for each stranded queue in which work waits. */
+  warnings(manifests: Manifests): string[] {
+    return this.#stranded(manifests)
+      .filter(({ unfinished }) => unfinished > 0)
+      .map(
+        ({ replica, demand, folder, unfinished }) =>
+          `The queue of the Demand ${demand} at ${replica} is stranded: no sidecar reads its ` +
+          `unfinished items (${unfinished}) from the disk. They continue when ${replica} runs ` +
+          "with this Demand and `durability: Disk` again. To give up all queues of " +
+          `${replica}, stop spillway up and delete "${folder}".`,
+      );
+  }
+
+  #stranded(manifests: Manifests): readonly StrandedQueue[] {
+    return this.#leftBehind.filter((queue) => !this.#isRead(queue, manifests));
+  }
+
+  #isRead(queue: Pick<StrandedQueue, "replica" | "demand">, { demands }: Manifests): boolean {
+    const replica = this.#replicas.find(({ name }) => name === queue.replica);
+    const demand = demands.find(({ resource }) => resource.metadata.name === queue.demand);
+    if (replica === undefined || demand === undefined) return false;
+    return isOnDisk(demand) && selects(demand.resource.spec.selector, replica.labels);
+  }
+}
+
+function canStillRun(record: Uint8Array): boolean {
+  const { outcome, state } = fromBinary(ItemSchema, record);
+  return outcome === undefined || state === "dead";
+}
