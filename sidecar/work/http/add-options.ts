@@ -13,7 +13,8 @@ const duration = { type: "string", maxLength: 64 } as const;
 const idempotency = {
   ...key,
   description:
-    "A call with the same key returns the same ticket and adds nothing, while the outcome is kept.",
+    "A call with the same key at the same pod returns the same ticket and adds nothing, while " +
+    "the outcome is kept. Each pod has its own queue: at another pod the key adds a second item.",
 } as const;
 const delay = {
   ...duration,
@@ -27,7 +28,8 @@ const deadline = {
 const ordering = {
   ...key,
   description:
-    "Items with the same key are done one after the other, in the order in which they were added.",
+    "Items with the same key that were added at the same pod are done one after the other, in " +
+    "the order in which they were added. Items of different pods may run at the same time.",
 } as const;
 const submitter = {
   ...key,
