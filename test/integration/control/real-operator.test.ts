@@ -154,6 +154,21 @@ describe("sidecars of a real operator", () => {
     expect(state.report?.demands[0]?.connectedProviders).toEqual([provider.nodeId]);
   });
 
+  it("call an item lost only after the operator has confirmed that its pod has terminated", async () => {
+    const operator = await startOperator({ reportIntervalMs: 1_000 });
+    const gone = await startPod(operator, { demand: true });
+    const path = `/v1/items/${await gone.add(4)}`;
+    await gone.stop();
+    operator.plane.release(gone.nodeId);
+    const other = await startPod(operator, { demand: true });
+    await eventually(async () => {
+      expect(await other.call({ path })).toMatchObject({ status: 503 });
+      return operator.plane.sidecar(other.nodeId)?.report?.missingNodes.includes(gone.nodeId);
+    });
+    operator.plane.tellEnded(other.nodeId, [], [gone.nodeId]);
+    await eventually(async () => (await other.call({ path })).text.includes("QUEUE_LOST"));
+  });
+
   it("reach it and each other at IPv6 addresses", async () => {
     const operator = await startOperator({ listen: { host: "::1", port: 0 } });
     const producer = await startPod(operator, { demand: true });
