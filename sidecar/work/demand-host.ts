@@ -386,6 +386,7 @@ export class DemandHost implements LinkOwner {
 
   /** Stops accepting; resolves when another pod goes on with the queue, or nothing is pending. */
   drain(): Promise<void> {
+    this.stopping();
     this.#pump.handle({ type: "drain" });
     this.#pump.handle({ type: "handOver" });
     return this.#drained.promise.finally(warnOfLoss(this.name, this.#lasting, this.#components));

@@ -285,7 +285,8 @@ export class LastingQueue {
     const toDisk = this.#disk.next(changes, nowMs);
     if (toDisk !== undefined) this.#out.push(toDisk);
     this.#place.turned(changes);
-    return this.#overAtMs === Infinity ? effects : effects.filter(({ type }) => type !== "drained");
+    // A queue without open items still has dead items and outcomes to hand over.
+    return this.#isStopping ? effects.filter(({ type }) => type !== "drained") : effects;
   }
 
   #release(): void {
