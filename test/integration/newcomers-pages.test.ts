@@ -21,7 +21,7 @@ const installMs = 300_000;
 
 /** What differs from one run to the next, and from one machine to the other. */
 const changing: readonly (readonly [pattern: RegExp, instead: string])[] = [
-  [/\bCh[\w-]{30,}/g, "TICKET"],
+  [/\bKg[\w-]{30,}/g, "TICKET"],
   [/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "TIME"],
   [/\S+\/spillway-[^/\s]+\//g, "STATE/"],
   [/\b(pid|sidecar) \d+/g, "$1 N"],

@@ -23,7 +23,7 @@ function escaped(text: string): string {
 function shortened(line: string): string {
   return line
     .replace(/\/run\/user\/\d+\/spillway-\w+\//, "…/")
-    .replace(/\bCh[\w-]{30,}/g, "Cg53ZWIt…");
+    .replace(/\bKg[\w-]{30,}/g, "Kg13ZWxj…");
 }
 
 /** @returns the picture. */
