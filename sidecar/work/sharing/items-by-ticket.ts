@@ -18,6 +18,7 @@
 import { type Item, ItemVerb } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Timers, WallClock } from "../../../runtime/index.ts";
+import { Semaphore, type SemaphoreResult } from "../../../runtime/semaphore.ts";
 import type { Refusal, Result } from "../../http/refusal.ts";
 import type { Demands } from "../demands.ts";
 import { droppedOutcome, parseTicket, type TicketParts } from "../engine/index.ts";
@@ -63,18 +64,19 @@ const hearsOfOthersMs = 7_000;
 const lookAgainMs = 500;
 
 /**
- * Tickets that are looked for at once: at the pod that gave them, and at all others. Anybody may
- * invent tickets, and while a pod does not answer each is looked for at all others for seconds. Who
- * has one of a pod that answers does not wait for those.
+ * Searches that run at once, and how long a further one waits. Each pod that issued tickets has a
+ * semaphore of its own, so that a pod that is unavailable does not delay the tickets of others.
  */
-const maxSearches = 1_000;
+const searches = { permits: 1_000, maxWaitMs: 10_000 } as const;
 
 /** Waits at other pods. Whoever waits beyond it looks now and again. */
 const maxWaits = 900;
 
 const tooMany: Refusal = {
   code: "TOO_MANY_WAITERS",
-  detail: `Other pods are already being asked for ${maxSearches} tickets. Try again later.`,
+  detail:
+    `Other pods are being asked for ${searches.permits} tickets at once, and this one has waited ` +
+    `for ${searches.maxWaitMs / 1_000} s. Try again later.`,
   retryAfterMs: 1_000,
 };
 
@@ -84,7 +86,7 @@ export class ItemsByTicket implements ByTicket {
   readonly #components: ItemsByTicketComponents;
   readonly #startedMs: number;
   /** By the pod that is asked; of all others together by an empty name. */
-  readonly #searches = new Map<NodeId, number>();
+  readonly #searches = new Map<NodeId, Semaphore>();
   #waits = 0;
 
   constructor(own: Demands, components: ItemsByTicketComponents) {
@@ -178,12 +180,13 @@ export class ItemsByTicket implements ByTicket {
     for (const [name, some] of [[issuer, issuers] as const, ["", others] as const]) {
       if (some.length === 0) continue;
       const search = () => firstOf(some.map(ask));
-      // Waits have a bound of their own.
-      const isWait = wish.waitMs !== undefined;
-      const isFull = (this.#searches.get(name) ?? 0) >= maxSearches;
-      if (isFull && !isWait) return { ok: false, refusal: tooMany };
-      const found = isWait ? await search() : await this.#counted(name, search);
-      if (found !== undefined) return found;
+      // Waits have a limit of their own.
+      const found: SemaphoreResult<Result<T> | undefined> =
+        wish.waitMs === undefined
+          ? await this.#withPermit(name, search)
+          : { type: "done", value: await search() };
+      if (found.type !== "done") return { ok: false, refusal: tooMany };
+      if (found.value !== undefined) return found.value;
     }
     // It may have come here meanwhile.
     const refusal = isLost(this.#own.item(ticket)) ? this.#whyNotLost(parts, misses) : inTransit;
@@ -207,17 +210,15 @@ export class ItemsByTicket implements ByTicket {
     return doubtOf(host, { ...queues, missing }) ?? refusals[0] ?? (isNew ? inTransit : undefined);
   }
 
-  async #counted<T>(name: NodeId, search: () => Promise<T>): Promise<T> {
-    const count = (more: number): void => {
-      const searches = (this.#searches.get(name) ?? 0) + more;
-      if (searches === 0) this.#searches.delete(name);
-      else this.#searches.set(name, searches);
-    };
-    count(1);
+  async #withPermit<T>(name: NodeId, search: () => Promise<T>): Promise<SemaphoreResult<T>> {
+    const { permits, maxWaitMs } = searches;
+    const deadline = { maxWaitMs, timers: this.#components.timers };
+    const semaphore = this.#searches.get(name) ?? new Semaphore({ permits, deadline });
+    this.#searches.set(name, semaphore);
     try {
-      return await search();
+      return await semaphore.run(search);
     } finally {
-      count(-1);
+      if (this.#searches.get(name)?.isIdle === true) this.#searches.delete(name);
     }
   }
 

@@ -179,6 +179,13 @@ describe("an item of another pod of the Demand", () => {
     expect(asked).toBeLessThan(15);
   });
 
+  test("is found by each of a burst of calls beyond those that run at once", async () => {
+    const { cluster, second, ticket } = await twoPods();
+    const burst = Array.from({ length: 2_500 }, () => second.node.sharing.items.item(ticket));
+    const found = await cluster.after(Promise.all(burst), 20_000);
+    expect(found.filter(({ ok }) => !ok)).toEqual([]);
+  });
+
   test("is found while strangers ask for thousands of invented ones, and a pod is away", async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
     const away = await cluster.start("web-2", { demands });
