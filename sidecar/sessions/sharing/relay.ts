@@ -14,7 +14,7 @@ import type { LinkId, LinkOwner, Links } from "../../peers/links.ts";
 import { type Change, changeOf, type Entry, type SessionRecord } from "../../ring/engine/index.ts";
 import { noStamp, type SessionLife } from "../table/index.ts";
 import { laterStamp } from "../../../runtime/pure/stamp.ts";
-import { CallsUnderWay, underWay } from "./calls-under-way.ts";
+import { ByteBudget, type ByteHolder } from "../../../runtime/byte-budget.ts";
 import { listRecords } from "./list-records.ts";
 import {
   ended,
@@ -88,12 +88,14 @@ const maxSearches = 1_000;
 const marksAtOnce = 16;
 /** As long as a pod waits for calls, lists of sessions and ends of all sessions of a tag. */
 const turns = {
-  calls: { maxOfUser: underWay.calls, maxWaitMs: 6_000 },
+  calls: { maxOfUser: 4_096, maxWaitMs: 6_000 },
   lists: { atOnce: 1, ofAllPods: 4 * podsAtOnce, maxOfUser: 16, maxWaitMs: 6_000 },
   ends: { atOnce: 4, maxOfUser: 16, maxWaitMs: 45_000 },
   // An end of a tag may take long, so pods take turns with each of its searches and writes.
   steps: { atOnce: 4, ofAllPods: 4 * podsAtOnce, maxOfUser: 4, maxWaitMs: 45_000 },
 } as const;
+/** Memory for the calls that run or wait, and what each takes beside its message. */
+const callMemory = { budgetBytes: 64 * 1_048_576, callBytes: 2_048 } as const;
 /** How often a pod may ask what changed lately: the list may be long. */
 const listPeriodMs = 1_000;
 /** How long pods may take to go to another relay. */
@@ -109,7 +111,9 @@ const reasons: Readonly<Record<RecordRefusal, Reason>> = {
 /** See the head of the file. */
 export class Relay {
   readonly #components: RelayComponents;
-  readonly #underWay = new CallsUnderWay();
+  readonly #budget = new ByteBudget(callMemory.budgetBytes);
+  /** By pod, while it has calls. */
+  readonly #memory = new Map<string, ByteHolder>();
   /** Calls whose owners are away only wait. They must not hold the places of the others. */
   #calls: { readonly usual: PodTurns; readonly away: PodTurns };
   readonly #lists: PodTurns;
@@ -258,17 +262,21 @@ export class Relay {
     const valueBytes = kind.case === "write" ? kind.value.value.length : 0;
     // Pods refuse larger ones themselves. One that does not would fill the memory by reading it.
     const isTooLarge = valueBytes > this.#options.entrySizeBytes;
-    if (isTooLarge || !this.#underWay.begin(pod, bytes)) {
+    const memory = this.#memory.get(pod) ?? this.#budget.open();
+    const costBytes = bytes + callMemory.callBytes;
+    if (isTooLarge || !memory.tryReserve(costBytes)) {
       this.#answer(link, call, refusedAs(Reason.UNKNOWN));
       return;
     }
+    this.#memory.set(pod, memory);
     try {
       await this.#answerTo(caller, kind);
     } catch (error) {
       this.#components.logger.error({ err: error, link }, "a call for a session failed");
       this.#answer(link, call, refusedAs(Reason.UNKNOWN));
     } finally {
-      this.#underWay.end(pod, bytes);
+      memory.release(costBytes);
+      if (memory.heldBytes === 0) this.#memory.delete(pod);
     }
   }
 
