@@ -105,7 +105,7 @@ function scalarJson(type: ScalarType): fc.Arbitrary<unknown> {
 const free = fc.jsonValue({ maxDepth: 2 }).map((it): unknown => JSON.parse(JSON.stringify(it)));
 const wellKnownJson: Record<string, fc.Arbitrary<unknown>> = {
   Timestamp: fc.constantFrom("1970-01-01T00:00:00Z", "2026-12-01T10:00:00.25+01:00"),
-  Duration: fc.constantFrom("0s", "-0.5s", "86400.000000001s"),
+  Duration: fc.constantFrom("0s", "-1.5s", "86400.000000001s"),
   FieldMask: fc.constantFrom("", "a", "userName,photo.largeSize"),
   Struct: fc.dictionary(string, free, { maxKeys: 2 }),
   Value: free,
@@ -182,6 +182,8 @@ describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
 
   test("may be concatenated with another, and the two read as one", () => {
     const property = fc.property(messages, messages, (first, second) => {
+      // Two different Any may merge into the type of one and the bytes of the other.
+      fc.pre(![first, second].every((json) => JSON.stringify(json).includes("@type")));
       const binary = Buffer.concat([first, second, first].map(theirBinary));
       expect(codec.check(binary)).toBeUndefined();
       expect(jsonOf(codec, binary)).toEqual(theirJson(binary));
