@@ -10,7 +10,8 @@
  * always grow to its own limit, even beyond the budget. It finishes and releases its bytes, and the
  * next one becomes the oldest.
  *
- * Invariant: all holders together have at most the budget plus what the oldest one holds.
+ * Invariant: all holders together have at most the budget plus what the oldest one holds,
+ * and what `resize` has added to estimates that were too low.
  */
 
 /** One user of a budget. */
@@ -24,6 +25,11 @@ export interface ByteHolder {
    * @returns false if `signal` aborted or the holder was closed first. Nothing is reserved then.
    */
   reserve(bytes: number, signal?: AbortSignal): Promise<boolean>;
+  /**
+   * Corrects an estimate: it holds so many bytes from now on. This never waits, because the bytes
+   * exist already. Others wait instead until the budget is met again.
+   */
+  resize(bytes: number): void;
   /** Returns bytes to the budget, at most those that it holds. */
   release(bytes: number): void;
   /** Returns all its bytes and ends its waits. It can be called more than once. */
@@ -77,6 +83,10 @@ export class ByteBudget {
       },
       tryReserve: (bytes) => this.#tryReserve(account, bytes),
       reserve: (bytes, signal) => this.#reserve(account, bytes, signal),
+      resize: (bytes) => {
+        if (bytes < account.heldBytes) this.#release(account, account.heldBytes - bytes);
+        else if (!account.isClosed) this.#take(account, bytes - account.heldBytes);
+      },
       release: (bytes) => {
         this.#release(account, bytes);
       },

@@ -5,16 +5,16 @@ import { StreamBook } from "./event-stream.ts";
 import { closeServer, createServer, listenOn, type ServerComponents } from "./http-server.ts";
 import { apiLimits } from "./limits.ts";
 import { refuseUnconfigured, sendProblem } from "./problem.ts";
+import type { BudgetContext } from "./program-budget.ts";
 import { renderOpenApi } from "./openapi.ts";
 import { holdsToken } from "./bearer-token.ts";
 import { listenOnSocket } from "./unix-socket.ts";
-import { WaitingAnswers } from "./waiting-answers.ts";
 
 /** Adds routes to a server. Called twice: the second time for the OpenAPI document. */
 export type AppRoutes = (app: FastifyInstance, streams: StreamBook) => Promise<void>;
 
 /** What the listener works with. */
-export interface AppServerComponents extends ServerComponents {
+export interface AppServerComponents extends ServerComponents, BudgetContext {
   readonly clock: Clock;
   readonly node: { readonly configured: boolean };
   readonly routes: AppRoutes;
@@ -36,12 +36,11 @@ export class AppServer {
   #closing = false;
 
   private constructor(components: AppServerComponents, { token }: AppServerOptions) {
-    const answers = new WaitingAnswers();
-    this.app = createServer(components, { max: apiLimits.connections }, answers);
+    this.app = createServer(components, { max: apiLimits.connections });
     // A body may wait for the budget. The client's own time is limited where the body is read.
     this.app.server.requestTimeout = apiLimits.waitMs;
     this.#components = components;
-    this.#streams = new StreamBook({ ...components, answers });
+    this.#streams = new StreamBook(components);
     this.#token = token;
   }
 

@@ -1,17 +1,18 @@
 /**
- * Server-sent events. Events wait as references and are rendered when the client takes them, so a
- * slow reader costs little memory; one that takes nothing for 30 s is cut off.
+ * Server-sent events. Events wait as references and are rendered when the client takes them. They
+ * count against the programs' byte budget, of which one stream takes at most a quarter. Its source
+ * then holds back further events until the client has read. A client that reads nothing for 30 s is
+ * cut off.
  * Source: html.spec.whatwg.org/multipage/server-sent-events.html.
  */
 import type { ServerResponse } from "node:http";
 import type { FastifyReply } from "fastify";
+import type { ByteBudget, ByteHolder } from "../../runtime/byte-budget.ts";
 import type { Timers } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
 import { maxHoldMs } from "../../runtime/turn-pump.ts";
 import { apiLimits } from "./limits.ts";
 import type { ApiMetrics } from "./metrics.ts";
-import type { Refusal } from "./refusal.ts";
-import type { WaitingAnswers } from "./waiting-answers.ts";
 
 /** One event. */
 export interface ServerEvent {
@@ -26,9 +27,15 @@ export interface EventStreamComponents {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly metrics: ApiMetrics;
-  readonly answers: WaitingAnswers;
-  /** Told how many events more wait for the client, or fewer. */
-  readonly onWaiting: (change: number) => void;
+  readonly budget: ByteBudget;
+}
+
+/** An event that the client has not taken. */
+interface PendingEvent {
+  /** Called when the client can take the event; never after the end. */
+  readonly render: () => ServerEvent;
+  /** What it keeps in memory while it waits. */
+  readonly sizeBytes: number;
 }
 
 /** An answer that goes on. */
@@ -36,25 +43,28 @@ export class EventStream {
   readonly #raw: ServerResponse;
   readonly #components: EventStreamComponents;
   readonly #onClose: () => void;
-  readonly #waiting: (() => ServerEvent)[] = [];
-  readonly #releases = new Set<() => void>();
+  readonly #waiting: PendingEvent[] = [];
+  readonly #holder: ByteHolder;
   #cancelComment: () => void = () => undefined;
   #cancelStall: () => void = () => undefined;
   #cancelTurn: () => void = () => undefined;
-  #releaseEvent: () => void = () => undefined;
+  /** Resolves the wait of `pushWhenRead`. */
+  #onIdle: () => void = () => undefined;
+  /** The size of the events that were written and are still counted. */
+  #writtenBytes = 0;
   #stalled = false;
   /** What waits is written in another turn. */
   #goesOn = false;
   /** Time that rendering took since that was so. */
   #spentMs = 0;
   #closed = false;
-  #toldWaiting = 0;
 
   /** Takes the reply over and sends the head. `onClose` comes once, however the stream ends. */
   constructor(reply: FastifyReply, components: EventStreamComponents, onClose: () => void) {
     reply.hijack();
     this.#raw = reply.raw;
     this.#components = components;
+    this.#holder = components.budget.open();
     this.#onClose = onClose;
     this.#raw.once("close", () => {
       this.#close();
@@ -73,40 +83,28 @@ export class EventStream {
     this.#armComment();
   }
 
-  /**
-   * Counts memory that waits for this client. The stream is cut off if newer answers need it.
-   * @param body undefined: only `onReleased` is wanted.
-   * @param onReleased called once, when the memory no longer counts.
-   * @returns what ends that before the stream ends.
-   */
-  hold(body: string | Uint8Array | undefined, onReleased?: () => void): () => void {
-    const { answers } = this.#components;
-    const free = body === undefined ? undefined : answers.hold(body, () => this.cutOff());
-    const release = (): void => {
-      if (!this.#releases.delete(release)) return;
-      free?.();
-      onReleased?.();
-    };
-    this.#releases.add(release);
-    if (this.#closed) release();
-    return release;
-  }
-
-  /** @param render called when the client can take the event; never after the end. */
+  /** Queues a small event that does not count against the budget. */
   push(render: () => ServerEvent): void {
-    if (this.#closed) return;
-    if (this.#waiting.length >= apiLimits.streamEvents) {
-      this.cutOff();
-      return;
-    }
-    this.#waiting.push(render);
-    if (this.#stalled || this.#goesOn) this.#tellWaiting();
-    else this.#drain();
+    this.#queue({ render, sizeBytes: 0 });
   }
 
-  /** Events that the client has not taken. */
-  get waitingCount(): number {
-    return this.#waiting.length;
+  /** @returns false if the event does not fit into the budget now. It is not queued then. */
+  tryPush(event: PendingEvent): boolean {
+    if (this.#isIdle && event.sizeBytes <= apiLimits.uncountedBytes) this.push(event.render);
+    else if (this.#holder.tryReserve(event.sizeBytes)) this.#queue(event);
+    else return false;
+    return true;
+  }
+
+  /**
+   * Queues an event when the client has read all earlier ones and the budget has room. Only one
+   * call may wait at a time.
+   * @returns false if the stream has ended.
+   */
+  async pushWhenRead(event: PendingEvent): Promise<boolean> {
+    if (!this.#isIdle) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+    if (!this.tryPush(event) && (await this.#holder.reserve(event.sizeBytes))) this.#queue(event);
+    return !this.#closed;
   }
 
   /** Ends the stream at once; its client can resume where it was. */
@@ -124,13 +122,29 @@ export class EventStream {
     this.#close();
   }
 
+  get #isIdle(): boolean {
+    return this.#closed || (this.#waiting.length === 0 && !this.#stalled);
+  }
+
+  #queue(event: PendingEvent): void {
+    if (this.#closed) return;
+    this.#waiting.push(event);
+    if (!this.#stalled && !this.#goesOn) this.#drain();
+  }
+
+  #releaseWritten(): void {
+    if (this.#writtenBytes > 0) this.#holder.release(this.#writtenBytes);
+    this.#writtenBytes = 0;
+  }
+
   /** Events that take long to render leave the event loop to others in between. */
   #drain(): void {
     const { clock } = this.#components;
     const beganMs = clock.nowMs() - this.#spentMs;
     let taken = 0;
     let isTaken = true;
-    for (const render of this.#waiting) {
+    for (const { render, sizeBytes } of this.#waiting) {
+      this.#writtenBytes += sizeBytes;
       taken += 1;
       isTaken = this.#write(render());
       this.#spentMs = clock.nowMs() - beganMs;
@@ -138,9 +152,10 @@ export class EventStream {
     }
     if (this.#closed) return;
     this.#waiting.splice(0, taken);
-    if (!isTaken) this.#stall();
+    if (isTaken) this.#releaseWritten();
+    else this.#stall();
     if (this.#spentMs >= maxHoldMs) this.#goOnLater();
-    this.#tellWaiting();
+    if (this.#isIdle) this.#onIdle();
   }
 
   #goOnLater(): void {
@@ -161,15 +176,7 @@ export class EventStream {
     // As it is: many streams may send the same.
     this.#raw.write(head);
     this.#raw.write(data);
-    if (this.#raw.write("\n\n")) return true;
-    this.#releaseEvent = this.hold(data);
-    return false;
-  }
-
-  #tellWaiting(): void {
-    const change = this.#waiting.length - this.#toldWaiting;
-    this.#toldWaiting += change;
-    if (change !== 0) this.#components.onWaiting(change);
+    return this.#raw.write("\n\n");
   }
 
   #stall(): void {
@@ -181,7 +188,7 @@ export class EventStream {
   }
 
   #resume(): void {
-    this.#releaseEvent();
+    this.#releaseWritten();
     this.#cancelStall();
     this.#stalled = false;
     if (!this.#closed && !this.#goesOn) this.#drain();
@@ -200,32 +207,20 @@ export class EventStream {
     this.#cancelComment();
     this.#cancelStall();
     this.#cancelTurn();
-    for (const release of this.#releases) release();
+    this.#holder.close();
     this.#waiting.length = 0;
-    this.#tellWaiting();
+    this.#onIdle();
     this.#onClose();
   }
 }
 
-/** The open streams: bounds their number, ends them when the listener closes. */
+/** The open streams: counts them, and ends them when the listener closes. */
 export class StreamBook {
   readonly #components: EventStreamComponents;
   readonly #open = new Set<EventStream>();
-  #waiting = 0;
 
-  constructor(components: Omit<EventStreamComponents, "onWaiting">) {
-    this.#components = {
-      ...components,
-      onWaiting: (change) => {
-        this.#waiting += change;
-        if (this.#waiting > apiLimits.allStreamEvents) this.#cutOffSlowest();
-      },
-    };
-  }
-
-  /** True when one more would be over the bound. */
-  get full(): boolean {
-    return this.#open.size >= apiLimits.streams;
+  constructor(components: EventStreamComponents) {
+    this.#components = components;
   }
 
   /** Opens a stream on a reply. */
@@ -245,21 +240,7 @@ export class StreamBook {
     for (const stream of [...this.#open]) stream.end();
   }
 
-  #cutOffSlowest(): void {
-    const all = [...this.#open].toSorted((one, other) => other.waitingCount - one.waitingCount);
-    all[0]?.cutOff();
-  }
-
   #count(): void {
     this.#components.metrics.streams.set({}, this.#open.size);
   }
-}
-
-/** The refusal of an event stream beyond the bound. */
-export function tooManyStreams(): Refusal {
-  return {
-    code: "TOO_MANY_WAITERS",
-    detail: "As many event streams are open as one sidecar holds. Close some, then try again.",
-    bound: apiLimits.streams,
-  };
 }

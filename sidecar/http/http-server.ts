@@ -10,7 +10,6 @@ import { apiLimits } from "./limits.ts";
 import { problemBody, problemMediaType, sendProblem } from "./problem.ts";
 import type { ApiMetrics } from "./metrics.ts";
 import type { Refusal } from "./refusal.ts";
-import { WaitingAnswers } from "./waiting-answers.ts";
 import { errorText } from "../../runtime/error-text.ts";
 
 /** What a listener works with. */
@@ -24,7 +23,6 @@ export interface ServerComponents {
 export function createServer(
   components: ServerComponents,
   bounds: ListenerOptions,
-  answers = new WaitingAnswers(),
 ): FastifyInstance {
   const app: FastifyInstance = fastify({
     bodyLimit: apiLimits.verbBodyBytes,
@@ -51,7 +49,7 @@ export function createServer(
   new LazyValidators().attach(app);
   app.setSerializerCompiler(() => (data) => JSON.stringify(data));
   answerRefusals(app, components);
-  cutSlowReaders(app, components, answers);
+  cutSlowReaders(app, components);
   return app;
 }
 
@@ -82,12 +80,8 @@ function answerRefusals(app: FastifyInstance, { logger }: ServerComponents): voi
   });
 }
 
-/** An answer must be taken within its time, and before newer ones need its memory. */
-function cutSlowReaders(
-  app: FastifyInstance,
-  { metrics, timers }: ServerComponents,
-  answers: WaitingAnswers,
-): void {
+/** A response must be read in time: until then it holds memory that others may wait for. */
+function cutSlowReaders(app: FastifyInstance, { metrics, timers }: ServerComponents): void {
   // A timer keeps its request in memory. An answer does not hear of the end of its connection if
   // that came first, or if it waits behind another answer.
   const unsentOf = new WeakMap<Socket, Set<() => void>>();
@@ -106,12 +100,9 @@ function cutSlowReaders(
       socket.destroy();
     };
     const cancel = timers.after(apiLimits.answerTimeoutMs, cutOff);
-    const hasBody = typeof payload === "string" || payload instanceof Uint8Array;
-    const release = hasBody ? answers.hold(payload, cutOff) : undefined;
     const forget = (): void => {
       unsent.delete(forget);
       cancel();
-      release?.();
     };
     unsent.add(forget);
     reply.raw.once("finish", forget);

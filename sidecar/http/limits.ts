@@ -41,18 +41,10 @@ export const apiLimits = {
   keepAliveMs: 75_000,
   /** An answer must have been taken by its client. */
   answerTimeoutMs: 60_000,
-  /** Answers and events of a listener that clients have not read, as a share of the memory. */
-  waitingAnswersShare: 1 / 4,
   /** An event stream whose client takes nothing is cut off. */
   streamStallMs: 30_000,
   /** A comment on a silent event stream, so that both sides notice a dead one. */
   streamCommentMs: 15_000,
-  /** Event streams of one sidecar. */
-  streams: 1_000,
-  /** Events that wait for a slow reader of one stream. */
-  streamEvents: 20_000,
-  /** … of all streams together. */
-  allStreamEvents: 100_000,
   /** Requests of one connection that have no answer yet. */
   unanswered: 16,
   /** Open connections of a listener for the application. */

@@ -1,4 +1,5 @@
 /** Sessions as HTTP routes ask for them. */
+import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Result } from "../http/refusal.ts";
 
 /** A session as it was read. */
@@ -105,6 +106,8 @@ export interface RevokedSessions {
 export interface SessionContext {
   /** `sessions` are others once the sidecar has its configuration: ask for them at each call. */
   readonly node: { readonly sessions: SessionService };
+  /** Counts large responses until they are read. */
+  readonly budget: ByteBudget;
 }
 
 /** Sessions of this node's tiers. */

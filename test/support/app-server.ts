@@ -4,15 +4,13 @@ import {
   type AppServerOptions,
   type AppServerComponents,
 } from "../../sidecar/http/app-server.ts";
-import { type BudgetContext, createProgramBudget } from "../../sidecar/http/program-budget.ts";
+import { createProgramBudget } from "../../sidecar/http/program-budget.ts";
 import { appRoutes } from "../../sidecar/process/app-routes.ts";
 import type { NodeService } from "../../sidecar/node/ports.ts";
 import { createMetrics, realClock, realTimers, silentLogger } from "../../runtime/index.ts";
 
 /** What a test replaces of the server's surroundings. */
-export type ServerSurroundings = Partial<
-  Omit<AppServerComponents, "node" | "routes"> & BudgetContext
->;
+export type ServerSurroundings = Partial<Omit<AppServerComponents, "node" | "routes">>;
 
 /** The application interface in front of a node; nothing listens yet. */
 export function appServerOf(

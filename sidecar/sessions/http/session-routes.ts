@@ -2,11 +2,12 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
 import { emptyAnswer, problemAnswers } from "../../http/answer-schemas.ts";
-import type { SessionContext, TierSessions } from "../session-service.ts";
+import type { SessionContext, SessionView, TierSessions } from "../session-service.ts";
 import { refusalOfError } from "../../http/error-refusal.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { bytesMediaType } from "../../http/media-type.ts";
 import type { Result } from "../../http/refusal.ts";
+import { holderUntilSent } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
 import {
@@ -109,6 +110,22 @@ export function writeSessionRoute(app: FastifyInstance, context: SessionContext)
   });
 }
 
+/** A large session that does not fit into the budget now is dropped, and read again when it does. */
+async function readWithinBudget(
+  reply: FastifyReply,
+  { budget }: SessionContext,
+  read: () => Promise<Result<SessionView>>,
+): Promise<Result<SessionView>> {
+  let found: Result<SessionView> | undefined = await read();
+  const sizeBytes = found.ok ? found.value.value.length : 0;
+  if (sizeBytes <= apiLimits.uncountedBytes) return found;
+  const holder = holderUntilSent(reply, budget);
+  if (holder.tryReserve(sizeBytes)) return found;
+  found = undefined;
+  await holder.reserve(sizeBytes);
+  return read();
+}
+
 function readRoute(app: FastifyInstance, context: SessionContext): void {
   app.route<{ Params: Place }>({
     method: "GET",
@@ -145,7 +162,9 @@ function readRoute(app: FastifyInstance, context: SessionContext): void {
     handler: async (request, reply) => {
       const place = placeOf(context, request.params);
       if (!place.ok) return sendProblem(reply, place.refusal);
-      const found = await place.value.sessions.read(place.value.id);
+      const found = await readWithinBudget(reply, context, () =>
+        place.value.sessions.read(place.value.id),
+      );
       if (!found.ok) return sendProblem(reply, found.refusal);
       const { value, version, ttlMs, source } = found.value;
       return reply

@@ -13,10 +13,10 @@ import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
 import { invalidPayload, turnAfter, withoutQuotation } from "../../http/payload.ts";
 import type { PulledItem } from "../work-service.ts";
 import type { PresenceBook } from "./presence-book.ts";
+import { sendWithinBudget } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
-import { tooManyStreams } from "../../http/event-stream.ts";
 
 const tag = { tags: ["Work, provider side"] } as const;
 const number = { type: "number" } as const;
@@ -243,25 +243,38 @@ interface Exchange {
 
 const comma = Buffer.from(",");
 
+async function pulledText(
+  context: WorkContext,
+  { contract, presences }: Exchange,
+  items: readonly PulledItem[],
+): Promise<Buffer> {
+  const texts: Buffer[] = [];
+  for (const item of items) {
+    if (texts.reduce((sum, { length }) => sum + length, 0) > apiLimits.pullJsonLength) {
+      release(context, presences, item.lease, "the answer of the pull had no room for it");
+      continue;
+    }
+    texts.push(...pulledJson(context, contract, item).map((json) => jsonBytes(json)));
+    await turnAfter(item.request);
+  }
+  const listed = texts.flatMap((text) => [comma, text]).slice(1);
+  return Buffer.concat([Buffer.from('{"items":['), ...listed, Buffer.from("]}")]);
+}
+
 async function sendPulled(
   context: WorkContext,
-  { request, reply, contract, presences }: Exchange,
+  exchange: Exchange,
   items: readonly PulledItem[],
 ): Promise<FastifyReply> {
+  const { request, reply, contract } = exchange;
   const protobufType = preferredProtobufType(request);
   if (protobufType === undefined) {
-    const texts: Buffer[] = [];
-    for (const item of items) {
-      if (texts.reduce((sum, { length }) => sum + length, 0) > apiLimits.pullJsonLength) {
-        release(context, presences, item.lease, "the answer of the pull had no room for it");
-        continue;
-      }
-      texts.push(...pulledJson(context, contract, item).map((json) => jsonBytes(json)));
-      await turnAfter(item.request);
-    }
-    const listed = texts.flatMap((text) => [comma, text]).slice(1);
-    const body = Buffer.concat([Buffer.from('{"items":['), ...listed, Buffer.from("]}")]);
-    return reply.type(`${jsonMediaType}; charset=utf-8`).send(body);
+    const requestBytes = items.reduce((sum, item) => sum + item.request.length, 0);
+    const expectedBytes = Math.min(requestBytes, apiLimits.pullJsonLength);
+    void reply.type(`${jsonMediaType}; charset=utf-8`);
+    return sendWithinBudget(reply, context, expectedBytes, () =>
+      pulledText(context, exchange, items),
+    );
   }
   const [item] = items;
   if (item === undefined) return reply.code(204).send();
@@ -334,11 +347,10 @@ function presenceRoute(
           description: "Events, until you close the connection. A comment comes every 15 s.",
           content: { "text/event-stream": { schema: answerObject({}) } },
         },
-        ...problemAnswers("UNKNOWN_CAPABILITY", "TOO_MANY_WAITERS", "DRAINING"),
+        ...problemAnswers("UNKNOWN_CAPABILITY", "DRAINING"),
       },
     },
     handler: async (request, reply) => {
-      if (context.streams.full) return sendProblem(reply, tooManyStreams());
       const opened = context.node.work.openPresence(request.params.capability, () => {
         stream.end();
       });

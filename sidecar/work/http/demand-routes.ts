@@ -1,13 +1,14 @@
 /** Demands of this node, and the stream of their outcomes. */
 import type { FastifyInstance } from "fastify";
 import type { StreamingContext, WorkContext } from "./work-context.ts";
-import { type EventStream, type ServerEvent, tooManyStreams } from "../../http/event-stream.ts";
+import { OutcomeFeed } from "./outcome-feed.ts";
 import { resultOf } from "../item-pages.ts";
 import { itemJsonText } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { pageOf, type PageQuery } from "../../http/page.ts";
-import type { ItemState, ItemsPage, OutcomeEvent } from "../work-service.ts";
+import type { ItemState, ItemsPage } from "../work-service.ts";
 import { jsonMediaType } from "../../http/media-type.ts";
+import { sendWithinBudget } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
@@ -180,8 +181,10 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
         after: cursor,
       });
       if (!found.ok) return sendProblem(reply, found.refusal);
-      const body = pageText(found.value, context);
-      return reply.type(`${jsonMediaType}; charset=utf-8`).send(body);
+      const page = found.value;
+      const resultBytes = page.items.reduce((sum, item) => sum + resultOf(item).length, 0);
+      void reply.type(`${jsonMediaType}; charset=utf-8`);
+      return sendWithinBudget(reply, context, resultBytes, () => pageText(page, context));
     },
   });
 }
@@ -242,64 +245,16 @@ function outcomesRoute(app: FastifyInstance, context: StreamingContext): void {
           description: "Events, until you close the connection. A comment comes every 15 s.",
           content: { "text/event-stream": { schema: answerObject({}) } },
         },
-        ...problemAnswers("UNKNOWN_DEMAND", "TOO_MANY_WAITERS"),
+        ...problemAnswers("UNKNOWN_DEMAND"),
       },
     },
     handler: async (request, reply) => {
-      if (context.streams.full) return sendProblem(reply, tooManyStreams());
-      const { submitter } = request.query;
+      const feed = new OutcomeFeed(context, request.params.demand, request.query.submitter);
       const afterId = request.headers["last-event-id"];
-      const options = {
-        onEnd: () => {
-          stream.end();
-        },
-        submitter,
-        ...(afterId === undefined || afterId === "" ? {} : { afterId }),
-      };
-      // Kept outcomes are told during the subscription, before it is known that there is a stream.
-      const replayed: OutcomeEvent[] = [];
-      let tell = (event: OutcomeEvent): void => {
-        replayed.push(event);
-      };
-      const subscribed = context.node.work.subscribeOutcomes(
-        request.params.demand,
-        options,
-        (event) => {
-          tell(event);
-        },
-      );
-      if (!subscribed.ok) return sendProblem(reply, subscribed.refusal);
-      const stream = context.streams.open(reply, subscribed.value);
-      tell = (event) => pushOutcome(stream, event, context, resultOf(event.item));
-      // Emptied, because the list lives as long as the stream. Replayed results do not count for
-      // the listener, which would cut off every large replay.
-      for (const event of replayed.splice(0)) pushOutcome(stream, event, context);
-      return reply;
+      const refusal = feed.start(reply, afterId === "" ? undefined : afterId);
+      return refusal === undefined ? reply : sendProblem(reply, refusal);
     },
   });
-}
-
-/**
- * Its result counts for its queue while it waits: the queue may drop it before the client reads it.
- * @param held what counts for the listener too.
- */
-function pushOutcome(
-  stream: EventStream,
-  event: OutcomeEvent,
-  context: WorkContext,
-  held?: string | Uint8Array,
-): void {
-  const { work } = context.node;
-  work.countReader(event.item, 1);
-  const release = stream.hold(held, () => work.countReader(event.item, -1));
-  stream.push(() => {
-    release();
-    return eventOf(event, context);
-  });
-}
-
-function eventOf(event: OutcomeEvent, context: WorkContext): ServerEvent {
-  return { event: "outcome", id: event.id, data: itemJsonText(event.item, context.node.work) };
 }
 
 /** Lists demands and their items, and streams their outcomes. */

@@ -77,6 +77,12 @@ function newText(item: ItemView, contracts: Contracts): Buffer {
   return jsonBytes(itemJson(item, { contractOf: () => undefined }));
 }
 
+/** The size of the item's binary payloads, an estimate for that of its JSON. */
+export function payloadBytesOf({ outcome, deadLetter }: ItemView): number {
+  const resultBytes = outcome?.kind === "result" ? outcome.result.length : 0;
+  return resultBytes + (deadLetter?.request.length ?? 0);
+}
+
 /** @returns the JSON form. Cost: decodes the result, or a dead item's request. */
 function itemJson(item: ItemView, contracts: Contracts): ItemJson {
   const { ticket, demand, state, attempts, priority, provider, progress, outcome } = item;

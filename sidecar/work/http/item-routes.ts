@@ -10,11 +10,12 @@ import {
   addWithin,
 } from "./add-options.ts";
 import { clientGone } from "../../http/client-gone.ts";
-import { itemJsonText } from "./item-json.ts";
+import { itemJsonText, payloadBytesOf } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
 import { payloadOfBody } from "../../http/payload.ts";
 import type { ItemState, ItemView } from "../work-service.ts";
+import { sendWithinBudget } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
 import {
   answerObject,
@@ -44,15 +45,15 @@ function sendItem(
   request: FastifyRequest,
   reply: FastifyReply,
   item: ItemView,
-): FastifyReply {
+): Promise<FastifyReply> {
   const protobufType = preferredProtobufType(request);
   if (item.outcome?.kind === "result" && protobufType !== undefined) {
-    return reply
-      .headers({ "spillway-ticket": item.ticket, "spillway-state": item.state })
-      .type(protobufType)
-      .send(item.outcome.result);
+    const { result } = item.outcome;
+    void reply.headers({ "spillway-ticket": item.ticket, "spillway-state": item.state });
+    return sendWithinBudget(reply.type(protobufType), context, result.length, () => result);
   }
-  return reply.type(jsonMediaType).send(itemJsonText(item, context.node.work));
+  const render = () => itemJsonText(item, context.node.work);
+  return sendWithinBudget(reply.type(jsonMediaType), context, payloadBytesOf(item), render);
 }
 
 /** An add that answers another state found an ended item under its idempotency key. */

@@ -22,6 +22,18 @@ describe("a byte budget", () => {
     expect(budget.usedBytes).toBe(96);
   });
 
+  test("counts a corrected estimate at once, and others wait for the excess", async () => {
+    const { budget, oldest } = nearlyFull();
+    const response = budget.open();
+    response.tryReserve(5);
+    response.resize(50);
+    const waiting = budget.open().reserve(20);
+    oldest.release(30);
+    expect(budget.usedBytes).toBe(110);
+    response.resize(10);
+    expect([await waiting, budget.usedBytes]).toEqual([true, 90]);
+  });
+
   test("lets only the oldest holder exceed it, up to that holder's own limit", () => {
     const { budget, oldest } = nearlyFull();
     expect(budget.open(200).tryReserve(11)).toBe(false);

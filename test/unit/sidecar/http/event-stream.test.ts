@@ -4,7 +4,7 @@ import type { FastifyReply } from "fastify";
 import { EventStream, StreamBook } from "../../../../sidecar/http/event-stream.ts";
 import { apiLimits } from "../../../../sidecar/http/limits.ts";
 import { apiMetrics } from "../../../../sidecar/http/metrics.ts";
-import { WaitingAnswers } from "../../../../sidecar/http/waiting-answers.ts";
+import { ByteBudget } from "../../../../runtime/byte-budget.ts";
 import { createMetrics } from "../../../../runtime/index.ts";
 import { FakeClock } from "../../../support/fake-clock.ts";
 import { FakeTime } from "../../../support/fake-time.ts";
@@ -44,14 +44,12 @@ class FakeResponse extends Writable {
 function fixture() {
   const time = new FakeTime();
   const exposition = createMetrics();
-  const onWaiting = (): void => undefined;
   const clock = new FakeClock();
   const components = {
     clock,
     timers: time,
     metrics: exposition.register(apiMetrics),
-    answers: new WaitingAnswers(),
-    onWaiting,
+    budget: new ByteBudget(1_000_000),
   };
   const response = new FakeResponse();
   const reply = { hijack: () => undefined, raw: response } as unknown as FastifyReply;
@@ -146,16 +144,6 @@ describe("an event stream", () => {
     expect(response.destroyed).toBe(false);
   });
 
-  test("cuts off a client behind which more events wait than the bound", () => {
-    const { stream, response, closed } = fixture();
-    response.taking = false;
-    for (let n = 0; n <= apiLimits.streamEvents; n++) stream.push(event(n));
-    expect(closed()).toBe(0);
-    stream.push(event(0));
-    expect(closed()).toBe(1);
-    expect(response.destroyed).toBe(true);
-  });
-
   test("is silent after its end, and ends once", async () => {
     const { stream, response, time, closed } = fixture();
     stream.end();
@@ -175,41 +163,16 @@ describe("an event stream", () => {
 });
 
 describe("the book of streams", () => {
-  test("knows when it is full, counts those open, ends them all", async () => {
+  test("counts those open, ends them all", async () => {
     const { components, exposition } = fixture();
     const book = new StreamBook(components);
     let closed = 0;
-    for (let n = 0; n < apiLimits.streams; n++) {
-      expect(book.full).toBe(false);
+    for (let n = 0; n < 3; n++) {
       const reply = { hijack: () => undefined, raw: new FakeResponse() } as unknown as FastifyReply;
       book.open(reply, () => (closed += 1));
     }
-    expect(book.full).toBe(true);
-    expect(await exposition.expose()).toContain(
-      `spillway_api_streams ${String(apiLimits.streams)}`,
-    );
+    expect(await exposition.expose()).toContain("spillway_api_streams 3");
     book.endAll();
-    expect(closed).toBe(apiLimits.streams);
-    expect(book.full).toBe(false);
-  });
-
-  test("cuts off the slowest client when too many events wait for all", () => {
-    const { components } = fixture();
-    const book = new StreamBook(components);
-    const closed: number[] = [];
-    const streams = Array.from({ length: 10 }, (_, index) => {
-      const raw = new FakeResponse();
-      raw.taking = false;
-      const reply = { hijack: () => undefined, raw } as unknown as FastifyReply;
-      return book.open(reply, () => closed.push(index));
-    });
-    const most = apiLimits.allStreamEvents / 10;
-    for (const [index, stream] of streams.entries()) {
-      for (let n = 0; n < most + (index === 3 ? 1 : 0); n++) stream.push(event(n));
-    }
-    // The first event of each is on its way.
-    expect(closed).toEqual([]);
-    for (let n = 0; n < 10; n++) streams[7]?.push(event(n));
-    expect(closed).toEqual([7]);
+    expect(closed).toBe(3);
   });
 });
