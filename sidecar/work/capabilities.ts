@@ -71,11 +71,11 @@ export class Capabilities implements ProviderService {
     return host === undefined ? this.#unknown(capability) : host.pull(options, signal);
   }
 
-  settle(lease: string, verb: LeaseVerb, signal?: AbortSignal): Promise<Result<VerbResult>> {
+  settle(lease: string, verb: LeaseVerb): Promise<Result<VerbResult>> {
     const host = this.#holderOf(lease);
     return host === undefined
       ? Promise.resolve({ ok: false, refusal: leaseRefusal(lease) })
-      : host.settle(lease, verb, signal);
+      : host.settle(lease, verb);
   }
 
   capabilityOfLease(lease: string): string | undefined {

@@ -124,14 +124,11 @@ export class CapabilityHost implements LinkOwner {
   }
 
   /** See ProviderService.settle. */
-  settle(lease: string, verb: LeaseVerb, signal?: AbortSignal): Promise<Result<VerbResult>> {
-    const onGone = (): void => {
-      this.#pump.handle({ type: "verbGivenUp", lease });
-    };
+  settle(lease: string, verb: LeaseVerb): Promise<Result<VerbResult>> {
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
         resolve(settledOf(reply));
-      }, signal && { signal, onGone });
+      });
       this.#pump.later({ type: "verb", call, lease, verb });
     });
   }

@@ -355,9 +355,8 @@ export interface ProviderService {
   /**
    * Refusals: STALE_LEASE, UNKNOWN_LEASE, INVALID_PAYLOAD. Resolves once the demand has recorded
    * it.
-   * @param signal gives the verb up when its memory is needed: the demand had time to confirm it.
    */
-  settle(lease: string, verb: LeaseVerb, signal?: AbortSignal): Promise<Result<VerbResult>>;
+  settle(lease: string, verb: LeaseVerb): Promise<Result<VerbResult>>;
   /**
    * Announces an application process: leases of pulls that name it are renewed by the sidecar until
    * `close`, which ends them as failed attempts (started) or releases them.

@@ -65,8 +65,6 @@ export class MemoryNode implements NodeService, WorkService {
   waitForRoom = false;
   peerViews: PeerView[] = [];
   drains = 0;
-  /** Tickets whose verbs are not confirmed for now. */
-  readonly unconfirmed = new Set<string>();
   /** Every call of `settle`, in order. */
   readonly settled: { readonly lease: string; readonly verb: LeaseVerb }[] = [];
   /** Every call of `deadItems`, in order. */
@@ -312,14 +310,10 @@ export class MemoryNode implements NodeService, WorkService {
     return this.#ofLease(lease) === undefined ? undefined : this.#options.capability;
   }
 
-  async settle(lease: string, verb: LeaseVerb, signal?: AbortSignal): Promise<Result<VerbResult>> {
+  async settle(lease: string, verb: LeaseVerb): Promise<Result<VerbResult>> {
     this.settled.push({ lease, verb });
     const item = this.#ofLease(lease);
     if (item === undefined) return refuse("UNKNOWN_LEASE");
-    while (this.unconfirmed.has(item.ticket)) {
-      await this.#change(signal);
-      if (signal?.aborted === true) return refuse("STALE_LEASE");
-    }
     if (verb.verb === "heartbeat" && item.lease === lease && item.state === "cancelled") {
       return { ok: true, value: { state: "cancelled", cancelled: true } };
     }

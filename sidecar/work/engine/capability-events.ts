@@ -98,8 +98,6 @@ export type CapabilityInput =
       readonly lease: string;
       readonly verb: WorkVerb;
     }
-  /** The caller of a verb needs its room and waits no more: its demand had time to confirm it. */
-  | { readonly type: "verbGivenUp"; readonly lease: string }
   /**
    * A result was refused before it became a verb; the lease goes on. `reason` is a sentence or two
    * without anything of the payload: people read it who may not see that.

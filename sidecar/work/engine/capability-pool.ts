@@ -19,7 +19,7 @@ import {
 } from "./capability-links.ts";
 import type { CapabilityOptions } from "./capability-options.ts";
 import { CapabilityState } from "./capability-state.ts";
-import { settle, stopWaiting, takeSettled, takeVerb } from "./capability-verbs.ts";
+import { settle, takeSettled, takeVerb } from "./capability-verbs.ts";
 import { capabilitySnapshot } from "./capability-views.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import { type HeldLease, leaseKey, type PoolLink } from "./held-lease.ts";
@@ -138,9 +138,6 @@ export class CapabilityPool {
         return;
       case "verb":
         takeVerb(state, input, nowMs);
-        return;
-      case "verbGivenUp":
-        stopWaiting(state, input.lease, nowMs);
         return;
       case "resultRefused":
         state.resultRefused(state.book.get(input.lease), input.reason, nowMs);

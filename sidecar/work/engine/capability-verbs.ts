@@ -7,16 +7,14 @@ import type {
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { CapabilityInput, WorkVerb } from "./capability-events.ts";
-import { abandonLink, closeIfIdle } from "./capability-links.ts";
+import { closeIfIdle } from "./capability-links.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { type HeldLease, leaseKey, type PoolLink } from "./held-lease.ts";
 import { type ApplicationErrorFacts, type ItemState, itemStates } from "./item.ts";
 import { staleOf } from "./lapsed-lease.ts";
 import { renewOf } from "./lease-renewal.ts";
-import { giveUpVerb } from "./lost-queue.ts";
 import { toDemand } from "./messages.ts";
 import type { WorkRefusal } from "./refusal.ts";
-import { countTry } from "./target.ts";
 import { leaseRefusal } from "./ticket.ts";
 
 /** Calls that may wait for the answer to one verb. */
@@ -82,19 +80,6 @@ export function settle(
   state.book.setPhase(lease, "settling");
   state.book.look(lease, nowMs + state.options.verbTimeoutMs);
   state.say(lease.target, message);
-}
-
-/** Forgets a verb that is not confirmed, and leaves its demand for a while. */
-export function stopWaiting(state: CapabilityState, token: string, nowMs: number): void {
-  const lease = state.book.get(token);
-  if (lease?.phase !== "settling") return;
-  const { target } = lease;
-  const why = "the sidecar needed its memory for other items";
-  giveUpVerb(state, lease, why);
-  if (target.link === undefined) return;
-  target.reason = "it did not confirm results";
-  countTry(state, target, true, nowMs);
-  abandonLink(state, target.link, why);
 }
 
 /** The demand's word on leases: the answer to verbs, or the news that they are gone. */

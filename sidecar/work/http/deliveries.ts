@@ -3,8 +3,12 @@
  */
 import type { CapabilitySettings } from "../../../resources/settings/index.ts";
 import type { WorkResource } from "../work-resource.ts";
-import { PushBudget } from "./push-budget.ts";
-import { PushDelivery, type PushComponents, type PushTarget } from "./push-delivery.ts";
+import {
+  createPushBudgets,
+  PushDelivery,
+  type PushComponents,
+  type PushTarget,
+} from "./push-delivery.ts";
 
 interface Running {
   readonly target: PushTarget;
@@ -17,7 +21,7 @@ const changeGraceMs = 10_000;
 /** Keeps deliveries as configured. */
 export class Deliveries {
   readonly #components: PushComponents;
-  readonly #budget = new PushBudget();
+  readonly #budgets = createPushBudgets();
   readonly #running = new Map<string, Running>();
 
   constructor(components: PushComponents) {
@@ -41,7 +45,7 @@ export class Deliveries {
     }
     for (const [name, target] of targets) {
       if (!this.#running.has(name)) {
-        const delivery = new PushDelivery(target, this.#components, this.#budget);
+        const delivery = new PushDelivery(target, this.#components, this.#budgets);
         this.#running.set(name, { target, delivery });
         delivery.start();
       }

@@ -3,6 +3,7 @@
  * application's port. While the port does not accept, nothing is pulled, so the capability has no
  * credit and no demand sends it anything. A path that is not found pauses delivery in the same way.
  */
+import { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
 import {
   formatDuration,
@@ -16,10 +17,8 @@ import { contractOf, type WorkContext } from "./work-context.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { jsonMediaType } from "../../http/media-type.ts";
 import { invalidPayload, turnAfter, withoutQuotation } from "../../http/payload.ts";
-import type { ApplicationObstacle, LeaseVerb, PulledItem, VerbResult } from "../work-service.ts";
-import type { Result } from "../../http/refusal.ts";
-import { confirmTimeMs, type PushBudget, type PushMemory } from "./push-budget.ts";
-import { exchange, type PushAnswer, type PushRequest } from "./push-exchange.ts";
+import type { ApplicationObstacle, LeaseVerb, PulledItem } from "../work-service.ts";
+import { exchange, type PushAnswer, type PushMemory, type PushRequest } from "./push-exchange.ts";
 import { noRoute, notListening, notReady, probePort } from "./push-probe.ts";
 import { isMissingRoute, verbOfAnswer } from "./push-verb.ts";
 import { longestWaitMs } from "../../../runtime/pure/backoff.ts";
@@ -47,6 +46,23 @@ export interface PushComponents {
   readonly random: Random;
   /** See `PushRequest.mayHave`. */
   readonly mayHave?: PushRequest["mayHave"];
+}
+
+/**
+ * The memory of all push deliveries of a sidecar. The two directions cannot share one budget: a
+ * program with one thread reads its next request only after it has written its response, so unread
+ * requests would keep that response waiting forever.
+ */
+export interface PushBudgets {
+  /** Requests, until the program has read them. */
+  readonly requests: ByteBudget;
+  /** Responses, until the Demand has confirmed them or the call has timed out. */
+  readonly responses: ByteBudget;
+}
+
+/** Creates the budgets that all deliveries share. */
+export function createPushBudgets(): PushBudgets {
+  return { requests: new ByteBudget(64 * 2 ** 20), responses: new ByteBudget(32 * 2 ** 20) };
 }
 
 /** What counts the memory of an exchange, and what ends it. */
@@ -85,7 +101,7 @@ const failedByBug: LeaseVerb = {
 export class PushDelivery {
   readonly #target: PushTarget;
   readonly #components: PushComponents;
-  readonly #budget: PushBudget;
+  readonly #budgets: PushBudgets;
   /** Ends everything that waits: probes, pauses, pulls. */
   readonly #closing = new AbortController();
   /** Deliveries under way; each can be cut. */
@@ -105,11 +121,11 @@ export class PushDelivery {
   #lastPutBack = "";
   #running: Promise<void> | undefined;
 
-  /** @param budget of all deliveries of the sidecar. */
-  constructor(target: PushTarget, components: PushComponents, budget: PushBudget) {
+  /** @param budgets of all deliveries of the sidecar. */
+  constructor(target: PushTarget, components: PushComponents, budgets: PushBudgets) {
     this.#target = target;
     this.#components = components;
-    this.#budget = budget;
+    this.#budgets = budgets;
     const { port } = target;
     this.#obstacle = notReady(port, `application not probed yet on port ${String(port)}`);
   }
@@ -204,9 +220,17 @@ export class PushDelivery {
         await (free <= 0 ? this.#anyDelivery(stop) : this.#pause(1_000));
         continue;
       }
-      const max = Math.min(free, this.#budget.roomForItems);
-      await (max === 0 ? this.#budget.whenRoom(stop) : this.#pull(max, presence, stop));
+      // The size of an item is not known before it is pulled, so the largest one must fit.
+      const { limitBytes, usedBytes } = this.#budgets.requests;
+      const max = Math.min(free, Math.floor((limitBytes - usedBytes) / apiLimits.payloadBytes));
+      await (max > 0 ? this.#pull(max, presence, stop) : this.#untilItemFits(stop));
     }
+  }
+
+  async #untilItemFits(stop: AbortSignal): Promise<void> {
+    const holder = this.#budgets.requests.open();
+    await holder.reserve(apiLimits.payloadBytes, stop);
+    holder.close();
   }
 
   /** A function of its own: the loop would keep the items until it pulls the next ones. */
@@ -239,14 +263,16 @@ export class PushDelivery {
   #begin(item: PulledItem): void {
     const { ticket, lease } = item;
     const cut = new AbortController();
-    const memory = this.#budget.open();
+    const { requests, responses } = this.#budgets;
+    const memory = { request: requests.open(), response: responses.open(apiLimits.jsonBodyBytes) };
     const work = this.#work(item, { memory, signal: cut.signal });
-    const delivery = this.#settle({ ticket, lease }, work, { memory, cut })
+    const delivery = this.#settle({ ticket, lease }, work, cut)
       .catch((err: unknown) => {
         this.#components.logger.error({ ticket, err }, "a delivery failed by a bug");
       })
       .finally(() => {
-        memory.close();
+        memory.request.close();
+        memory.response.close();
       });
     this.#deliveries.set(delivery, cut);
     void delivery.then(() => this.#deliveries.delete(delivery));
@@ -255,7 +281,7 @@ export class PushDelivery {
   async #settle(
     { ticket, lease }: Pick<PulledItem, "ticket" | "lease">,
     work: Promise<LeaseVerb>,
-    { memory, cut }: { readonly memory: PushMemory; readonly cut: AbortController },
+    cut: AbortController,
   ): Promise<void> {
     const { node, metrics, logger } = this.#components;
     // A cancelled item or a lost lease closes the connection.
@@ -272,7 +298,7 @@ export class PushDelivery {
       // Only a verb frees the slot of an ended lease; a result may still be taken.
       const verb = held || answered.verb === "complete" ? answered : endedRelease;
       metrics.pushed.inc({ capability: this.#target.capability, verb: verb.verb });
-      const settled = await this.#say(lease, verb, memory);
+      const settled = await node.work.settle(lease, verb);
       if (!settled.ok) {
         const { code } = settled.refusal;
         logger.debug({ ticket, verb: verb.verb, code }, "a verb came too late");
@@ -282,28 +308,15 @@ export class PushDelivery {
     }
   }
 
-  /** Says the verb; gives it up when its demand holds memory with it that others need. */
-  async #say(lease: string, verb: LeaseVerb, memory: PushMemory): Promise<Result<VerbResult>> {
-    const { node, timers } = this.#components;
-    const givenUp = new AbortController();
-    const cancel = timers.after(confirmTimeMs, () => {
-      memory.overdue(() => {
-        givenUp.abort();
-      });
-    });
-    try {
-      return await node.work.settle(lease, verb, givenUp.signal);
-    } finally {
-      cancel();
-    }
-  }
-
-  /** Has the application do it; what came of it. Awaits nothing itself: it would keep the item. */
+  /** Has the application do it; what came of it. It does not await that: it would keep the item. */
   async #work(item: PulledItem, use: ExchangeUse): Promise<LeaseVerb> {
     const contract = contractOf(this.#components.node.work, "capability", this.#target.capability);
     if (!contract.ok) return { verb: "release", reason: contract.refusal.detail };
-    if (!use.memory.takeRequest(item.request.length)) {
-      return { verb: "release", reason: "the sidecar has no memory for it now" };
+    const { length } = item.request;
+    const holder = use.memory.request;
+    // Other capabilities may have pulled at the same time.
+    if (!holder.tryReserve(length) && !(await holder.reserve(length, use.signal))) {
+      return { verb: "release", reason: "the sidecar is ending" };
     }
     const { request, response } = contract.value;
     const body = request.decodeToJson(item.request);
@@ -355,7 +368,7 @@ export class PushDelivery {
   #post(item: PulledItem, body: Buffer, use: ExchangeUse): Promise<PushAnswer> {
     const { port, path } = this.#target;
     const { ticket, lease, attempt, deadlineMs, traceparent } = item;
-    use.memory.countRequest(body.length);
+    use.memory.request.resize(body.length);
     const headers = {
       "content-type": jsonMediaType,
       "content-length": String(body.length),

@@ -5,9 +5,16 @@
 import { type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import type { Socket } from "node:net";
 import type { Timers } from "../../../runtime/index.ts";
-import { JoinedBytes } from "../../../runtime/pure/joined-bytes.ts";
-import type { PushMemory } from "./push-budget.ts";
+import type { ByteHolder } from "../../../runtime/byte-budget.ts";
+import { readBody } from "../../http/read-body.ts";
 import { errorText } from "../../../runtime/error-text.ts";
+
+/** The memory of one delivery. */
+export interface PushMemory {
+  /** Closed when the program has read the request. */
+  readonly request: ByteHolder;
+  readonly response: ByteHolder;
+}
 
 /** What is sent. */
 export interface PushRequest {
@@ -90,17 +97,12 @@ export function exchange(push: PushRequest, timers: Timers): Promise<PushAnswer>
     socket.destroy();
   });
   client.once("response", (response) => {
-    const end = (answer: PushAnswer): void => {
-      stopWatch?.();
+    void readAnswer(response, maxBodyBytes, memory?.response).then((answer) => {
       finish(answer);
       client.destroy();
-    };
-    const stopWatch = memory?.watch(timers, () => {
-      end({ kind: "lost", reason: "the answer came too slowly, and others waited for its memory" });
     });
-    readAnswer(response, { maxBodyBytes, memory }, end);
   });
-  client.once("finish", () => memory?.requestSent());
+  client.once("finish", () => memory?.request.close());
   if (mayHave === undefined) {
     client.end(push.body);
     return promise;
@@ -128,36 +130,20 @@ function sendWhenTrusted(
   });
 }
 
-function readAnswer(
+async function readAnswer(
   response: IncomingMessage,
-  { maxBodyBytes, memory }: Pick<PushRequest, "maxBodyBytes" | "memory">,
-  finish: (answer: PushAnswer) => void,
-): void {
+  limitBytes: number,
+  holder: ByteHolder | undefined,
+): Promise<PushAnswer> {
   const status = response.statusCode ?? 0;
-  const body = new JoinedBytes();
-  let sizeBytes = 0;
-  response.on("data", (chunk: Buffer) => {
-    sizeBytes += chunk.length;
-    if (sizeBytes > maxBodyBytes) finish({ kind: "tooLarge", status });
-    else body.add(chunk);
-    memory?.answerRead(response, chunk.length);
-  });
-  response.on("error", (error) => {
-    finish({ kind: "lost", reason: messageOf(error) });
-  });
-  response.once("close", () => {
-    if (!response.complete) {
-      finish({ kind: "lost", reason: "the connection ended within the answer" });
-      return;
-    }
-    finish({
-      kind: "answered",
-      status,
-      contentType: response.headers["content-type"] ?? "",
-      retryAfter: response.headers["retry-after"],
-      body: body.all,
-    });
-  });
+  try {
+    const body = await readBody(response, { holder, limitBytes });
+    if (body === undefined) return { kind: "tooLarge", status };
+    const { "content-type": contentType = "", "retry-after": retryAfter } = response.headers;
+    return { kind: "answered", status, contentType, retryAfter, body };
+  } catch (error) {
+    return { kind: "lost", reason: messageOf(error) };
+  }
 }
 
 function messageOf(error: unknown): string {

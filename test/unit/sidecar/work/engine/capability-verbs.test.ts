@@ -43,20 +43,6 @@ describe("a verb", () => {
     expect(rig.snapshot()).toMatchObject({ running: 0, unsettled: 1 });
   });
 
-  test("that is given up is forgotten, and its demand left for a while, longer each time", () => {
-    const { rig, demand, lease } = working();
-    const call = rig.verb(lease, complete);
-    rig.handle({ type: "verbGivenUp", lease });
-    expect(rig.reply(call)).toMatchObject({ refusal: { code: "STALE_LEASE" } });
-    expect(rig.snapshot().unsettled).toBe(0);
-    expect(rig.effects).toContainEqual(
-      expect.objectContaining({ type: "closeLink", link: demand.link }),
-    );
-    expect(rig.openedLinks()).toBe(1);
-    rig.pass(2_000);
-    expect(rig.openedLinks()).toBe(2);
-  });
-
   test("is idempotent while it is under way and after it", () => {
     const { rig, demand, lease } = working();
     const calls = [rig.verb(lease, complete), rig.verb(lease, complete)];

@@ -3,11 +3,10 @@ import type { AddressInfo } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { apiMetrics } from "../../../../../sidecar/http/metrics.ts";
 import {
-  confirmTimeMs,
-  PushBudget,
-  pushBudgetBytes,
-} from "../../../../../sidecar/work/http/push-budget.ts";
-import { PushDelivery } from "../../../../../sidecar/work/http/push-delivery.ts";
+  createPushBudgets,
+  type PushBudgets,
+  PushDelivery,
+} from "../../../../../sidecar/work/http/push-delivery.ts";
 import {
   createMetrics,
   realTimers,
@@ -53,7 +52,7 @@ interface Fixture {
   readonly node: MemoryNode;
   readonly delivery: PushDelivery;
   readonly metrics: ReturnType<typeof createMetrics>;
-  readonly budget: PushBudget;
+  readonly budget: PushBudgets;
 }
 
 function deliverTo(
@@ -88,7 +87,7 @@ function deliverTo(
     random: new SeededRandom(1),
     ...(mayHave && { mayHave }),
   };
-  const budget = new PushBudget();
+  const budget = createPushBudgets();
   const delivery = new PushDelivery(target, components, budget);
   onTestFinished(() => delivery.close(0));
   delivery.start();
@@ -270,10 +269,22 @@ describe("memory", () => {
     // Who works on a request for long holds no memory of the sidecar with it.
     await eventually(() => {
       for (const [request] of requests) request.resume();
-      return requests.length === 12 && budget.usedBytes === 0;
+      return requests.length === 12 && budget.requests.usedBytes === 0;
     });
     for (const [, response] of requests) response.end();
     await eventually(() => node.demands()[0]?.counts.done === 12);
+  });
+
+  test("a large response is read while unread requests fill their budget", async () => {
+    const exchanges: [IncomingMessage, ServerResponse][] = [];
+    const app = createServer((...exchange) => void exchanges.push(exchange));
+    await new Promise<void>((resolve) => void app.listen(0, "127.0.0.1", resolve));
+    onTestFinished(() => void app.close());
+    const { node } = deliverTo((app.address() as AddressInfo).port, { concurrency: 12 });
+    for (let n = 0; n < 5; n++) await node.add("pictures", n === 0 ? job : large, {});
+    await eventually(() => exchanges.length === 5);
+    exchanges[0]?.[1].setHeader("content-type", "application/json").end("{}".padStart(8 * 2 ** 20));
+    await eventually(() => node.demands()[0]?.counts.done === 1);
   });
 
   test("a request counts with the size of its JSON", async () => {
@@ -284,7 +295,7 @@ describe("memory", () => {
     const { node, budget } = deliverTo((app.address() as AddressInfo).port, { concurrency: 1 });
     await node.add("pictures", escapedPayload(), {});
     const { headers } = await eventually(() => requests[0]);
-    expect(budget.usedBytes).toBe(Number(headers["content-length"]));
+    expect(budget.requests.usedBytes).toBe(Number(headers["content-length"]));
   });
 
   test("answers that are more than the budget together all come to their end", async () => {
@@ -297,40 +308,12 @@ describe("memory", () => {
     for (let n = 0; n < 10; n++) await node.add("pictures", job, {});
     let most = 0;
     await eventually(() => {
-      most = Math.max(most, budget.usedBytes);
+      most = Math.max(most, budget.responses.usedBytes);
       return node.demands()[0]?.counts.done === 10;
     });
-    expect(most).toBeLessThanOrEqual(pushBudgetBytes + 25 * 2 ** 20);
-    await eventually(() => budget.usedBytes === 0);
+    expect(most).toBeLessThanOrEqual(budget.responses.limitBytes + 25 * 2 ** 20);
+    await eventually(() => budget.responses.usedBytes === 0);
   });
-});
-
-test("results that a demand never confirms keep no item of others from being delivered", async () => {
-  const app = await application((_request, response, body) => {
-    response.setHeader("content-type", "application/json");
-    if (body.includes("large")) response.write(Buffer.alloc(15 * 2 ** 20, 0x20));
-    response.end('{"width":7}');
-  });
-  const { node } = deliverTo(app.port, {
-    concurrency: 10,
-    timers: {
-      after: (delayMs, callback) =>
-        realTimers.after(delayMs === confirmTimeMs ? 50 : delayMs, callback),
-    },
-  });
-  // Else the delivery could not be closed.
-  onTestFinished(async () => {
-    node.unconfirmed.clear();
-    await node.add("pictures", job, {});
-  });
-  const large = new Uint8Array([0x0a, 5, 0x6c, 0x61, 0x72, 0x67, 0x65]);
-  for (const ticket of ["t1", "t2", "t3", "t4", "t5"]) {
-    node.unconfirmed.add(ticket);
-    await node.add("pictures", large, {});
-  }
-  await eventually(() => node.settled.length === 5);
-  await node.add("pictures", job, {});
-  await eventually(() => node.demands()[0]?.counts.done === 1);
 });
 
 function obstacleOf(node: MemoryNode): string | undefined {
