@@ -22,7 +22,7 @@ import { codeName, refusal } from "./refusal.ts";
 import type { Answer } from "./session.ts";
 import type { StreamLine } from "./stream-line.ts";
 import type { TokenReviewer } from "./token-reviewer.ts";
-import { TurnQueue } from "./turn-queue.ts";
+import { Semaphore } from "../../runtime/semaphore.ts";
 
 /** What a driver works with. */
 export interface HubDriverComponents {
@@ -50,7 +50,7 @@ export class HubDriver {
   readonly #components: HubDriverComponents;
   readonly #scheduler: Scheduler;
   readonly #streams = new Map<StreamId, OpenStream>();
-  readonly #issuing = new TurnQueue(controlLimits.maxIssuing);
+  readonly #issuing = new Semaphore({ permits: controlLimits.maxIssuing });
 
   constructor(components: HubDriverComponents) {
     this.#components = components;
@@ -138,9 +138,11 @@ export class HubDriver {
   }
 
   async #issue(effect: Extract<HubEffect, { type: "issue" }>): Promise<void> {
-    const answer = await this.#issuing.run(() => this.#certificate(effect));
-    this.#components.metrics.certificates.inc({ result: resultOf(answer) });
-    this.tell({ type: "issued", stream: effect.stream, answer });
+    await this.#issuing.run(async () => {
+      const answer = await this.#certificate(effect);
+      this.#components.metrics.certificates.inc({ result: resultOf(answer) });
+      this.tell({ type: "issued", stream: effect.stream, answer });
+    });
   }
 
   async #certificate({
