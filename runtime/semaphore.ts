@@ -75,3 +75,26 @@ export class Semaphore {
     });
   }
 }
+
+/** One semaphore for each key. With one permit it is a mutex for each key. */
+export class KeyedSemaphore {
+  readonly #options: SemaphoreOptions;
+  /** Only those in use. */
+  readonly #semaphores = new Map<string, Semaphore>();
+
+  /** @param options the limits of each key. */
+  constructor(options: SemaphoreOptions) {
+    this.#options = options;
+  }
+
+  /** Runs a task as `Semaphore.run` does, under the semaphore of its key. */
+  async run<T>(key: string, task: () => Promise<T>): Promise<SemaphoreResult<T>> {
+    const semaphore = this.#semaphores.get(key) ?? new Semaphore(this.#options);
+    this.#semaphores.set(key, semaphore);
+    try {
+      return await semaphore.run(task);
+    } finally {
+      if (semaphore.isIdle && this.#semaphores.get(key) === semaphore) this.#semaphores.delete(key);
+    }
+  }
+}

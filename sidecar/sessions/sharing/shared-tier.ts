@@ -30,7 +30,7 @@ import type {
 import { busy, type HashSeed, hexOf, lifeToWrite, type Stamp, wordsOf } from "../table/index.ts";
 import type { TierHost } from "../tier-host.ts";
 import { Gateway } from "./gateway.ts";
-import { KeyedTurns } from "../../../runtime/keyed-turns.ts";
+import { KeyedSemaphore } from "../../../runtime/semaphore.ts";
 import {
   type RelayAnswer,
   type RelayCall,
@@ -82,7 +82,7 @@ export class SharedTier implements TierSessions {
   readonly #host: TierHost;
   readonly #components: RelayClientComponents;
   readonly #relay: RelayClient;
-  readonly #turns = new KeyedTurns();
+  readonly #changes = new KeyedSemaphore({ permits: 1 });
   readonly #keys: SessionKeys;
   #maxStalenessMs: number;
   /** The next sets whose copies go; undefined: none has to. */
@@ -279,12 +279,12 @@ export class SharedTier implements TierSessions {
    * once. After a refusal the copy that is here may be outdated, so it goes. A use changes only the
    * end: if nobody answers it, the copy stays, and can be read while nobody can be asked.
    */
-  #change<T>(
+  async #change<T>(
     key: Buffer,
     call: RelayCall,
     read: (answer: RelayAnswer) => Result<T>,
   ): Promise<Result<T>> {
-    return this.#turns.run(key.toString("latin1"), () =>
+    const changed = await this.#changes.run(key.toString("latin1"), () =>
       this.#ask(call, (answer) => {
         const result = read(answer);
         const isAsBefore = result.ok || (call.case === "touch" && result.refusal === away);
@@ -292,6 +292,7 @@ export class SharedTier implements TierSessions {
         return result;
       }),
     );
+    return changed.type === "done" ? changed.value : { ok: false, refusal: away };
   }
 
   /** @param read called in the turn in which the answer comes: later changes find what it did. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { Semaphore, type SemaphoreOptions } from "../../../runtime/semaphore.ts";
+import { KeyedSemaphore, Semaphore, type SemaphoreOptions } from "../../../runtime/semaphore.ts";
 import { FakeTime } from "../../support/fake-time.ts";
 
 /** A semaphore whose only permit is taken until `finish` is called. */
@@ -57,4 +57,20 @@ describe("a semaphore", () => {
     finish();
     expect(await Promise.all([left, late])).toEqual([{ type: "aborted" }, { type: "timedOut" }]);
   });
+});
+
+test("tasks of one key wait for each other, and those of other keys do not", async () => {
+  const mutexes = new KeyedSemaphore({ permits: 1 });
+  const started: string[] = [];
+  const { promise, resolve } = Promise.withResolvers<undefined>();
+  const run = (key: string) =>
+    mutexes.run(key, () => {
+      started.push(key);
+      return promise;
+    });
+  const all = Promise.all(["a", "a", "b"].map(run));
+  expect(started).toEqual(["a", "b"]);
+  resolve(undefined);
+  await all;
+  expect(started).toEqual(["a", "b", "a"]);
 });
