@@ -1,6 +1,6 @@
 /** The sessions of a tier whose pods do not share them: whatever is in this pod's table. */
 import { setImmediate } from "node:timers/promises";
-import { realClock } from "../../runtime/index.ts";
+import { realTimers } from "../../runtime/index.ts";
 import { refusal, type Result } from "../http/refusal.ts";
 import {
   deleteSession,
@@ -19,17 +19,17 @@ import type {
   SessionView,
   TierSessions,
 } from "./session-service.ts";
-import { PodTurns } from "./sharing/pod-turns.ts";
+import { Semaphore } from "../../runtime/semaphore.ts";
 import type { TierHost } from "./tier-host.ts";
 
 /** A table is looked through for one list at a time. */
-const lists = { atOnce: 1, maxOfUser: 16, maxWaitMs: 10_000 } as const;
+const lists = { permits: 1, deadline: { maxWaitMs: 25_000, timers: realTimers } };
 
 /** See the head of the file. */
 export class PodSessions implements TierSessions {
   readonly scope = "this pod only";
   readonly #host: TierHost;
-  readonly #lists = new PodTurns(realClock, lists);
+  readonly #lists = new Semaphore(lists);
 
   constructor(host: TierHost) {
     this.#host = host;
@@ -56,10 +56,9 @@ export class PodSessions implements TierSessions {
 
   /** One list at a time: a large table takes a tenth of a second, and many may be asked for. */
   async list(which: SessionsToList): Promise<Result<SessionsPage>> {
-    const found = await this.#lists.run("", which.tag, () => this.#look(which));
-    return (
-      found ?? refusal("TABLE_BUSY", "Too many lists of sessions are requested at once. Try again.")
-    );
+    const found = await this.#lists.run(() => this.#look(which), which.signal);
+    if (found.type === "done") return found.value;
+    return refusal("TABLE_BUSY", "The list waited for 25 s behind other lists. Try again.");
   }
 
   /** The table is looked through a part at a time; others have their turn in between. */

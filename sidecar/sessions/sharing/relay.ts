@@ -26,7 +26,7 @@ import {
   used,
   written,
 } from "./next-record.ts";
-import { PodTurns } from "./pod-turns.ts";
+import { KeyedSemaphore, Semaphore } from "../../../runtime/semaphore.ts";
 import { type Answer, bytesOfAnswer, relayCallOf, toWrite } from "./relay-messages.ts";
 import type { ReliefStore } from "./relief-store.ts";
 import { bytesOfWords, textOfBytes } from "../session-keys.ts";
@@ -68,6 +68,9 @@ interface Caller {
   readonly call: bigint;
 }
 
+/** Runs a task of a pod. @returns undefined if it waited too long, and was never started. */
+type RunForPod = <T>(pod: string, task: () => Promise<T>) => Promise<T | undefined>;
+
 /** A call about one session. */
 type CallOfOne = Extract<ToRelay["kind"], { readonly case: "read" | "write" | "touch" | "end" }>;
 
@@ -86,14 +89,8 @@ const podsAtOnce = 2;
 const maxSearches = 1_000;
 /** Sessions of a tag that are ended at once: thousands would leave no turn to who signs in. */
 const marksAtOnce = 16;
-/** As long as a pod waits for calls, lists of sessions and ends of all sessions of a tag. */
-const turns = {
-  calls: { maxOfUser: 4_096, maxWaitMs: 6_000 },
-  lists: { atOnce: 1, ofAllPods: 4 * podsAtOnce, maxOfUser: 16, maxWaitMs: 6_000 },
-  ends: { atOnce: 4, maxOfUser: 16, maxWaitMs: 45_000 },
-  // An end of a tag may take long, so pods take turns with each of its searches and writes.
-  steps: { atOnce: 4, ofAllPods: 4 * podsAtOnce, maxOfUser: 4, maxWaitMs: 45_000 },
-} as const;
+/** How long a pod waits for a call, and for the end of all sessions of a tag. */
+const waitsMs = { call: 6_000, endTagged: 45_000 } as const;
 /** Memory for the calls that run or wait, and what each takes beside its message. */
 const callMemory = { budgetBytes: 64 * 1_048_576, callBytes: 2_048 } as const;
 /** How often a pod may ask what changed lately: the list may be long. */
@@ -115,10 +112,11 @@ export class Relay {
   /** By pod, while it has calls. */
   readonly #memory = new Map<string, ByteHolder>();
   /** Calls whose owners are away only wait. They must not hold the places of the others. */
-  #calls: { readonly usual: PodTurns; readonly away: PodTurns };
-  readonly #lists: PodTurns;
-  readonly #ends: PodTurns;
-  readonly #steps: PodTurns;
+  #calls: { readonly usual: RunForPod; readonly away: RunForPod };
+  readonly #lists: RunForPod;
+  readonly #ends: RunForPod;
+  /** The end of a tag may take long, so each of its searches and writes waits for a permit. */
+  readonly #steps: RunForPod;
   /** The link of each pod over which changes are told. */
   readonly #followers = new Map<string, LinkId>();
   /** Pods that ask what changed lately: one is told in a turn. */
@@ -134,25 +132,41 @@ export class Relay {
   constructor(options: RelayOptions, components: RelayComponents) {
     this.#options = options;
     this.#components = components;
-    this.#calls = this.#turnsOfCalls();
-    this.#lists = new PodTurns(components.clock, turns.lists);
-    this.#ends = new PodTurns(components.clock, turns.ends);
-    this.#steps = new PodTurns(components.clock, turns.steps);
+    this.#calls = this.#limitsOfCalls();
+    this.#lists = this.#limited(1, 4 * podsAtOnce, waitsMs.call);
+    this.#ends = this.#limited(4, Infinity, waitsMs.endTagged);
+    this.#steps = this.#limited(4, 4 * podsAtOnce, waitsMs.endTagged);
   }
 
   /** Takes over how long sessions live, and its number. */
   configure(options: RelayOptions): void {
     const isSameSize = options.entrySizeBytes === this.#options.entrySizeBytes;
     this.#options = options;
-    if (!isSameSize) this.#calls = this.#turnsOfCalls();
+    if (!isSameSize) this.#calls = this.#limitsOfCalls();
   }
 
-  #turnsOfCalls() {
+  #limitsOfCalls() {
     const { calls, bytes } = atOnce;
     const ofPod = Math.min(calls, Math.ceil(bytes / this.#options.entrySizeBytes));
-    const bounds = { ...turns.calls, atOnce: ofPod, ofAllPods: podsAtOnce * ofPod };
-    const { clock } = this.#components;
-    return { usual: new PodTurns(clock, bounds), away: new PodTurns(clock, bounds) };
+    const limited = () => this.#limited(ofPod, podsAtOnce * ofPod, waitsMs.call);
+    return { usual: limited(), away: limited() };
+  }
+
+  /** A task takes a permit of its pod, and then one of all pods: one busy pod cannot take them all. */
+  #limited(permitsOfPod: number, permitsOfAll: number, maxWaitMs: number): RunForPod {
+    const { clock, timers } = this.#components;
+    const deadline = { maxWaitMs, timers };
+    const pods = new KeyedSemaphore({ permits: permitsOfPod, deadline });
+    const all = new Semaphore({ permits: permitsOfAll, deadline });
+    return async (pod, task) => {
+      // The caller gives up when both waits together are too long.
+      const untilMs = clock.nowMs() + maxWaitMs;
+      const inTime = async () => (clock.nowMs() > untilMs ? undefined : task());
+      const result = await pods.run(pod, () => all.run(inTime));
+      return result.type === "done" && result.value.type === "done"
+        ? result.value.value
+        : undefined;
+    };
   }
 
   /** Takes a link of a pod that uses the tier. */
@@ -291,7 +305,7 @@ export class Relay {
         return this.#inTurn(caller, kind.value.key, () => this.#answerOne(caller, kind));
       case "list": {
         const context = { ...this.#options, nowMs: () => this.#context(undefined).nowMs };
-        const value = await this.#lists.run(pod, textOfBytes(kind.value.tag), () =>
+        const value = await this.#lists(pod, () =>
           listRecords(this.#components.store, kind.value, context),
         );
         const answer = value && ({ case: "listed", value } as const);
@@ -300,7 +314,7 @@ export class Relay {
       }
       case "endTagged": {
         const tag = textOfBytes(kind.value);
-        const count = await this.#ends.run(pod, tag, () => this.#endTagged(pod, tag));
+        const count = await this.#ends(pod, () => this.#endTagged(pod, tag));
         this.#answer(
           link,
           call,
@@ -317,7 +331,7 @@ export class Relay {
   async #inTurn({ link, pod, call }: Caller, key: Uint8Array, act: () => Promise<void>) {
     const text = textOfBytes(key);
     const calls = this.#calls[this.#components.store.isAway?.(text) === true ? "away" : "usual"];
-    const isDone = await calls.run(pod, text, () => act().then(() => true));
+    const isDone = await calls(pod, () => act().then(() => true));
     if (isDone === undefined) this.#answer(link, call, refusedAs(Reason.UNKNOWN));
   }
 
@@ -397,7 +411,7 @@ export class Relay {
     let count = 0;
     let after: string | undefined;
     for (let searches = 0; searches < maxSearches; searches += 1) {
-      const found = await this.#steps.run(pod, tag, () => store.tagged(tag, after));
+      const found = await this.#steps(pod, () => store.tagged(tag, after));
       if (found === undefined) return undefined;
       const { entries, next } = found;
       const { nowMs } = this.#context(undefined);
@@ -406,7 +420,7 @@ export class Relay {
       });
       for (let first = 0; first < marks.length; first += marksAtOnce) {
         const some = marks.slice(first, first + marksAtOnce);
-        const outcomes = await this.#steps.run(pod, tag, () =>
+        const outcomes = await this.#steps(pod, () =>
           Promise.all(some.map((mark) => store.write(mark))),
         );
         if (outcomes === undefined || outcomes.includes(undefined)) return undefined;

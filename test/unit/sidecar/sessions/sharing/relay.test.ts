@@ -86,14 +86,13 @@ test("a pod that comes while the relay ends is sent to another", async () => {
 
 test("a pod has few large sessions read at once, over however many links it asks", async () => {
   const read = vi.fn(() => new Promise<never>(() => undefined));
-  const { said, say } = rig({ watch: () => () => true, read });
+  const { said, say, time } = rig({ watch: () => () => true, read });
   for (let asked = 0; asked < 5_000; asked += 1) {
     say({ case: "read", value: session.key }, asked % 2);
   }
   expect(read).toHaveBeenCalledTimes(1);
-  await vi.waitFor(() => {
-    expect(said).toHaveLength(5_000 - 4_096 - 1);
-  });
+  await time.elapse(1);
+  expect(said, "the others wait").toEqual([]);
   // Another pod has its own.
   say({ case: "read", value: session.key }, 2);
   expect(read).toHaveBeenCalledTimes(2);
