@@ -6,6 +6,7 @@ import {
   ToFrontSchema,
   ToRelaySchema,
 } from "../../../proto/gen/spillway/sessions/v1/sessions_pb.ts";
+import { ByteBudget, type ByteHolder } from "../../../runtime/byte-budget.ts";
 import type { Clock, Random } from "../../../runtime/pure/ports.ts";
 import { readMessage } from "../../../runtime/pure/read-message.ts";
 import { KeptLink, type KeptLinkComponents } from "../../peers/named-links.ts";
@@ -44,9 +45,18 @@ interface Call {
   /** Called in the turn in which the answer comes, before any later change. */
   readonly answered: (answer: RelayAnswer) => void;
   readonly endsAtMs: number;
+  /** Its share of the window. */
+  readonly holder: ByteHolder;
+  /** False while it waits for the window. */
+  maySend: boolean;
   isSent: boolean;
 }
 
+/**
+ * The values of writes that are at the relay at once. The relay works on half as much. Further ones
+ * wait here, because a relay has to refuse what does not fit into its memory.
+ */
+const windowBytes = 1_048_576;
 const beatPeriodMs = 500;
 /** Longer than a relay takes for a read and a write that follows it. */
 const callMs = 6_000;
@@ -67,6 +77,7 @@ export class RelayClient {
   readonly #components: RelayClientComponents;
   readonly #events: RelayClientEvents;
   readonly #calls = new Map<number, Call>();
+  readonly #window = new ByteBudget(windowBytes);
   readonly #following = new Following();
   #relays: readonly string[] = [];
   #relay = "";
@@ -117,10 +128,19 @@ export class RelayClient {
     const nowMs = this.#components.clock.nowMs();
     const longestMs = kind.case === "endTagged" ? endTaggedMs : callMs;
     const endsAtMs = nowMs + (this.#awaySinceMs === Infinity ? longestMs : connectMs);
-    const call: Call = { kind, answered, endsAtMs, isSent: false };
+    const holder = this.#window.open();
+    const valueBytes = kind.case === "write" ? (kind.value.value?.length ?? 0) : 0;
+    const maySend = valueBytes === 0 || holder.tryReserve(valueBytes);
+    const call: Call = { kind, answered, endsAtMs, holder, maySend, isSent: false };
     this.#lastNumber += 1;
-    this.#calls.set(this.#lastNumber, call);
-    this.#send(this.#lastNumber, call);
+    const number = this.#lastNumber;
+    this.#calls.set(number, call);
+    this.#send(number, call);
+    if (maySend) return;
+    void holder.reserve(valueBytes).then(() => {
+      call.maySend = this.#calls.has(number);
+      this.#send(number, call);
+    });
   }
 
   close(): void {
@@ -179,7 +199,8 @@ export class RelayClient {
   }
 
   #send(number: number, call: Call): void {
-    if (!call.isSent && this.#leavesAtMs === Infinity) call.isSent = this.#tell(number, call.kind);
+    if (!call.maySend || call.isSent || this.#leavesAtMs !== Infinity) return;
+    call.isSent = this.#tell(number, call.kind);
   }
 
   #tell(call: number, kind: MessageInitShape<typeof ToRelaySchema>["kind"]): boolean {
@@ -191,6 +212,7 @@ export class RelayClient {
   #end(number: number, answer: RelayAnswer): void {
     const call = this.#calls.get(number);
     this.#calls.delete(number);
+    call?.holder.close();
     call?.answered(answer);
     this.#leaveWhenIdle();
   }
