@@ -73,7 +73,7 @@ const connectTimeoutMs = 5_000;
 const silenceLimitMs = 45_000;
 /** Connections of a lane of calls; further calls wait in the pool. */
 const laneConnections = 16;
-/** The same for searches: twice as many as a sidecar lets wait for another system. */
+/** The same for searches: twice as many as a sidecar lets wait for a gateway that is down. */
 const searchConnections = 512;
 
 /** The client of one socket. */

@@ -4,18 +4,22 @@
  * there is as headers.
  */
 import { type Result, refusal } from "../../http/refusal.ts";
-import { type Logger, realClock } from "../../../runtime/index.ts";
+import { type Logger, realClock, realTimers } from "../../../runtime/index.ts";
 import { LogGap } from "../../../runtime/log-gap.ts";
+import { Semaphore } from "../../../runtime/semaphore.ts";
 import { JoinedBytes } from "../../../runtime/pure/joined-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { sessionOfHeaders, type WriteHeaders } from "../http/session-input.ts";
 import { unknownSession } from "../session-refusals.ts";
 import type { SessionToWrite, SessionView } from "../session-service.ts";
 
-/** Calls that are under way at most; more are refused, so that invented ids do not flood it. */
+/** Calls in flight. Further ones wait, so that invented ids do not flood the gateway. */
 const maxCalls = 64;
-/** Who waits for them at most: many may want the same session, and each holds a connection. */
-const maxWaiting = 256;
+/**
+ * Callers that may wait while the gateway does not respond. Each holds one of its program's
+ * connections, which reads of other sessions need.
+ */
+const maxWaitingWhileDown = 256;
 const callMs = 3_000;
 /** Headers that say the same as those of a write. */
 const told = ["spillway-ttl", "spillway-max-age", "spillway-tags"] as const;
@@ -27,7 +31,12 @@ export class Gateway {
   /** Anybody can have it asked, by inventing ids. */
   readonly #logGap = new LogGap(realClock);
   readonly #asked = new Map<string, Promise<Result<SessionView>>>();
-  #calls = 0;
+  readonly #calls = new Semaphore({
+    permits: maxCalls,
+    deadline: { maxWaitMs: callMs, timers: realTimers },
+  });
+  /** Whether the latest call got no response. */
+  #isDown = false;
   #waiting = 0;
 
   constructor(url: string, logger: Logger) {
@@ -43,7 +52,7 @@ export class Gateway {
     id: string,
     keep: (session: SessionToWrite) => Promise<Result<SessionView>>,
   ): Promise<Result<SessionView>> {
-    if (this.#waiting >= maxWaiting) return away(`keeps ${String(maxWaiting)} waiting`);
+    if (this.#isDown && this.#waiting >= maxWaitingWhileDown) return away("does not answer");
     this.#waiting += 1;
     try {
       return await this.#admit(id, keep);
@@ -72,17 +81,18 @@ export class Gateway {
 
   /** @returns undefined: there is none. Refusal: SESSIONS_AWAY. */
   async #ask(id: string): Promise<Result<SessionToWrite | undefined>> {
-    if (this.#calls >= maxCalls) return away(`has ${String(maxCalls)} calls under way`);
-    this.#calls += 1;
     try {
-      return await this.#call(id);
+      const called = await this.#calls.run(() => this.#call(id));
+      if (called.type === "done") return called.value;
+      return away(
+        `has been busy with ${String(maxCalls)} other calls for ${String(callMs / 1_000)} s`,
+      );
     } catch (error) {
+      this.#isDown = true;
       if (this.#logGap.take("")) {
         this.#logger.warn({ err: error }, "the gateway of a SessionTier did not answer");
       }
       return away("does not answer");
-    } finally {
-      this.#calls -= 1;
     }
   }
 
@@ -95,6 +105,7 @@ export class Gateway {
       redirect: "error",
       signal: AbortSignal.timeout(callMs),
     });
+    this.#isDown = false;
     if (answer.status !== 200) {
       await answer.body?.cancel();
       if (answer.status === 404) return { ok: true, value: undefined };

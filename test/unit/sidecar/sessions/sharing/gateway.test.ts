@@ -2,18 +2,39 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import { Gateway } from "../../../../../sidecar/sessions/sharing/gateway.ts";
 
-test("hundreds who want one session make one call, and 256 of them wait at most", async () => {
-  const called = vi.fn(async () => new Response(null, { status: 404 }));
+function gatewayThat(respond: () => Promise<Response>) {
+  const called = vi.fn(respond);
   vi.stubGlobal("fetch", called);
   onTestFinished(() => void vi.unstubAllGlobals());
   const gateway = new Gateway("http://sign-in/session", silentLogger);
-  const ask = async () => {
-    const found = await gateway.admit("ann", () => expect.fail("there is none"));
+  const ask = async (id: string) => {
+    const found = await gateway.admit(id, () => expect.fail("there is none"));
     return found.ok ? "ok" : found.refusal.code;
   };
-  const all = await Promise.all(Array.from({ length: 300 }, ask));
-  expect(all.filter((code) => code === "UNKNOWN_SESSION")).toHaveLength(256);
-  expect(all.filter((code) => code === "SESSIONS_AWAY")).toHaveLength(44);
+  const askAll = (idOf: (index: number) => string) =>
+    Promise.all(Array.from({ length: 300 }, (_, index) => ask(idOf(index))));
+  return { called, ask, askAll };
+}
+
+const unknown = async () => new Response(null, { status: 404 });
+
+test("hundreds who want one session make one call", async () => {
+  const { called, askAll } = gatewayThat(unknown);
+  expect(new Set(await askAll(() => "ann"))).toEqual(new Set(["UNKNOWN_SESSION"]));
   expect(called).toHaveBeenCalledOnce();
-  expect(await ask()).toBe("UNKNOWN_SESSION");
+});
+
+test("a burst of different sessions waits, and the gateway gets 64 at once", async () => {
+  const { called, askAll } = gatewayThat(unknown);
+  const all = askAll(String);
+  expect(called).toHaveBeenCalledTimes(64);
+  expect(new Set(await all)).toEqual(new Set(["UNKNOWN_SESSION"]));
+});
+
+test("while the gateway is down only 256 wait for it, and all again when it is back", async () => {
+  const { called, ask, askAll } = gatewayThat(unknown);
+  called.mockRejectedValueOnce(new Error("no connection"));
+  expect(await ask("ann")).toBe("SESSIONS_AWAY");
+  expect((await askAll(String)).filter((code) => code === "SESSIONS_AWAY")).toHaveLength(44);
+  expect(await askAll(String)).not.toContain("SESSIONS_AWAY");
 });
