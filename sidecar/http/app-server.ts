@@ -36,7 +36,9 @@ export class AppServer {
   #closing = false;
 
   private constructor(components: AppServerComponents, { token }: AppServerOptions) {
-    this.app = createServer(components, { max: apiLimits.connections });
+    // Strangers reach only the port. On the socket, a program may pipeline any number of requests.
+    const maxUnanswered = token === undefined ? undefined : apiLimits.unanswered;
+    this.app = createServer(components, { max: apiLimits.connections, maxUnanswered });
     // A body may wait for the budget. The client's own time is limited where the body is read.
     this.app.server.requestTimeout = apiLimits.waitMs;
     this.#components = components;
@@ -62,7 +64,7 @@ export class AppServer {
    * @throws {ApiError} `LISTEN_FAILED` naming path and cause.
    */
   listen(socketPath: string): Promise<void> {
-    return listenOnSocket(this.app, socketPath, 0o660);
+    return listenOnSocket(this.app, socketPath, 0o660, this.#components.timers);
   }
 
   /**

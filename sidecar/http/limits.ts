@@ -47,9 +47,11 @@ export const apiLimits = {
   streamCommentMs: 15_000,
   /** Requests of one connection that have no answer yet. */
   unanswered: 16,
-  /** Open connections of a listener for the application. */
+  /** Open connections of a listener for the application, or for operations. */
   connections: 4_096,
-  /** … for probes and scrapers, and of the one for operations. */
+  /** Further connections to a unix socket, which wait. */
+  waitingConnections: 16_384,
+  /** Open connections of the listener for probes and scrapers. */
   opsConnections: 256,
   /** Entries of one page. */
   pageItems: 1_000,

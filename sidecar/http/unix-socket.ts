@@ -3,6 +3,9 @@ import { chmodSync, lstatSync, unlinkSync } from "node:fs";
 import { connect } from "node:net";
 import type { FastifyInstance } from "fastify";
 import { ApiError } from "./api-error.ts";
+import { queueConnections } from "./connection-queue.ts";
+import { apiLimits } from "./limits.ts";
+import type { Timers } from "../../runtime/index.ts";
 import { errorText } from "../../runtime/error-text.ts";
 
 /** `sun_path` of Linux holds 108 bytes with its end. */
@@ -17,6 +20,7 @@ export async function listenOnSocket(
   app: FastifyInstance,
   socketPath: string,
   mode: 0o600 | 0o660,
+  timers: Timers,
 ): Promise<void> {
   const pathBytes = Buffer.byteLength(socketPath);
   if (pathBytes > maxSocketPathBytes) {
@@ -24,8 +28,10 @@ export async function listenOnSocket(
     throw new ApiError("LISTEN_FAILED", `the socket path ${socketPath} has ${sizes}`);
   }
   await removeLeftover(socketPath);
+  queueConnections(app.server, apiLimits.connections, timers);
   try {
-    await app.listen({ path: socketPath });
+    // On a unix socket, a client that finds the backlog full gets EAGAIN instead of waiting.
+    await app.listen({ path: socketPath, backlog: apiLimits.waitingConnections });
     // Until here the umask lets nobody but the owner connect.
     chmodSync(socketPath, mode);
   } catch (cause) {

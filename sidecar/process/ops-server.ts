@@ -40,7 +40,7 @@ export class OpsServer {
 
   constructor(components: OpsComponents) {
     this.#components = components;
-    this.app = createServer(components, { max: apiLimits.opsConnections });
+    this.app = createServer(components, { max: apiLimits.connections });
     this.app.server.requestTimeout = apiLimits.waitMs;
     refuseWebPages(this.app);
     this.#peers();
@@ -87,7 +87,7 @@ export class OpsServer {
    * @throws {ApiError} `LISTEN_FAILED` naming path and cause.
    */
   listenOnSocket(socketPath: string): Promise<void> {
-    return listenOnSocket(this.app, socketPath, 0o600);
+    return listenOnSocket(this.app, socketPath, 0o600, this.#components.timers);
   }
 
   /** Stops listening. */

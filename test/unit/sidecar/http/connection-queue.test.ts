@@ -1,0 +1,74 @@
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import { connect } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { queueConnections } from "../../../../sidecar/http/connection-queue.ts";
+import { apiFixture } from "../../../support/api-fixture.ts";
+import { eventually } from "../../../support/eventually.ts";
+import { FakeTime } from "../../../support/fake-time.ts";
+import { temporaryFolder } from "../../../support/temporary-folder.ts";
+
+/** Sends requests over a connection that stays open. @returns how many got 200 so far. */
+function call(socketPath: string, requests = 1): () => number {
+  const socket = connect(socketPath).on("error", () => undefined);
+  onTestFinished(() => void socket.destroy());
+  let received = "";
+  socket.setEncoding("utf8").on("data", (chunk: string) => (received += chunk));
+  socket.write("GET /v1/demands HTTP/1.1\r\nhost: x\r\n\r\n".repeat(requests));
+  return () => received.split("HTTP/1.1 200").length - 1;
+}
+
+/** Serves two connections at once, and responds when the test does. */
+async function smallServer() {
+  const [time, socketPath] = [new FakeTime(), `${temporaryFolder()}/app.sock`];
+  const responses: ServerResponse[] = [];
+  const server = createServer({ keepAliveTimeout: 0 }, (_request, it) => void responses.push(it));
+  queueConnections(server, 2, time);
+  let accepted = 0;
+  server.on("connection", () => (accepted += 1));
+  await once(server.listen(socketPath), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  return { time, socketPath, server, responses, accepted: () => accepted };
+}
+
+test("connections beyond the limit wait, and all are served", async () => {
+  const { socketPath, responses, accepted } = await smallServer();
+  const calls = Array.from({ length: 10 }, () => call(socketPath));
+  await eventually(() => accepted() === 10 && responses.length >= 2);
+  expect(responses).toHaveLength(2);
+  await eventually(() => {
+    for (const response of responses.splice(0)) response.setHeader("connection", "close").end();
+    return calls.every((served) => served() === 1);
+  });
+});
+
+test("idle connections make room for one that waits, and one in a call does not", async () => {
+  const { socketPath, responses, accepted, time } = await smallServer();
+  const idle = call(socketPath);
+  (await eventually(() => responses.pop())).end();
+  const busy = call(socketPath);
+  await eventually(() => idle() === 1 && responses.length === 1);
+  const late = call(socketPath);
+  await eventually(() => accepted() === 3);
+  await time.elapse(1_000);
+  await eventually(() => responses.length === 2);
+  for (const response of responses) response.end();
+  await eventually(() => busy() === 1 && late() === 1);
+});
+
+test("waiting connections do not keep a server from closing", async () => {
+  const { socketPath, server, accepted } = await smallServer();
+  for (let n = 0; n < 5; n++) call(socketPath);
+  await eventually(() => accepted() === 5);
+  server.close().closeAllConnections();
+  await once(server, "close");
+});
+
+test("the application's socket serves 600 connections made at once, and a long pipeline", async () => {
+  const { server } = await apiFixture();
+  const socketPath = `${temporaryFolder()}/app.sock`;
+  await server.listen(socketPath);
+  const calls = Array.from({ length: 600 }, () => call(socketPath));
+  const pipeline = call(socketPath, 100);
+  await eventually(() => calls.every((served) => served() === 1) && pipeline() === 100);
+});
