@@ -123,7 +123,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   TOO_MANY_WAITERS: {
     title: "Too many waiters",
-    meaning: "Too many calls, event streams or request bodies are open at once.",
+    meaning: "Too many calls, or too many bytes of requests, are waiting already.",
     remedy: "Try again after `Retry-After`, and keep fewer calls open.",
   },
   HEADERS_TOO_LARGE: {

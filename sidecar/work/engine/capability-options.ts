@@ -28,7 +28,7 @@ const tuning = {
   parkMs: 200,
   lingerMs: 50,
   verbTimeoutMs: 60_000,
-  maxPulls: 1_000,
+  maxPulls: 20_000,
   maxResultBytes: largestPayloadBytes,
 } as const;
 

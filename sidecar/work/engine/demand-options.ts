@@ -17,7 +17,7 @@ const waitingBounds: {
   /** Bytes of one request, and of one result: a message holds it. */
   readonly maxPayloadBytes: number;
 } = {
-  maxWaiters: 1_000,
+  maxWaiters: 20_000,
   maxWaitingBytes: 64 * mebibyte,
   maxPayloadBytes: largestPayloadBytes,
 };
