@@ -8,6 +8,7 @@
  *       --state-folder DIR --pod-ip IP[,IP] [the options of `arguments.ts`]
  */
 import { startIsOver } from "../runtime/small-start.ts";
+import type { MemoryAlarm } from "../runtime/memory-alarm.ts";
 import { Socket } from "node:net";
 import { ApiError } from "./http/api-error.ts";
 import { type Arguments, readArguments } from "./process/arguments.ts";
@@ -66,9 +67,13 @@ function endWithParent(fd: number, sidecar: StartedSidecar, logger: RootLogger):
   });
 }
 
-async function start(args: Arguments, logger: RootLogger): Promise<StartedSidecar> {
+async function start(
+  args: Arguments,
+  logger: RootLogger,
+  memory: MemoryAlarm,
+): Promise<StartedSidecar> {
   if (args.way === "file") {
-    return Sidecar.start(args.configFile, logger);
+    return Sidecar.start(args.configFile, logger, memory);
   }
   // Loaded here, so that a sidecar of one machine does not carry the client of the control stream.
   const { ControlledSidecar } = await import("./process/controlled-sidecar.ts");
@@ -76,7 +81,7 @@ async function start(args: Arguments, logger: RootLogger): Promise<StartedSideca
     logger.forComponent("sidecar:main").fatal({ err: error }, "the sidecar cannot start");
     void logger.flush().finally(() => process.exit(exitCode.failed));
   };
-  return ControlledSidecar.start({ ...args.options, failed }, logger);
+  return ControlledSidecar.start({ ...args.options, failed, memory }, logger);
 }
 
 /** Errors that say what to mend; any other is a bug and is told with its stack. */
@@ -96,10 +101,10 @@ async function main(): Promise<void> {
     return refuse(error);
   }
   const logger = createLogger({ level: args.logLevel });
-  watchMemory(logger.forComponent("sidecar:main"));
+  const memory = watchMemory(logger.forComponent("sidecar:main"));
   let sidecar: StartedSidecar;
   try {
-    sidecar = await start(args, logger);
+    sidecar = await start(args, logger, memory);
   } catch (error) {
     if (!(await isExpected(error, args))) throw error;
     return refuse(error);

@@ -1,4 +1,5 @@
 /** Starts a node with real parts: WebTransport, multicast, the machine's clock. */
+import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { isOfOwnUser } from "../../runtime/own-client.ts";
 import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { DemandSummary } from "../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
@@ -42,6 +43,8 @@ export interface StartNodeComponents {
   readonly logger: RootLogger;
   readonly metrics: Metrics;
   readonly health: Health;
+  /** Without it, memory is never short. */
+  readonly memory?: MemoryAlarm;
   /** Instead of the files that the configuration names: the SDK has its certificates in memory. */
   readonly credentials?: CredentialOptions;
   /** Instead of the file `identity.clusterKeyFile`: 32 bytes. */
@@ -263,6 +266,7 @@ function makeNode(
     wallClock: realWallClock,
     endsRemoved: components.endsRemoved ?? false,
     ...(components.controlPeers && { controlPeers: components.controlPeers }),
+    memory: components.memory,
     queueFile: queueFile.open,
     isStateKept: queueFile.isStateKept,
     logger,

@@ -2,6 +2,7 @@
  * The node of a sidecar that the operator tells what to be: there is none until the first
  * configuration and a certificate have come, then it is kept as both change.
  */
+import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { isIP } from "node:net";
 import { create } from "@bufbuild/protobuf";
 import {
@@ -53,6 +54,8 @@ export interface ControlledNodeComponents {
   readonly deliveries: Deliveries;
   readonly incarnation: number;
   readonly ownPorts: OwnPorts;
+  /** Without it, memory is never short. */
+  readonly memory?: MemoryAlarm;
   /** The node is there. */
   readonly started: (node: RunningNode) => void;
   /** It cannot be started with what the machine gives: a port in use, for example. */
@@ -152,13 +155,13 @@ export class LateControlledNode implements ControlledNode {
 
   async #start(config: NodeConfig, resources: NodeResources, whole: WholeConfig): Promise<void> {
     const { clusterId, namespace } = whole.identity;
-    const { logger, metrics, health, incarnation } = this.#components;
+    const { logger, metrics, health, incarnation, memory } = this.#components;
     const key = whole.announcementKey;
     const agent = this.#place.discoveryAgent;
     const credentials = this.#credentials;
     try {
       const node = await startNode(config, resources, {
-        ...{ logger, metrics, health, incarnation },
+        ...{ logger, metrics, health, incarnation, memory },
         credentials,
         controlPeers: this.#namedPeers(),
         ...(key.length === 0 ? {} : { announcementKey: { clusterId, namespace, key } }),

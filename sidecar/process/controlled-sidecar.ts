@@ -3,6 +3,7 @@
  * from the first moment and answers NOT_CONFIGURED; the start waits a little for a configuration
  * and then passes, so that a pod is not held by an operator that is away.
  */
+import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { writeFileSync } from "node:fs";
 import { apiMetrics } from "../http/metrics.ts";
 import { ControlClient, controlMetrics } from "../control/index.ts";
@@ -51,6 +52,8 @@ export interface ControlledSidecarOptions extends PodPlace {
   readonly readyFile: string;
   /** Version of the program. */
   readonly sidecarVersion: string;
+  /** Without it, memory is never short. */
+  readonly memory?: MemoryAlarm;
   /** Ends the process: what the machine gives does not do for a node. */
   readonly failed: (error: unknown) => void;
 }
@@ -105,6 +108,7 @@ export class ControlledSidecar {
         this.#started(node);
       },
       failed: options.failed,
+      memory: options.memory,
     });
     this.#listeners = new Listeners({
       node: service,

@@ -25,6 +25,7 @@ import {
   type RootLogger,
   Shutdown,
 } from "../../runtime/index.ts";
+import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { errorText } from "../../runtime/error-text.ts";
 
 /** Where a sidecar can be reached; the content of its ready file. Absent: not configured. */
@@ -67,7 +68,11 @@ export class Sidecar {
    * @throws {NodeError} when identity or contracts are.
    * @throws {ApiError | TransportError} when a listener can't be opened.
    */
-  static async start(configFile: string, rootLogger: RootLogger): Promise<Sidecar> {
+  static async start(
+    configFile: string,
+    rootLogger: RootLogger,
+    memory: MemoryAlarm,
+  ): Promise<Sidecar> {
     const config = readNodeConfig(configFile);
     const logger = rootLogger.forComponent("sidecar:main");
     const metrics = createMetrics({ processFigures: true });
@@ -78,6 +83,7 @@ export class Sidecar {
     tellRefusals(health, taken.refusals);
     const node = await startNode(config, taken.resources, {
       logger: rootLogger,
+      memory,
       metrics,
       health,
     });

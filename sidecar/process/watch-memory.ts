@@ -1,24 +1,31 @@
 /** Makes a sidecar refuse new items, and not be killed, when its memory is short. */
 import { type GarbageCollector, garbageCollector } from "../../runtime/garbage-collector.ts";
-import { type Logger, realClock } from "../../runtime/index.ts";
-import { processMemory } from "../../runtime/process-memory.ts";
+import { type Logger, realClock, realTimers } from "../../runtime/index.ts";
+import { type MemoryAlarm, MemoryMonitor, readMemoryUse } from "../../runtime/memory-alarm.ts";
+import { memoryLimitBytes } from "../../runtime/memory-limit.ts";
 
 const warnEveryMs = 60_000;
 
 /** To be called once, before the node starts. */
-export function watchMemory(logger: Logger): void {
+export function watchMemory(logger: Logger): MemoryAlarm {
   let collect: GarbageCollector | undefined;
   let trim: (() => void) | undefined;
-  processMemory.watch(() => {
-    collect ??= garbageCollector();
-    collect({ type: "major" });
-    // Another thread frees the buffers. The next collection waits for it.
-    collect({ type: "minor" });
-    trim?.();
+  const containerBytes = memoryLimitBytes();
+  const alarm = new MemoryMonitor({
+    clock: realClock,
+    timers: realTimers,
+    read: () => readMemoryUse(containerBytes),
+    collect: () => {
+      collect ??= garbageCollector();
+      collect({ type: "major" });
+      // Another thread frees the buffers. The next collection waits for it.
+      collect({ type: "minor" });
+      trim?.();
+    },
   });
   let warnAtMs = -Infinity;
   let isLoading = false;
-  processMemory.listen(({ share, limitBytes, excessBytes }) => {
+  alarm.listen(({ share, limitBytes, excessBytes }) => {
     // Most sidecars never come this far, and need not load a native library.
     if (share > 0.5 && !isLoading) {
       isLoading = true;
@@ -32,6 +39,7 @@ export function watchMemory(logger: Logger): void {
         "Start more providers, or raise the annotation spillway.dev/memory-limit",
     );
   });
+  return alarm;
 }
 
 /**

@@ -46,7 +46,6 @@ import { OutcomeStreams } from "./outcome-streams.ts";
 import { PendingCalls, refusalOf } from "./pending-calls.ts";
 import { QueueOnDisk } from "./queue-on-disk.ts";
 import type { CopyStatus, QueueExposure } from "./work-status.ts";
-import { processMemory } from "../../runtime/process-memory.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
 import { type PreparedDemand, samePrepared } from "./work-options.ts";
 
@@ -375,7 +374,8 @@ export class DemandHost implements LinkOwner {
       const call = this.#podCalls.open((answer) => {
         resolve("case" in answer ? answer : undefined);
       });
-      this.#pump.later({ type: "podAsked", peer, call, request, usedShare: processMemory.share() });
+      const memory = this.#components.memory?.level ?? "ok";
+      this.#pump.later({ type: "podAsked", peer, call, request, memory });
     });
   }
 

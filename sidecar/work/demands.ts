@@ -23,7 +23,7 @@ import {
   type TicketParts,
 } from "./engine/index.ts";
 import { withinBytes } from "./item-pages.ts";
-import { type MemoryLook, processMemory } from "../../runtime/process-memory.ts";
+import type { MemorySample } from "../../runtime/memory-alarm.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
 import { DemandHost, type DemandHostEvents } from "./demand-host.ts";
 import type { HostComponents } from "./host-components.ts";
@@ -60,13 +60,12 @@ export class Demands {
   readonly #components: DemandsComponents;
   readonly #hosts = new Map<string, DemandHost>();
   readonly #drops: Scheduler;
-  readonly #stopLooks = processMemory.listen((look) => this.memoryLooked(look));
-  /** Memory of all ended items before memory became short, or the least since. */
-  #endedBeforeBytes = Infinity;
+  readonly #stopSamples: (() => void) | undefined;
   #isClosed = false;
 
   constructor(components: DemandsComponents) {
     this.#components = components;
+    this.#stopSamples = components.memory?.listen((sample) => this.#memorySampled(sample));
     this.#drops = new Scheduler({
       ...components,
       nextDeadlineMs: () =>
@@ -223,32 +222,26 @@ export class Demands {
       this.#hosts.get(demand)?.backpressure.countReader(outcome.result, change);
   }
 
-  /** Whether a caller waits for memory, or was just refused for it. */
-  get lacksMemory(): boolean {
-    return [...this.#hosts.values()].some((host) => host.lacksMemory);
-  }
-
   /**
-   * While memory is short, queues take few new items. Ended items may not grow then, and must leave
-   * open ones their share. Else a worker could fill the memory with large results or dead items.
+   * While the alarm is on, queues take few new items. At `critical` they drop their oldest ended
+   * items. At `high` they do so only if adds are refused although open items have less than their
+   * share: else dead items could keep a queue closed for a day.
    */
-  memoryLooked({ isShort, excessBytes, limitBytes }: MemoryLook): void {
+  #memorySampled({ level, excessBytes, limitBytes }: MemorySample): void {
     const hosts = [...this.#hosts.values()].sort(
       (one, other) => other.bytes.ended - one.bytes.ended,
     );
     const [open = 0, ended = 0] = (["open", "ended"] as const).map((kind) =>
       hosts.reduce((sum, { bytes }) => sum + bytes[kind], 0),
     );
-    this.#endedBeforeBytes = isShort ? Math.min(this.#endedBeforeBytes, ended) : ended;
-    const grownBytes = Math.min(excessBytes, ended - this.#endedBeforeBytes);
-    const isLacking = excessBytes > 0 && this.lacksMemory;
+    const isLacking = excessBytes > 0 && hosts.some((host) => host.lacksMemory);
     const lackingBytes = isLacking ? Math.max(0, sureShares.open * limitBytes - open) : 0;
     const mostBytes = Math.max(0, ended - sureShares.ended * limitBytes);
-    let leftBytes = Math.min(grownBytes + lackingBytes, mostBytes);
+    let leftBytes = Math.min(level === "critical" ? excessBytes : lackingBytes, mostBytes);
     for (const host of hosts) {
       const dropBytes = Math.min(leftBytes, host.bytes.ended);
       leftBytes -= dropBytes;
-      host.memoryLooked(isShort, dropBytes);
+      host.memoryLooked(level !== "ok", dropBytes);
     }
   }
 
@@ -266,7 +259,7 @@ export class Demands {
   close(reason: string): void {
     this.#isClosed = true;
     this.#drops.close();
-    this.#stopLooks();
+    this.#stopSamples?.();
     for (const host of this.#hosts.values()) {
       host.close("SHUTDOWN", reason);
     }

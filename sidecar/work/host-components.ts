@@ -1,4 +1,5 @@
 /** What the hosts of demands and capabilities share. */
+import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Clock, Random } from "../../runtime/pure/ports.ts";
 import type { Tickets } from "./engine/index.ts";
@@ -61,6 +62,8 @@ export interface HostComponents {
   /** Inputs of one turn of an engine at most. @default 32; 1,024 where this process has one core */
   readonly maxInputsOfTurn?: number;
   readonly links: Links;
+  /** Without it, memory is never short. */
+  readonly memory?: MemoryAlarm;
   /** The memory for what peers have sent and this node has not passed on yet. */
   readonly receiveBudget: ByteBudget;
   /** Told once for each peer and reason. */

@@ -38,7 +38,13 @@ export interface NodeComponents
   extends Omit<NeighbourhoodComponents, "self">,
     Pick<
       HostComponents,
-      "wallClock" | "turns" | "maxInputsOfTurn" | "onIncompatible" | "queueFile" | "isStateKept"
+      | "wallClock"
+      | "memory"
+      | "turns"
+      | "maxInputsOfTurn"
+      | "onIncompatible"
+      | "queueFile"
+      | "isStateKept"
     > {
   /** Who the node is. */
   readonly self: AnnouncingNode;

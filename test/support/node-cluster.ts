@@ -1,4 +1,5 @@
 /** Whole nodes on the in-process network and on fake time: a sidecar but for its sockets. */
+import { FakeMemoryAlarm } from "./fake-memory-alarm.ts";
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { StaticPeerSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
@@ -90,6 +91,7 @@ export interface ClusterNodeSpec {
 export interface ClusterNode {
   readonly nodeId: string;
   readonly node: Node;
+  readonly memory: FakeMemoryAlarm;
   readonly incarnation: number;
   /** What it announces of its demands. */
   readonly announced: () => readonly DemandSummary[];
@@ -171,7 +173,9 @@ export class NodeCluster {
     );
     await transport.listen({ host: nodeId, port });
     let announced: readonly DemandSummary[] = [];
+    const memory = new FakeMemoryAlarm();
     const node = new Node({
+      memory,
       ...components,
       self,
       transport,
@@ -206,7 +210,7 @@ export class NodeCluster {
     };
     this.#names.add(nodeId);
     const { incarnation } = self;
-    return { nodeId, node, incarnation, announced: () => announced, configure, kill };
+    return { nodeId, node, incarnation, memory, announced: () => announced, configure, kill };
   }
 
   readonly #names = new Set<string>();

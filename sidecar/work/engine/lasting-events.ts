@@ -4,7 +4,7 @@ import type {
   Record as QueueRecord,
   ToQueue,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import type { NodeId } from "../../../runtime/pure/ports.ts";
+import type { MemoryLevel, NodeId } from "../../../runtime/pure/ports.ts";
 import type { GivenItem } from "./adoption.ts";
 import type { DemandEffect, DemandInput, WorkPeer } from "./demand-events.ts";
 
@@ -67,8 +67,8 @@ export type LastingInput =
       readonly peer: WorkPeer;
       readonly call: number;
       readonly request: CopyRequest;
-      /** How much of its memory this process uses, 0 to 1. */
-      readonly usedShare: number;
+      /** The level of this process's memory alarm. */
+      readonly memory: MemoryLevel;
     };
 
 /** Everything it asks the outside to do. */

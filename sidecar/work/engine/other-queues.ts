@@ -9,17 +9,14 @@ import {
   type Give,
   type MovedLease,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import type { NodeId } from "../../../runtime/pure/ports.ts";
+import type { MemoryLevel, NodeId } from "../../../runtime/pure/ports.ts";
 import type { GivenItem } from "./adoption.ts";
-import { copiesShares } from "../../../runtime/pure/short-memory.ts";
 import { Claim } from "./claim.ts";
 import type { WorkPeer } from "./demand-events.ts";
 import type { DemandQueue } from "./demand-queue.ts";
 import { type KeptQueue, KeptQueues, keyOf } from "./kept-queues.ts";
 import type { AskPod, CopyAnswer, CopyRequest, LastingEffect, OtherPod } from "./lasting-events.ts";
 
-/** A process that uses more of its memory takes no further copy. */
-const mostUsedForOffer = 0.5;
 /** Queues that went on here, and may be asked for again. */
 const remembered = 100;
 /** Items that are taken in at once: others have their turn in between. */
@@ -40,8 +37,8 @@ export interface PodAsked {
   readonly peer: WorkPeer;
   readonly call: number;
   readonly request: CopyRequest;
-  /** How much of its memory this process uses, 0 to 1. */
-  readonly usedShare: number;
+  /** The level of this process's memory alarm. */
+  readonly memory: MemoryLevel;
 }
 
 /** How the own queue stands. */
@@ -202,15 +199,15 @@ export class OtherQueues {
    * @returns undefined: later, by `goOn`.
    */
   answer(
-    { peer, call, request, usedShare }: PodAsked,
+    { peer, call, request, memory }: PodAsked,
     { isEnding, canTake, isDropping }: OwnState,
     nowMs: number,
   ): CopyAnswer | undefined {
     const needsRoom = request.case === "records" || request.case === "give";
-    if (needsRoom && (usedShare > copiesShares.refused || this.#isFull(peer))) return refused;
+    if (needsRoom && (memory === "critical" || this.#isFull(peer))) return refused;
     switch (request.case) {
       case "offer": {
-        const isWilling = !isEnding && usedShare < mostUsedForOffer;
+        const isWilling = !isEnding && memory === "ok";
         const said = { isWilling, runningMs: nowMs, isEnding };
         return { case: "offered", value: { $typeName: "spillway.queues.v1.Offered", ...said } };
       }

@@ -12,12 +12,10 @@ import { AllQueues } from "./all-queues.ts";
 import { ItemsByTicket } from "./items-by-ticket.ts";
 import { type OtherQueue, QueueDirectory } from "./queue-directory.ts";
 import { type Answered, QueueCalls, queuesService } from "./queue-calls.ts";
-import { copiesShares } from "../../../runtime/pure/short-memory.ts";
-import { processMemory } from "../../../runtime/process-memory.ts";
 
 /** What it works with. */
 export interface QueueSharingComponents
-  extends Pick<HostComponents, "self" | "clock" | "wallClock" | "timers" | "logger"> {
+  extends Pick<HostComponents, "self" | "clock" | "wallClock" | "timers" | "logger" | "memory"> {
   readonly neighbourhood: Pick<Neighbourhood, "links" | "want">;
   /** Nodes that have a queue of the same Demand, by its name. */
   readonly queues: () => ReadonlyMap<string, readonly OtherPod[]>;
@@ -25,9 +23,6 @@ export interface QueueSharingComponents
 
 /** Connections that nobody used for so long are given up, ms. */
 const idleMs = 30_000;
-
-/** Copies go when own queues lack memory at so many looks in a row. A hand-over ends sooner. */
-const memoryLooks = { everyMs: 1_000, mostLacking: 30 } as const;
 
 /**
  * How long a pod keeps its links after it has left the Demand, ms. A pod that was deleted by force
@@ -47,7 +42,6 @@ export class QueueSharing {
   readonly #components: QueueSharingComponents;
   readonly #served: NamedLinks;
   readonly #calls = new Map<string, { readonly queue: OtherQueue; readonly calls: QueueCalls }>();
-  #lackingLooks = 0;
   /** Links of other pods, by the Demand that they are for. */
   readonly #links = new Map<string, Map<LinkId, NodeId>>();
   /** Pods that left the Demand with an open link, each with what cancels its timer. */
@@ -55,11 +49,14 @@ export class QueueSharing {
   /** Other pods, by Demand, as they were told last. */
   readonly #pods = new Map<string, readonly OtherPod[]>();
   #cancelLook: (() => void) | undefined;
-  #cancelMemoryLook: (() => void) | undefined;
+  readonly #stopSamples: (() => void) | undefined;
 
   constructor(demands: Demands, components: QueueSharingComponents) {
     this.#demands = demands;
     this.#components = components;
+    this.#stopSamples = components.memory?.listen(({ level, excessBytes }) => {
+      if (level === "critical" && excessBytes > 0) this.#dropCopies();
+    });
     this.#served = new NamedLinks(components.neighbourhood.links, queuesService);
     this.directory = new QueueDirectory(components.self.nodeId, components.queues);
     const callsTo = (queue: OtherQueue): QueueCalls => this.#callsTo(queue);
@@ -143,16 +140,6 @@ export class QueueSharing {
     });
   }
 
-  #lookAtMemoryLater(): void {
-    this.#cancelMemoryLook ??= this.#components.timers.after(memoryLooks.everyMs, () => {
-      this.#cancelMemoryLook = undefined;
-      this.#lackingLooks = this.#demands.lacksMemory ? this.#lackingLooks + 1 : 0;
-      const isNeeded = this.#lackingLooks >= memoryLooks.mostLacking;
-      if (isNeeded || processMemory.share() > copiesShares.dropped) this.#dropCopies();
-      if (this.#pods.size > 0) this.#lookAtMemoryLater();
-    });
-  }
-
   #dropCopies(): void {
     for (const name of this.#pods.keys()) {
       if (this.#demands.hosts.get(name)?.dropCopies() !== true) continue;
@@ -163,7 +150,6 @@ export class QueueSharing {
   }
 
   #accept(demand: string, link: LinkId, pod: LinkPeer): LinkOwner {
-    this.#lookAtMemoryLater();
     const { neighbourhood, wallClock, logger } = this.#components;
     const components = { links: neighbourhood.links, wallClock, logger, directory: this.directory };
     const answers = new QueueAnswers({ demand, pod }, this.#demands, components);
@@ -183,7 +169,7 @@ export class QueueSharing {
 
   close(): void {
     this.#cancelLook?.();
-    this.#cancelMemoryLook?.();
+    this.#stopSamples?.();
     for (const cancel of this.#leaving.values()) cancel();
     for (const { calls } of this.#calls.values()) calls.close();
     this.#calls.clear();

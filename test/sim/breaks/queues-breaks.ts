@@ -26,8 +26,8 @@ export const queuesBreaks: readonly SourceBreak[] = [
     name: "heir-that-is-ending",
     checker: "good-copy",
     file: `${room}other-queues.ts`,
-    from: "const isWilling = !isEnding && usedShare",
-    to: "const isWilling = usedShare",
+    from: "const isWilling = !isEnding && memory",
+    to: "const isWilling = memory",
   },
   {
     name: "busy-queue-not-still",

@@ -69,8 +69,7 @@ export class PodCalls {
     const arrive = (): void => {
       if (!this.#open.has(number)) return;
       const pump = to?.demands.get(demand)?.pump;
-      const usedShare = 0.3;
-      pump?.handle({ type: "podAsked", peer: from.self, call: number, request, usedShare });
+      pump?.handle({ type: "podAsked", peer: from.self, call: number, request, memory: "ok" });
     };
     const cut = to && this.#cutOf(from, to);
     if (cut === undefined) {

@@ -22,13 +22,13 @@ async function rig(open: number) {
   };
   await reject(30);
   for (let count = 0; count < open; count++) await cluster.add(web, "other", { request });
-  const look = (excessBytes: number) => {
-    demands.memoryLooked({ isShort: true, excessBytes, limitBytes: 80 * mib, share: 0.8 });
+  const look = (excessBytes: number, level: "high" | "critical" = "high") => {
+    web.memory.set(level, excessBytes);
     expect(demands.hosts.get("other")?.view().counts.ready).toBe(open);
     return demands.hosts.get("echo")?.view();
   };
   const add = () => cluster.after(demands.add("other", new Uint8Array(2 * mib), {}), 1_000);
-  return { look, reject, add };
+  return { look, add };
 }
 
 test("dead items stay when open ones have filled the memory", async () => {
@@ -36,12 +36,11 @@ test("dead items stay when open ones have filled the memory", async () => {
   expect([look(5 * mib)?.counts.dead, look(5 * mib)?.counts.dead]).toEqual([30, 30]);
 });
 
-test("dead items do not grow while memory is short, and the status tells it", async () => {
-  const { look, reject } = await rig(20);
-  look(0);
-  await reject(3);
-  expect(look(0)?.counts.dead).toBe(33);
-  expect(look(5 * mib)).toMatchObject({ counts: { dead: 30 }, deadDropped: expect.any(String) });
+test("the oldest dead items go when memory is critical, and the status tells it", async () => {
+  const { look } = await rig(20);
+  expect(look(0, "critical")?.counts.dead).toBe(30);
+  const dropped = { counts: { dead: 25 }, deadDropped: expect.any(String) };
+  expect(look(5 * mib, "critical")).toMatchObject(dropped);
 });
 
 test("dead items make room once an item is refused, and keep some room themselves", async () => {

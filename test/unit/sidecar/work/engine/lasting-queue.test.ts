@@ -185,7 +185,7 @@ describe("the copy of a queue whose pod has ended", () => {
     const value = create(RecordsSchema, { copy: 4, records: [...records], isWhole });
     const request = { case: "records", value } as const;
     here.turn(0, { type: "pods", pods });
-    here.turn(1, { type: "podAsked", peer: owner, call: 1, request, usedShare: 0 });
+    here.turn(1, { type: "podAsked", peer: owner, call: 1, request, memory: "ok" });
     here.turn(2, { type: "ownerLost", nodeId: owner.nodeId });
     const asked = here
       .turn(3, { type: "podsEnded", nodeIds: [owner.nodeId] })
@@ -241,7 +241,7 @@ test("a pod cannot give away more than some queues hold", () => {
     const record = { ...told, sequence: BigInt(index + 1) };
     const value = create(RecordsSchema, { copy: 1, records: [record], isWhole: true });
     const request = { case: "records", value } as const;
-    const [answer] = turn(index, { type: "podAsked", peer, call: index, request, usedShare: 0 });
+    const [answer] = turn(index, { type: "podAsked", peer, call: index, request, memory: "ok" });
     return answer?.type === "answerPod" ? answer.answer.case : undefined;
   });
   expect(answers).toEqual([...Array.from({ length: 9 }, () => "kept"), "refused"]);
@@ -251,7 +251,7 @@ test("a pod that gives its queue again and again gets one list of leases, not co
   const { turn } = lasting("memory");
   const peer = { nodeId: "web-1", incarnation: 3 };
   const records = keptBy(lasting().turn(0, add(1)));
-  const asked = { type: "podAsked", peer, usedShare: 0 } as const;
+  const asked = { type: "podAsked", peer, memory: "ok" } as const;
   const whole = create(RecordsSchema, { copy: 1, records: [...records], isWhole: true });
   turn(0, { ...asked, call: 1, request: { case: "records", value: whole } });
   const request = { case: "give", value: create(GiveSchema, { copy: 1 }) } as const;
@@ -275,7 +275,7 @@ test("a pod that gives under ever new starts leaves only its last list of leases
   const give = create(GiveSchema, { copy: 1, leases });
   const movedLeases = (incarnation: number): number | undefined => {
     const peer = { nodeId: "web-1", incarnation };
-    const asked = { type: "podAsked", peer, call: 1, usedShare: 0 } as const;
+    const asked = { type: "podAsked", peer, call: 1, memory: "ok" } as const;
     turn(0, { ...asked, request: { case: "records", value: records } });
     const effects = turn(0, { ...asked, request: { case: "give", value: give } });
     const answer = effects.find((it) => it.type === "answerPod")?.answer;
@@ -340,7 +340,7 @@ test("a pod that is about to drop items tells nobody that it has them", () => {
   const value = create(RefusedSchema, { code: "TAKEN_OVER" });
   turn(3, answerTo(turn(2, add(1)), { case: "refused", value }));
   const request = { case: "claim", value: create(ClaimSchema) } as const;
-  expect(turn(4, { type: "podAsked", peer, call: 1, request, usedShare: 0 })).toMatchObject([
+  expect(turn(4, { type: "podAsked", peer, call: 1, request, memory: "ok" })).toMatchObject([
     { type: "answerPod", answer: { case: "refused" } },
   ]);
 });
@@ -368,7 +368,7 @@ test("a pod that starts again and again fills no list of those that keep its que
   const { whole, turn } = lasting("memory");
   const value = create(RecordsSchema, { copy: 1, isWhole: true });
   const asked = (incarnation: number): LastingInput => ({
-    ...{ type: "podAsked", peer: { nodeId: "web-1", incarnation }, call: 1, usedShare: 0 },
+    ...{ type: "podAsked", peer: { nodeId: "web-1", incarnation }, call: 1, memory: "ok" },
     request: { case: "records", value },
   });
   for (let start = 1; start <= 50; start += 1) turn(start, asked(start));

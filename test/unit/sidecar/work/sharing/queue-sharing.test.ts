@@ -1,6 +1,6 @@
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Result } from "../../../../../sidecar/http/refusal.ts";
-import { processMemory } from "../../../../../runtime/process-memory.ts";
+import type { MemoryLevel } from "../../../../../runtime/pure/ports.ts";
 import { knowEachOther, NodeCluster } from "../../../../support/node-cluster.ts";
 
 const demands = [{ name: "echo" }];
@@ -74,50 +74,26 @@ describe("the queue of a pod that ends", () => {
 });
 
 test("a copy for another pod goes when its keeper needs the memory, and is made elsewhere", async () => {
-  const { cluster, first } = await threePods();
-  const share = vi.spyOn(processMemory, "share").mockReturnValue(0.3);
-  onTestFinished(() => {
-    share.mockRestore();
-  });
+  const { cluster, first, second, third } = await threePods();
+  const elapseAt = async (level: MemoryLevel): Promise<void> => {
+    for (const { memory } of [second, third]) memory.set(level, level === "ok" ? 0 : 1);
+    await cluster.time.elapse(3_000);
+  };
   await cluster.add(first, "echo", { request });
   await cluster.after(first.node.stopping(), 1_000);
   await cluster.time.elapse(3_000);
   const copy = () => first.node.demands.hosts.get("echo")?.copy;
   expect(copy()).toMatchObject({ items: 1, isWhole: true });
 
-  share.mockReturnValue(0.9);
-  await cluster.time.elapse(3_000);
+  await elapseAt("high");
+  expect(copy()).toMatchObject({ items: 1, isWhole: true });
+  await elapseAt("critical");
+  expect(copy()).toBeUndefined();
+  await elapseAt("high");
   expect(copy()).toBeUndefined();
 
-  share.mockReturnValue(0.3);
-  await cluster.time.elapse(3_000);
+  await elapseAt("ok");
   expect(copy()).toMatchObject({ items: 1, isWhole: true });
-});
-
-test("a copy stays for a hand-over, and goes when its keeper's queue lacks memory for long", async () => {
-  const cluster = new NodeCluster();
-  const demands = [{ name: "echo", durability: "copy" as const }];
-  const [first, keeper] = [
-    await cluster.start("web-0", { demands }),
-    await cluster.start("web-1", { demands }),
-  ];
-  await cluster.time.elapse(1_000);
-  knowEachOther(first, keeper);
-  await cluster.after(cluster.add(first, "echo", { request }), 5_000);
-  await cluster.time.elapse(5_000);
-  const share = vi.spyOn(processMemory, "share").mockReturnValue(0.66);
-  onTestFinished(() => share.mockRestore());
-  keeper.node.demands.memoryLooked({ isShort: true, excessBytes: 0, limitBytes: 1e9, share: 0.66 });
-  const hasCopyAfter = async (seconds: number, isAdding: boolean) => {
-    for (let second = 0; second < seconds; second++) {
-      if (isAdding) void keeper.node.demands.add("echo", new Uint8Array(2 ** 21), {});
-      await cluster.time.elapse(1_000);
-    }
-    return first.node.demands.hosts.get("echo")?.copy !== undefined;
-  };
-  expect(await hasCopyAfter(60, false)).toBe(true);
-  expect(await hasCopyAfter(20, true)).toBe(true);
-  expect(await hasCopyAfter(20, true)).toBe(false);
 });
 
 test("a copy of a queue is at another pod, though the operator names this one too", async () => {

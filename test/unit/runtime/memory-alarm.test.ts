@@ -1,47 +1,42 @@
 import { expect, test } from "vitest";
-import { type MemoryLook, ProcessMemory } from "../../../runtime/process-memory.ts";
-import { shortShare } from "../../../runtime/pure/short-memory.ts";
+import { MemoryMonitor, type MemorySample } from "../../../runtime/memory-alarm.ts";
 import { FakeTime } from "../../support/fake-time.ts";
 
 const limitBytes = 500_000_000;
 
-function rig({ collectMs = 0, isWatched = true } = {}) {
+function rig({ collectMs = 0 } = {}) {
   const time = new FakeTime();
   const used = { live: 0.1, garbage: 0, collections: 0 };
   const read = () => ({ share: used.live + used.garbage, limitBytes });
   const clock = { nowMs: () => time.nowMs() + used.collections * collectMs };
-  const memory = new ProcessMemory(clock, time, read);
   const collect = (): void => {
     used.garbage = 0;
     used.collections += 1;
   };
-  if (isWatched) memory.watch(collect);
-  const looks: MemoryLook[] = [];
+  const memory = new MemoryMonitor({ clock, timers: time, read, collect });
+  const looks: MemorySample[] = [];
   memory.listen((look) => looks.push(look));
   return { time, clock, used, memory, looks };
 }
 
 test("garbage is collected near the limit only, and does not make memory short", async () => {
-  const { time, used, memory, looks } = rig();
-  const { spareBytes } = memory;
+  const { time, used, looks } = rig();
   used.garbage = 0.5;
   await time.elapse(5_000);
-  expect([used.collections, memory.spareBytes]).toEqual([0, spareBytes]);
+  expect(used.collections).toBe(0);
   used.garbage = 0.8;
   await time.elapse(5_000);
   expect(used.collections).toBe(1);
-  expect(looks.filter(({ isShort }) => isShort)).toEqual([]);
+  expect(looks.filter(({ level }) => level !== "ok")).toEqual([]);
 });
 
-test("memory that fills at 1 GB/s is short before it is used up, and buffers shrink", async () => {
-  const { time, used, memory, looks } = rig();
-  const { spareBytes } = memory;
-  while (looks.at(-1)?.isShort !== true && used.live < 1) {
+test("memory that fills at 1 GB/s is short before it is used up", async () => {
+  const { time, used, looks } = rig();
+  while (looks.at(-1)?.level !== "high" && used.live < 1) {
     used.live += 1_000_000 / limitBytes;
     await time.elapse(1);
   }
   expect(used.live).toBeLessThan(0.7);
-  expect(memory.spareBytes).toBeLessThan(spareBytes / 4);
 });
 
 test("memory that was freed is noticed, although nothing grows", async () => {
@@ -50,7 +45,7 @@ test("memory that was freed is noticed, although nothing grows", async () => {
   await time.elapse(2_000);
   Object.assign(used, { live: 0.1, garbage: 0.7 });
   await time.elapse(1_100);
-  expect(looks.at(-1)?.isShort).toBe(false);
+  expect(looks.at(-1)?.level).toBe("ok");
 });
 
 test("while memory stays short, collections take little time, and each tells the excess", async () => {
@@ -67,15 +62,18 @@ test("a stranger who makes garbage does not keep the process collecting it", asy
   while (clock.nowMs() < 60_000) {
     used.garbage += 0.001;
     await time.elapse(10);
-    expect(memory.share()).toBeLessThanOrEqual(shortShare);
+    expect(memory.level).not.toBe("critical");
   }
   expect(used.collections * 300).toBeLessThan(60_000 / 3);
 });
 
-test("in a program that has the SDK, nothing is collected or refused", async () => {
-  const { time, used, memory, looks } = rig({ isWatched: false });
-  used.live = 0.9;
-  await time.elapse(5_000);
-  expect([looks, used.collections, memory.spareBytes]).toEqual([[], 0, Infinity]);
-  expect(memory.share()).toBe(0.9);
+test("memory that a collection does not free is high, then critical", async () => {
+  const { time, used, memory } = rig();
+  const levels = [];
+  for (const live of [0.6, 0.7, 0.8, 0.7, 0.6]) {
+    used.live = live;
+    await time.elapse(2_000);
+    levels.push(memory.level);
+  }
+  expect(levels).toEqual(["ok", "high", "critical", "high", "ok"]);
 });
