@@ -80,3 +80,8 @@ export function dnsLabel(text: string): string {
     .replaceAll(/^-+|-+$/g, "");
   return label === "" ? "folder" : label;
 }
+
+/** Where a replica stores what outlives a run. @param name `PROGRAM-REPLICA`. */
+export function keptStateFolder(keptFolder: string, name: string): string {
+  return join(keptFolder, name, "state");
+}

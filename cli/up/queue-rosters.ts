@@ -10,11 +10,11 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { selects } from "../../resources/index.ts";
 import { readQueues } from "../../sidecar/store/queue-log.ts";
+import { keptStateFolder } from "./folder-name.ts";
 import type { LoadedManifests } from "./load-folder.ts";
 import { isOnDisk, type Roster } from "./node-config.ts";
 import type { ReplicaPlan } from "./replica.ts";
 import type { RunContext } from "./run-plan.ts";
-import { keptStateFolder } from "./state-folder.ts";
 
 type Replica = Pick<ReplicaPlan, "name" | "nodeId" | "labels" | "isRelief">;
 type Manifests = Pick<LoadedManifests, "demands">;

@@ -20,7 +20,7 @@
  */
 import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { FolderName } from "./folder-name.ts";
+import { type FolderName, keptStateFolder } from "./folder-name.ts";
 import { LocalError } from "./local-error.ts";
 import type { RunContext } from "./run-plan.ts";
 import type { ReplicaPaths } from "./node-config.ts";
@@ -122,11 +122,6 @@ export function replicaPaths(
     unsavedFile: join(own, "unsaved.json"),
     sharedMemoryFolder: join(memoryFolder, name),
   };
-}
-
-/** Where a replica stores what outlives a run. @param name `PROGRAM-REPLICA`. */
-export function keptStateFolder(keptFolder: string, name: string): string {
-  return join(keptFolder, name, "state");
 }
 
 /**
