@@ -18,7 +18,7 @@
 import { type Item, ItemVerb } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Timers, WallClock } from "../../../runtime/index.ts";
-import { Semaphore, type SemaphoreResult } from "../../../runtime/semaphore.ts";
+import { KeyedSemaphore, type SemaphoreResult } from "../../../runtime/semaphore.ts";
 import type { Refusal, Result } from "../../http/refusal.ts";
 import type { Demands } from "../demands.ts";
 import { droppedOutcome, parseTicket, type TicketParts } from "../engine/index.ts";
@@ -86,12 +86,14 @@ export class ItemsByTicket implements ByTicket {
   readonly #components: ItemsByTicketComponents;
   readonly #startedMs: number;
   /** By the pod that is asked; of all others together by an empty name. */
-  readonly #searches = new Map<NodeId, Semaphore>();
+  readonly #searches: KeyedSemaphore;
   #waits = 0;
 
   constructor(own: Demands, components: ItemsByTicketComponents) {
     this.#own = own;
     this.#components = components;
+    const deadline = { maxWaitMs: searches.maxWaitMs, timers: components.timers };
+    this.#searches = new KeyedSemaphore({ permits: searches.permits, deadline });
     this.#startedMs = components.clock.nowMs();
   }
 
@@ -183,7 +185,7 @@ export class ItemsByTicket implements ByTicket {
       // Waits have a limit of their own.
       const found: SemaphoreResult<Result<T> | undefined> =
         wish.waitMs === undefined
-          ? await this.#withPermit(name, search)
+          ? await this.#searches.run(name, search)
           : { type: "done", value: await search() };
       if (found.type !== "done") return { ok: false, refusal: tooMany };
       if (found.value !== undefined) return found.value;
@@ -208,18 +210,6 @@ export class ItemsByTicket implements ByTicket {
     const isNew = !queues.hasRoster && clock.nowMs() < this.#startedMs + hearsOfOthersMs;
     const missing = [...queues.missing, ...silent];
     return doubtOf(host, { ...queues, missing }) ?? refusals[0] ?? (isNew ? inTransit : undefined);
-  }
-
-  async #withPermit<T>(name: NodeId, search: () => Promise<T>): Promise<SemaphoreResult<T>> {
-    const { permits, maxWaitMs } = searches;
-    const deadline = { maxWaitMs, timers: this.#components.timers };
-    const semaphore = this.#searches.get(name) ?? new Semaphore({ permits, deadline });
-    this.#searches.set(name, semaphore);
-    try {
-      return await semaphore.run(search);
-    } finally {
-      if (this.#searches.get(name)?.isIdle === true) this.#searches.delete(name);
-    }
   }
 
   /** @returns undefined: the pod has not responded with the item, and `misses` says how. */
