@@ -241,6 +241,7 @@ test.each(dear)("who %s many times at once has %i of it run at a time", async (_
     expect(said).toHaveLength(100);
   });
   expect(most).toBe(atOnce);
+  expect(said.filter((it) => it.case === "refused")).toEqual([]);
 });
 
 test.each(dear)("who %s waits for no other pod", async (_, atOnce, kind) => {
