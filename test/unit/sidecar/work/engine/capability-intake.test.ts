@@ -138,6 +138,12 @@ describe("pull", () => {
     expect(rig.reply(call)).toMatchObject({ kind: "refused", refusal: { code } });
   });
 
+  test("a pull on each connection of a program can wait", () => {
+    const rig = new CapabilityRig();
+    for (let n = 0; n < 4_096; n++) rig.pull();
+    expect(rig.snapshot().waitingPulls).toBe(4_096);
+  });
+
   test("waiting pulls are bounded", () => {
     const rig = new CapabilityRig({ maxPulls: 2 });
     rig.pull();

@@ -89,6 +89,13 @@ describe("a full queue", () => {
     expect(rig.queue.snapshot(rig.nowMs)).toMatchObject({ pendingItems: 0, waiters: 0 });
   });
 
+  test("lets an add on each connection of a program wait", () => {
+    const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
+    rig.add();
+    for (let n = 0; n < 4_096; n++) rig.tryAdd();
+    expect(rig.queue.snapshot(rig.nowMs).waiters).toBe(4_096);
+  });
+
   test("bounds those who wait, by count and by bytes", () => {
     const rig = new DemandRig({
       queue: { maxItems: 1, overflow: "wait", maxWaiters: 2, maxWaitingBytes: 100 },
