@@ -19,12 +19,6 @@ export class FairLines<Waiting> {
     return this.#size;
   }
 
-  /** How many wait in a line. */
-  lengthOf(name: string): number {
-    const line = this.#lines.get(name);
-    return line === undefined ? 0 : line.waiting.length - line.first;
-  }
-
   add(name: string, waiting: Waiting): void {
     const line = this.#lines.get(name);
     if (line === undefined) this.#lines.set(name, { waiting: [waiting], first: 0 });

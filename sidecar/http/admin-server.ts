@@ -35,7 +35,7 @@ export class AdminServer {
     // Everybody reaches it: who sends without a pause would leave the kubelet no turn.
     const bounds = { max: apiLimits.opsConnections, maxUnanswered: 1, isPublic: true };
     this.app = createServer(components, bounds);
-    // No route has a body. Fastify would buffer one for its 404, a stranger's tiny chunks one by one.
+    // No route has a body. For its 404, Fastify would buffer each tiny chunk of a stranger.
     this.app.removeAllContentTypeParsers();
     this.app.addHook("onRequest", async (_request, reply) => {
       void reply.header("connection", "close");

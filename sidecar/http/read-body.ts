@@ -19,6 +19,7 @@ import type { Refusal } from "./refusal.ts";
 export interface ReadOptions {
   /** Counts its bytes. The caller closes it. Undefined where the limit is small. */
   readonly holder: ByteHolder | undefined;
+  /** The largest body that is accepted. */
   readonly limitBytes: number;
   /** Called when reading stops for the budget, and when it goes on. */
   readonly onPaused?: (isPaused: boolean) => void;

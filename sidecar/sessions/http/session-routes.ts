@@ -110,7 +110,7 @@ export function writeSessionRoute(app: FastifyInstance, context: SessionContext)
   });
 }
 
-/** A large session that does not fit into the budget now is dropped, and read again when it does. */
+/** A large session that does not fit into the budget now is read again when it does. */
 async function readWithinBudget(
   reply: FastifyReply,
   { budget }: SessionContext,

@@ -152,7 +152,7 @@ export class Relay {
     return { usual: limited(), away: limited() };
   }
 
-  /** A task takes a permit of its pod, and then one of all pods: one busy pod cannot take them all. */
+  /** A task takes a permit of its pod, then a common one, so one busy pod cannot take all. */
   #limited(permitsOfPod: number, permitsOfAll: number, maxWaitMs: number): RunForPod {
     const { clock, timers } = this.#components;
     const deadline = { maxWaitMs, timers };

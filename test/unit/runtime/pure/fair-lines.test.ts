@@ -28,7 +28,6 @@ test("each line keeps its order, and none has two turns while another waits", ()
           : model.map((it) => (it[0] === name ? [name, [...it[1], waiting]] : it));
       }
       expect(lines.size).toBe(model.reduce((sum, [, waiting]) => sum + waiting.length, 0));
-      for (const [name, waiting] of model) expect(lines.lengthOf(name)).toBe(waiting.length);
     }),
   );
 });
