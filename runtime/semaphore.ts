@@ -7,7 +7,12 @@ export interface SemaphoreOptions {
   /** How many tasks may wait for a permit. @default no limit */
   readonly maxWaiting?: number;
   /** How long a task may wait for a permit, and the timers that measure it. @default no limit */
-  readonly deadline?: { readonly maxWaitMs: number; readonly timers: Timers };
+  readonly deadline?: {
+    /** The longest wait. */
+    readonly maxWaitMs: number;
+    /** Real timers, or those of a test. */
+    readonly timers: Timers;
+  };
 }
 
 /** What a task returned, or why it was never started. */
