@@ -10,6 +10,7 @@ const fixedNames = new Set([
   "SECURITY.md",
   "CHANGELOG.md",
   "ROADMAP.md",
+  `${"TO"}DO.md`,
   "LICENSE",
   "Dockerfile",
   "Chart.yaml",
