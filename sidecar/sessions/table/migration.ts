@@ -24,6 +24,7 @@
  *
  * A session that does not fit into a smaller table or a smaller entry counts as evicted. So does
  * one with tags if the hash seed changes: tags are stored as hashes, so nobody could revoke it.
+ * A revoked id gives way only to another one, when a set of the new table has nothing else.
  */
 import { counter, type Counters } from "./counters.ts";
 import type { KeyPlaces } from "./key-places.ts";
@@ -89,6 +90,11 @@ export class Migration {
     const fits = key.byteLength + value.length + 8 * tags.length <= slots.room;
     if (!fits || (tags.length > 0 && !hasSameSeed) || !places.hold(key, true)) {
       if (tombstone === undefined) counters.add(counter.evict);
+      return;
+    }
+    if (tombstone !== "revoked" && setWays.revokedIds(places.set, nowMs) === ways) {
+      if (tombstone === undefined) counters.add(counter.evict);
+      places.release();
       return;
     }
     // A later revocation of a tag must cover this entry's version, and last as long as it can live.

@@ -145,6 +145,17 @@ test("sessions that do not fit smaller sizes count as evicted, and the others mo
   expect([moved.length, tiny.counts.evict, read(tiny, "small")]).toEqual([31, 49, revoked]);
 });
 
+test("no session takes the place of a revoked id in a much smaller table", async () => {
+  const { old, replace } = await rig({ entryCount: 10_000, entrySizeBytes: 256 });
+  const ids = Array.from({ length: 100 }, (_, id) => `revoked-${id}`);
+  for (const id of ids) old.revoke(id, 600_000);
+  for (let id = 0; id < 1_000; id += 1) old.set(`s${id}`, session("alive"));
+  const tiny = await replace({ request: { entryCount: 1 } });
+  const blocked = ids.filter((id) => read(tiny, id) === revoked);
+  // The smallest table has 32 entries.
+  expect([blocked.length, tiny.counts.evict]).toEqual([32, 1_000]);
+});
+
 test("with another seed, no session moves that could not be revoked by its tag", async () => {
   const { old, replace } = await rig();
   old.set("tagged", session("a", { tags: ["user-1"] }));
