@@ -4,8 +4,8 @@
  * folder of its own and still finds the state of the one before.
  */
 import { createHash } from "node:crypto";
-import { readFileSync, realpathSync, statSync } from "node:fs";
-import { basename, join } from "node:path";
+import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { parse } from "yaml";
 import { z } from "zod";
 import { appsFileName } from "./apps-file.ts";
@@ -84,4 +84,22 @@ export function dnsLabel(text: string): string {
 /** Where a replica stores what outlives a run. @param name `PROGRAM-REPLICA`. */
 export function keptStateFolder(keptFolder: string, name: string): string {
   return join(keptFolder, name, "state");
+}
+
+/**
+ * A project that has been given a name no longer reads what it stored under the hash of its path.
+ * @param keptFolder where the project stores its state now.
+ */
+export function unusedStateWarning(
+  { path, name }: Pick<FolderName, "path" | "name">,
+  keptFolder: string,
+): string | undefined {
+  const earlier = join(dirname(keptFolder), projectHash({ path }));
+  if (name === undefined || !existsSync(earlier)) return undefined;
+  return (
+    `"${earlier}" has the state from before this project was named ${name}. Its queues and ` +
+    "sessions are not used. To finish its items, run spillway up without `name` in apps.yaml. " +
+    `To keep it instead of the present state, stop spillway up, delete "${keptFolder}" and move ` +
+    "it there. To give it up, delete it."
+  );
 }

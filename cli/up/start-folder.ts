@@ -9,6 +9,7 @@ import { removeAbandoned } from "./abandoned.ts";
 import { makeClusterCredentials, makeNodeCredentials } from "./credentials.ts";
 import { bootId, endLeftovers, isAlive } from "./leftovers.ts";
 import { holdDiscoveryPort } from "./discovery-port.ts";
+import { unusedStateWarning } from "./folder-name.ts";
 import { keptSeed } from "./kept-seed.ts";
 import { loadFolder, needsRelief, outlivesRun } from "./load-folder.ts";
 import { LocalError } from "./local-error.ts";
@@ -70,6 +71,8 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
   const { keptFolder: keptRoot } = options.stateRoots;
   const { name, hash8 } = loaded.folder;
   const keptFolder = keptRoot && join(keptRoot, "spillway", name ?? hash8);
+  const unused = keptFolder && unusedStateWarning(loaded.folder, keptFolder);
+  if (unused) options.output.event("warn", unused);
   const runId = randomUUID();
   const planned: RunContext = {
     folder: loaded.folder,
