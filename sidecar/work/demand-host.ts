@@ -279,9 +279,9 @@ export class DemandHost implements LinkOwner {
     return this.#lasting.expectsItems;
   }
 
-  /** See `LastingQueue.isOnLastingDisk`. */
-  get isOnLastingDisk(): boolean {
-    return this.#lasting.isOnLastingDisk;
+  /** Whether the Demand has `durability: Disk`. */
+  get isOnDisk(): boolean {
+    return this.#queue.isOnDisk;
   }
 
   /** For an item that is not here: whether this queue continues the one that it ended in. */

@@ -108,7 +108,7 @@ export class LastingQueue {
   }
 
   /** Whether the queue is on a disk that outlives the pod. */
-  get isOnLastingDisk(): boolean {
+  get #isOnLastingDisk(): boolean {
     return this.#isStateKept && this.queue.isOnDisk;
   }
 
@@ -119,7 +119,7 @@ export class LastingQueue {
 
   /** Unfinished items that no other pod has confirmed, and that the next start will not find. */
   get unsavedItems(): number {
-    return this.#isHandedOver || this.isOnLastingDisk ? 0 : this.queue.openItems;
+    return this.#isHandedOver || this.#isOnLastingDisk ? 0 : this.queue.openItems;
   }
 
   /** The sidecars whose queues were taken over, the latest last. */

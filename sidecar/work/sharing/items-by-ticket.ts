@@ -26,7 +26,7 @@ import { itemViewOfMessage } from "../messages/item-messages.ts";
 import { explanationOf, refusalOf } from "../messages/queue-messages.ts";
 import type { ExplanationView, ItemView, ProducerService } from "../work-service.ts";
 import { longestWaitMs } from "./queue-answers.ts";
-import { awayAt, doubtOf, inTransit } from "./queue-away.ts";
+import { awayAt, doubtOf, inOtherProject, inTransit } from "./queue-away.ts";
 import type { Answered, QueueCalls } from "./queue-calls.ts";
 import type { OtherQueue, QueueDirectory } from "./queue-directory.ts";
 
@@ -205,7 +205,9 @@ export class ItemsByTicket implements ByTicket {
     }
     // Read again: pods may have come and gone during the search.
     const queues = directory.queuesOf(ticket.demand);
-    if (directory.checkIssuer(ticket.nodeId, queues) === "missing") return awayAt([ticket.nodeId]);
+    const issuer = directory.checkIssuer(ticket.nodeId, queues);
+    if (issuer === "missing") return awayAt([ticket.nodeId]);
+    if (issuer === "otherProject") return inOtherProject;
     const silent = queues.present.filter((nodeId) => !responded.has(nodeId));
     const isNew = !queues.hasRoster && clock.nowMs() < this.#startedMs + hearsOfOthersMs;
     const missing = [...queues.missing, ...silent];

@@ -16,9 +16,17 @@ export const inTransit = away(
   "The item may be moving to another pod, or this pod does not know all others yet. Try again.",
 );
 
+/** Each project of `spillway up` has a state directory of its own. */
+export const inOtherProject = away(
+  "Another project issued this ticket, and may still have the item. A project is known by the " +
+    "`name` in apps.yaml, or else by the real path of its folder. If one of these has changed, " +
+    "run `spillway up` with the earlier one.",
+);
+
 const onUnknownClaim = away(
-  "No running pod has the item, but it may be on the volume of a pod that is gone. Start that " +
-    "pod again. `spillway status` names the claims of removed replicas.",
+  "No running pod has the item, but it may be on the claim of a pod that is gone. Start that " +
+    "pod again. `spillway status` names the claims of removed replicas. If no pod of the Demand " +
+    "had a claim, look for the event ItemsLost.",
 );
 
 /** These pods may have the item. */
@@ -32,10 +40,10 @@ export function awayAt(nodeIds: readonly NodeId[]): Refusal {
 
 /** @returns why this pod cannot rule out that an item exists which no present pod has. */
 export function doubtOf(
-  host: Pick<DemandHost, "expectsItems" | "isOnLastingDisk">,
+  host: Pick<DemandHost, "expectsItems" | "isOnDisk">,
   { missing, hasRoster }: QueuesOfDemand,
 ): Refusal | undefined {
   if (host.expectsItems) return inTransit;
   if (missing.length > 0) return awayAt(missing);
-  return host.isOnLastingDisk && !hasRoster ? onUnknownClaim : undefined;
+  return host.isOnDisk && !hasRoster ? onUnknownClaim : undefined;
 }

@@ -7,15 +7,16 @@
  * *missing*: they may have items, and cannot be asked.
  *
  * Under `spillway up` the configuration has a roster of all queues of the Demand, including those
- * on disks that no sidecar reads. Whatever is on the roster and not present is missing.
+ * on disks that no sidecar reads. Whatever is on the roster and not present is missing. A roster
+ * covers one project only, so it says nothing about a ticket that another project has issued.
  *
  * Without a roster, a pod is missing from the moment it leaves discovery until it comes back, or
  * until the operator confirms that it has terminated. The sidecar asks with its periodic reports.
  * The pod that issued a ticket needs the same confirmation, even if this pod has never seen it.
  * Without an operator nothing is ever confirmed, and the doubt stays.
  *
- * Nobody knows what is on the claim of a pod that is gone. So without a roster, a Demand whose
- * queues are on such disks never calls an item lost.
+ * Nobody knows whether a pod that is gone had a claim, or what is on it. So without a roster, a
+ * Demand with `durability: Disk` never calls an item lost.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
@@ -96,9 +97,14 @@ export class QueueDirectory {
    * Whether the pod that issued a ticket is missing too. If so, the operator is asked about it.
    * @param queues of the ticket's Demand.
    */
-  checkIssuer(nodeId: NodeId, { present, hasRoster }: QueuesOfDemand): "missing" | "accounted" {
+  checkIssuer(
+    nodeId: NodeId,
+    { present, hasRoster }: QueuesOfDemand,
+  ): "missing" | "otherProject" | "accounted" {
+    if (hasRoster)
+      return projectOf(nodeId) === projectOf(this.#self) ? "accounted" : "otherProject";
     const isKnown = nodeId === this.#self || present.includes(nodeId);
-    if (hasRoster || isKnown || this.#terminated.has(nodeId)) return "accounted";
+    if (isKnown || this.#terminated.has(nodeId)) return "accounted";
     this.#issuers.set(nodeId, true);
     return "missing";
   }
@@ -109,7 +115,7 @@ export class QueueDirectory {
     return [...new Set([...departed, ...this.#issuers.keys()].reverse())];
   }
 
-  /** The operator says that these pods can never run again. */
+  /** The operator says that these pods have ended or were deleted. */
   confirmTerminated(nodeIds: readonly NodeId[]): void {
     for (const nodeId of nodeIds) {
       this.#terminated.set(nodeId, true);
@@ -119,4 +125,9 @@ export class QueueDirectory {
       if (this.#terminated.has(nodeId)) this.#departed.delete(key);
     }
   }
+}
+
+/** Under `spillway up` a node id is `PROGRAM-REPLICA.HASH`, with the hash of its project. */
+function projectOf(nodeId: NodeId): string | undefined {
+  return /\.([^.]*)$/.exec(nodeId)?.[1];
 }

@@ -1,8 +1,9 @@
 /** A queue with durability Disk on one machine: it outlives its sidecar, and `up` itself. */
 import { join } from "node:path";
 import { stringify } from "yaml";
-import { writeFileSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { nameFolder } from "../../../cli/up/folder-name.ts";
 import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
@@ -123,6 +124,41 @@ test("an item on the disk of a removed replica is away, and status names its que
   const back = await startAs("web");
   expect(back.stranded).toEqual([]);
   expect(await statesOf(back.socketPath, tickets)).toEqual({ ready: 10 });
+});
+
+test("items from before a project got its name are away, and up says how to get them back", async () => {
+  const stateHome = temporaryFolder();
+  vi.stubEnv("XDG_STATE_HOME", stateHome);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const [port, name] = [await freePort(), `named-${process.pid}`];
+  const apps = [app("web", port)];
+  const folder = writeFolder(temporaryFolder(), {
+    demand: demandManifest((it) => (it.spec.queue = { durability: "Disk" })),
+    apps,
+    files: { "program.mjs": program },
+  });
+  const start = async () => {
+    const running = await startFolder(folder, port);
+    onTestFinished(() => running.remove());
+    return running;
+  };
+  const earlier = join(stateHome, "spillway", nameFolder(folder).hash8);
+  const first = await start();
+  const tickets = await addTen(socketOf(first));
+  await first.end("SIGINT");
+
+  writeFileSync(join(folder, "apps.yaml"), stringify({ name, apps }));
+  const named = await start();
+  expect(await statesOf(socketOf(named), tickets)).toEqual({ QUEUE_AWAY: 10 });
+  await named.end("SIGINT");
+  expect(named.output()).toContain(earlier);
+
+  const present = join(stateHome, "spillway", name);
+  rmSync(present, { recursive: true });
+  renameSync(earlier, present);
+  const moved = await start();
+  expect(await statesOf(socketOf(moved), tickets)).toEqual({ ready: 10 });
+  expect(moved.output()).not.toContain(earlier);
 });
 
 test("without Disk, Ctrl-C says how many items are lost and how to keep them", async () => {

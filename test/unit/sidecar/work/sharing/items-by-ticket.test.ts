@@ -346,6 +346,26 @@ describe("an item is not called lost", () => {
     expect(await lookUp(cluster, pods[0], ticket.write(1))).toBe(code);
   });
 
+  test("by a pod without a claim, since a pod that is gone may have had one", async () => {
+    const onDisk = [{ name: "echo", durability: "disk" as const }];
+    const spec = { demands: onDisk, queueFile: emptyDisk, isStateKept: false };
+    const { cluster, pods } = await podsOf(1, spec);
+    const ticket = new Tickets({ nodeId: "gone", incarnation: 1 }, new Uint8Array(16), "echo");
+    pods[0].node.sharing.directory.confirmTerminated(["gone"]);
+    expect(await lookUp(cluster, pods[0], ticket.write(1))).toBe("QUEUE_AWAY");
+  });
+
+  test.each([
+    ["web-1.0000aaaa", "QUEUE_LOST"],
+    ["web-0.1111bbbb", "QUEUE_AWAY"],
+  ])("by the roster of another project: a ticket of %s gets %s", async (nodeId, code) => {
+    const cluster = new NodeCluster();
+    const roster = { nodes: ["web-0.0000aaaa"], stranded: [] };
+    const pod = await cluster.start("web-0.0000aaaa", { demands: [{ name: "echo", roster }] });
+    const ticket = new Tickets({ nodeId, incarnation: 1 }, new Uint8Array(16), "echo");
+    expect(await lookUp(cluster, pod, ticket.write(1))).toBe(code);
+  });
+
   test("if it has ended and was dropped, before or after a hand-over", async () => {
     const { cluster, pods } = await podsOf(3, { demands: [{ name: "echo", kept: 1 }] });
     const [first, ...others] = pods;
