@@ -1,7 +1,9 @@
 /**
  * Which pods have certainly ended, so that others can go on with copies of their queues. Sidecars
  * ask with each report for as long as they do not know. They also ask which pods have terminated,
- * before they call an item lost. That is stricter: a pod on an unreachable node may come back.
+ * before they call an item lost. That is stricter: a pod on an unreachable node may come back,
+ * so it counts only once it has been deleted. After a forced deletion it may still run there, but
+ * nothing would ever confirm its end, so the deletion is trusted.
  */
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { EventRecorder } from "../kubernetes/index.ts";

@@ -40,7 +40,7 @@ export interface Sidecars {
   quiesce(podUid: string, capabilityUids: readonly string[], ttlMs: number): void;
   /**
    * Answers a sidecar that asks of nodes which it lost: these have certainly ended.
-   * @param terminated those of the report's `missingNodes` that can never run again.
+   * @param terminated those of the report's `missingNodes` that have ended or were deleted.
    */
   tellEnded(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void;
   /** Undefined for a pod that was never assigned. */

@@ -87,7 +87,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   QUEUE_LOST: {
     title: "Queue lost",
     meaning:
-      "The item was lost. Its queue has ended with its pod, and no other pod or disk has the item or its outcome.",
+      "The item's queue has ended or its pod was deleted, and no pod or disk that remains has the item or its outcome. The work may have been done. A pod that was deleted while its node was unreachable may even still run.",
     remedy:
       "Add the item again if you still need it. To survive this, set `queue.durability` of the Demand.",
   },

@@ -38,8 +38,8 @@ export interface LeaseTokenParts {
 export const lostItem: WorkRefusal = {
   code: "QUEUE_LOST",
   detail:
-    "The item's queue has ended with its pod, and no other pod or disk has the item or its " +
-    "outcome. Add the item again.",
+    "The item's queue has ended or its pod was deleted, and no pod or disk that remains has the " +
+    "item or its outcome. Add the item again if you still need it. It may then be done twice.",
 };
 
 /**

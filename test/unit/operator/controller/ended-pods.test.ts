@@ -106,7 +106,7 @@ test("a sidecar that invents lost pods causes one event", () => {
   expect(notes).toHaveLength(1);
 });
 
-test("a missing pod has terminated only when it can never run again, and causes no event", () => {
+test("a missing pod has terminated only when it has ended or is deleted, and causes no event", () => {
   const answerAfter = (ms: number, ...lost: Parameters<typeof rig>) => {
     const { after, notes, report } = rig(...lost);
     Object.assign(report, { lostNodes: [], missingNodes: ["web-1"] });

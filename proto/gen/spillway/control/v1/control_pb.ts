@@ -1366,7 +1366,8 @@ export type EndedNodes = Message<"spillway.control.v1.EndedNodes"> & {
   nodeIds: string[];
 
   /**
-   * Of `Report.missing_nodes`: only pods that can never run again.
+   * Of `Report.missing_nodes`: pods that have ended, or that have been gone from the API server
+   * for 30 s. One that was deleted by force may still run on an unreachable node.
    *
    * @generated from field: repeated string terminated_node_ids = 2;
    */
