@@ -76,13 +76,14 @@ export function withItemLosses(
 ): Outcome<DemandStatus> {
   const known = new Map(previous?.losses?.map((loss) => [loss.start, loss]));
   const found = new Map(known);
-  const waiting = queues.filter((queue) => isAtRisk(queue, queues));
+  const survivors = survivorsOf(queues);
+  const waiting = queues.filter((queue) => isAtRisk(queue, survivors));
   for (const queue of waiting) {
     const loss = lossOf(queue, known.get(queue.start), nowMs);
     if (loss !== undefined) found.set(queue.start, loss);
   }
   const losses = [...found.values()]
-    .filter((loss) => isLossShown(loss, nowMs) && !queues.some((queue) => hasItems(queue, loss)))
+    .filter((loss) => isLossShown(loss, nowMs) && !hasSurvived(loss, survivors))
     .sort((left, right) => (orderOf(left) < orderOf(right) ? -1 : 1))
     .slice(-maxLosses);
   const events = losses
@@ -109,12 +110,28 @@ function orderOf({ time, start }: ItemLoss): string {
   return `${time} ${start}`;
 }
 
+/** Where items still exist. Sets keep a decision linear in the number of pods. */
+interface Survivors {
+  /** Starts whose queues a successor took over. */
+  readonly takenOver: ReadonlySet<string>;
+  /** The queues of connected sidecars, by the uid of their pod. */
+  readonly connected: ReadonlyMap<string, QueueStart>;
+}
+
+function survivorsOf(queues: readonly QueueStart[]): Survivors {
+  const connected = queues.filter(({ state }) => state === "connected");
+  return {
+    takenOver: new Set(queues.flatMap(({ takenOver }) => takenOver)),
+    connected: new Map(connected.map((queue) => [queue.podUid, queue])),
+  };
+}
+
 /** Whether a queue had items that nothing is known to have saved. */
-function isAtRisk(queue: QueueStart, all: readonly QueueStart[]): boolean {
+function isAtRisk(queue: QueueStart, { connected }: Survivors): boolean {
   const { state, unsavedItems, isOnDisk, replicaAt } = queue;
   if (state === "connected" || unsavedItems === 0) return false;
   if (state === "SidecarRestarted" && isOnDisk) return false;
-  return !all.some((it) => it.podUid === replicaAt && it.state === "connected");
+  return replicaAt === undefined || !connected.has(replicaAt);
 }
 
 function lossOf(queue: QueueStart, known: ItemLoss | undefined, nowMs: number) {
@@ -129,10 +146,12 @@ function lossOf(queue: QueueStart, known: ItemLoss | undefined, nowMs: number) {
 }
 
 /** Whether a queue shows that the items of a loss still exist. */
-function hasItems(queue: QueueStart, { start, cause }: ItemLoss): boolean {
-  if (queue.takenOver.includes(start)) return true;
-  if (queue.state !== "connected" || cause !== "PodUnreachable") return false;
-  return queue.start === start || (queue.isOnDisk && start.startsWith(`${queue.podUid}/`));
+function hasSurvived({ start, cause }: ItemLoss, { takenOver, connected }: Survivors): boolean {
+  if (takenOver.has(start)) return true;
+  const [podUid = ""] = start.split("/");
+  const queue = connected.get(podUid);
+  if (queue === undefined || cause !== "PodUnreachable") return false;
+  return queue.start === start || queue.isOnDisk;
 }
 
 function waitMsOf({ state }: QueueStart): number {

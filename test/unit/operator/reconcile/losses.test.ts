@@ -53,6 +53,22 @@ describe("lost items", () => {
     expect({ status, events }).toEqual({ status: quiet.status, events: [] });
   });
 
+  test("of many pods cost the operator the same for each, so other namespaces do not wait", () => {
+    const readsPerPod = (pods: number): number => {
+      let reads = 0;
+      const counting: ProxyHandler<QueueStart> = {
+        get: (target, name: keyof QueueStart) => ((reads += 1), target[name]),
+      };
+      const queues = Array.from({ length: pods }, (_, n) => {
+        const names = { start: `${n}/1`, podUid: `${n}`, takenOver: [`invented-${n}/1`] };
+        return new Proxy(queue({ ...names, state: "PodEnded" }), counting);
+      });
+      decide(queues, 10_000);
+      return reads / pods;
+    };
+    expect(readsPerPod(1_000)).toBe(readsPerPod(100));
+  });
+
   test("stay in the status for an hour, also under a new leader, and do not come again", () => {
     const ended = [queue({ state: "PodEnded" })];
     const { status } = decide(ended, 10_000);
