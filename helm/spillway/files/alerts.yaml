@@ -113,8 +113,8 @@ groups:
         annotations:
           summary: The operator of Spillway has stopped working in a namespace.
           description: >-
-            The resources and pods of {{ $labels.full_namespace }} exceed their share of the operator's memory.
-            New pods there get no configuration.
+            The resources and pods of {{ $labels.full_namespace }} exceed their share of the operator's memory
+            (operator.namespaceQuotaPercent, 12.5 % by default). New pods there get no configuration.
           runbook_url: docs/runbooks/namespace-full.md
 
       - alert: SpillwayConfigurationNotApplied
