@@ -1,4 +1,4 @@
-/** etcd, kube-apiserver and, where asked for, controllers and scheduler, in a folder of their own. */
+/** etcd, kube-apiserver and, if asked for, controllers and scheduler, in their own folder. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
