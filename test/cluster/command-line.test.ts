@@ -373,7 +373,7 @@ test("check is not content with an operator that leads and is not ready", async 
   await setReady("False");
   const checked = await spillway(cluster.admin, "check", "-n", namespace);
   await setReady("True");
-  expect(checked.stdout).toMatch(/^bad +operator +is not ready .*spillway-operator-0/m);
+  expect(checked.stdout).toMatch(/^bad +operator +is not ready in .*spillway-operator-0/m);
   expect(checked.code).toBe(1);
 });
 

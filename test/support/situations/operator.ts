@@ -27,7 +27,7 @@ const absence: readonly Situation[] = [
     made: "without operator",
   },
   {
-    name: "not-ready",
+    name: "unready-leader",
     what: "An operator is the leader, but its pod is not ready, so sidecars cannot reach it.",
     says: { check: "is not ready in" },
     next: "Read its log. It cannot list a kind of resource, or it waits for its certificate authority.",
