@@ -11,8 +11,9 @@
  * next one becomes the oldest.
  *
  * Invariant: all holders together have at most the budget plus what the oldest one holds,
- * and what `resize` has added to estimates that were too low.
+ * and what `resize` has added to one estimate that was too low.
  */
+import { Semaphore } from "./semaphore.ts";
 
 /** One user of a budget. */
 export interface ByteHolder {
@@ -25,6 +26,17 @@ export interface ByteHolder {
    * @returns false if `signal` aborted or the holder was closed first. Nothing is reserved then.
    */
   reserve(bytes: number, signal?: AbortSignal): Promise<boolean>;
+  /**
+   * Waits until an estimate fits, and then runs `make`, which makes the bytes and calls `resize`.
+   * The holders of a budget do this one at a time. Otherwise all estimates would be granted before
+   * the first one is corrected. The holder must hold nothing yet.
+   * @returns undefined if `signal` aborted or the holder was closed first.
+   */
+  withEstimate<T>(
+    bytes: number,
+    make: () => T | Promise<T>,
+    signal?: AbortSignal,
+  ): Promise<T | undefined>;
   /**
    * Corrects an estimate: it holds so many bytes from now on. This never waits, because the bytes
    * exist already. Others wait instead until the budget is met again.
@@ -56,6 +68,8 @@ export class ByteBudget {
   readonly #holding = new Set<Account>();
   /** All waiting reservations, in the order of their arrival. */
   readonly #waiters = new Set<Waiter>();
+  /** Held from the reservation of an estimate until its correction. */
+  readonly #estimating = new Semaphore({ permits: 1 });
   /** Whether a reservation waits for the budget, and not only for its own holder's limit. */
   #isContended = false;
   #usedBytes = 0;
@@ -83,6 +97,15 @@ export class ByteBudget {
       },
       tryReserve: (bytes) => this.#tryReserve(account, bytes),
       reserve: (bytes, signal) => this.#reserve(account, bytes, signal),
+      withEstimate: async (bytes, make, signal) => {
+        const task = async () => {
+          const isGranted =
+            this.#tryReserve(account, bytes) || (await this.#reserve(account, bytes, signal));
+          return isGranted ? make() : undefined;
+        };
+        const result = await this.#estimating.run(task, signal);
+        return result.type === "done" ? result.value : undefined;
+      },
       resize: (bytes) => {
         if (bytes < account.heldBytes) this.#release(account, account.heldBytes - bytes);
         else if (!account.isClosed) this.#take(account, bytes - account.heldBytes);

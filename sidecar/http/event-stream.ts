@@ -3,6 +3,9 @@
  * count against the programs' byte budget, of which one stream takes at most a quarter. Its source
  * then holds back further events until the client has read. A client that reads nothing for 30 s is
  * cut off.
+ *
+ * The JSON of an event may be far larger than what was counted for it. If the difference does not
+ * fit into the budget, the JSON is dropped, and rendered again when it does.
  * Source: html.spec.whatwg.org/multipage/server-sent-events.html.
  */
 import type { ServerResponse } from "node:http";
@@ -32,7 +35,7 @@ export interface EventStreamComponents {
 
 /** An event that the client has not taken. */
 interface PendingEvent {
-  /** Called when the client can take the event; never after the end. */
+  /** Called when the client can take the event, perhaps twice; never after the end. */
   readonly render: () => ServerEvent;
   /** What it keeps in memory while it waits. */
   readonly sizeBytes: number;
@@ -55,6 +58,8 @@ export class EventStream {
   #stalled = false;
   /** What waits is written in another turn. */
   #goesOn = false;
+  /** The JSON of the next event waits for the budget. */
+  #awaitsBudget = false;
   /** Time that rendering took since that was so. */
   #spentMs = 0;
   #closed = false;
@@ -64,7 +69,8 @@ export class EventStream {
     reply.hijack();
     this.#raw = reply.raw;
     this.#components = components;
-    this.#holder = components.budget.open();
+    // `tryPush` keeps to the quarter. Rendering may exceed it, or a stream would wait for itself.
+    this.#holder = components.budget.open(Infinity);
     this.#onClose = onClose;
     this.#raw.once("close", () => {
       this.#close();
@@ -90,8 +96,11 @@ export class EventStream {
 
   /** @returns false if the event does not fit into the budget now. It is not queued then. */
   tryPush(event: PendingEvent): boolean {
+    const { heldBytes } = this.#holder;
+    const quarterBytes = this.#components.budget.limitBytes / 4;
+    const fitsStream = heldBytes === 0 || heldBytes + event.sizeBytes <= quarterBytes;
     if (this.#isIdle && event.sizeBytes <= apiLimits.uncountedBytes) this.push(event.render);
-    else if (this.#holder.tryReserve(event.sizeBytes)) this.#queue(event);
+    else if (fitsStream && this.#holder.tryReserve(event.sizeBytes)) this.#queue(event);
     else return false;
     return true;
   }
@@ -139,14 +148,16 @@ export class EventStream {
 
   /** Events that take long to render leave the event loop to others in between. */
   #drain(): void {
+    if (this.#awaitsBudget) return;
     const { clock } = this.#components;
     const beganMs = clock.nowMs() - this.#spentMs;
     let taken = 0;
     let isTaken = true;
-    for (const { render, sizeBytes } of this.#waiting) {
-      this.#writtenBytes += sizeBytes;
+    for (const pending of this.#waiting) {
+      const event = this.#renderWithinBudget(pending);
+      if (event === undefined) break;
       taken += 1;
-      isTaken = this.#write(render());
+      isTaken = this.#write(event);
       this.#spentMs = clock.nowMs() - beganMs;
       if (!isTaken || this.#spentMs >= maxHoldMs) break;
     }
@@ -156,6 +167,26 @@ export class EventStream {
     else this.#stall();
     if (this.#spentMs >= maxHoldMs) this.#goOnLater();
     if (this.#isIdle) this.#onIdle();
+  }
+
+  /** @returns undefined if the event, then the first in the queue, has to wait for the budget. */
+  #renderWithinBudget({ render, sizeBytes }: PendingEvent): ServerEvent | undefined {
+    const event = render();
+    const jsonBytes = Buffer.isBuffer(event.data) ? event.data.length : 0;
+    const extraBytes =
+      jsonBytes > apiLimits.uncountedBytes ? Math.max(0, jsonBytes - sizeBytes) : 0;
+    if (extraBytes === 0 || this.#holder.tryReserve(extraBytes)) {
+      this.#writtenBytes += sizeBytes + extraBytes;
+      return event;
+    }
+    this.#awaitsBudget = true;
+    void this.#holder.reserve(extraBytes).then(() => {
+      this.#awaitsBudget = false;
+      if (this.#closed) return;
+      this.#waiting[0] = { render, sizeBytes: jsonBytes };
+      if (!this.#stalled && !this.#goesOn) this.#drain();
+    });
+    return undefined;
   }
 
   #goOnLater(): void {

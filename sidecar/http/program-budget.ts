@@ -6,6 +6,7 @@ import type { FastifyReply } from "fastify";
 import { ByteBudget, type ByteHolder } from "../../runtime/byte-budget.ts";
 import type { Timers } from "../../runtime/index.ts";
 import { memoryLimitBytes } from "../../runtime/memory-limit.ts";
+import { clientGone } from "./client-gone.ts";
 import { apiLimits } from "./limits.ts";
 
 /** What routes with large bodies or responses work with. */
@@ -35,22 +36,41 @@ export function holderUntilSent(reply: FastifyReply, budget: ByteBudget): ByteHo
 }
 
 /**
+ * Makes the body of a response. Once it has more than `maxBytes` it may stop, and return undefined
+ * or what it has. It is then called again without a limit, and must not keep more until then.
+ */
+export type RenderBody = (maxBytes: number) => Uint8Array | Promise<Uint8Array | undefined>;
+
+/**
  * Sends a response that may be large. A request of fifty bytes can ask for twenty megabytes, so the
  * body is made only when the budget has room for it.
- * @param expectedBytes an estimate. The real size counts once it is known.
+ *
+ * JSON can be hundreds of times larger than its payload, so only rendering shows whether a response
+ * is small. One that may be is rendered at once. If it turns out large, it is dropped and waits.
+ * @param expectedBytes the size of the binary payloads. The real size counts once it is known.
  * @param render is not called if the client goes away while it waits.
  */
 export async function sendWithinBudget(
   reply: FastifyReply,
   { budget }: Pick<BudgetContext, "budget">,
   expectedBytes: number,
-  render: () => Uint8Array | Promise<Uint8Array>,
+  render: RenderBody,
 ): Promise<FastifyReply> {
   const { uncountedBytes } = apiLimits;
-  let holder = expectedBytes > uncountedBytes ? holderUntilSent(reply, budget) : undefined;
-  if (holder !== undefined && !(await holder.reserve(expectedBytes))) return reply.send();
-  const body = await render();
-  if (body.length > uncountedBytes) holder ??= holderUntilSent(reply, budget);
-  holder?.resize(body.length);
-  return reply.send(body);
+  const small = expectedBytes > uncountedBytes ? undefined : await renderIfSmall(render);
+  if (small !== undefined) return reply.send(small);
+  const holder = holderUntilSent(reply, budget);
+  const make = async (): Promise<Uint8Array | undefined> => {
+    const body = await render(Infinity);
+    holder.resize(body?.length ?? 0);
+    return body;
+  };
+  const estimatedBytes = Math.max(expectedBytes, uncountedBytes);
+  return reply.send(await holder.withEstimate(estimatedBytes, make, clientGone(reply)));
+}
+
+/** Drops a large body before any `await`, because thousands may be rendered in one turn. */
+function renderIfSmall(render: RenderBody): ReturnType<RenderBody> | undefined {
+  const body = render(apiLimits.uncountedBytes);
+  return body instanceof Promise || body.length <= apiLimits.uncountedBytes ? body : undefined;
 }

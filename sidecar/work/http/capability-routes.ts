@@ -13,7 +13,7 @@ import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
 import { invalidPayload, turnAfter, withoutQuotation } from "../../http/payload.ts";
 import type { PulledItem } from "../work-service.ts";
 import type { PresenceBook } from "./presence-book.ts";
-import { sendWithinBudget } from "../../http/program-budget.ts";
+import { type RenderBody, sendWithinBudget } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
@@ -203,6 +203,7 @@ function pullRoute(app: FastifyInstance, context: WorkContext, presences: Presen
         waitMs: wait.value ?? 0,
         ...(presence === undefined ? {} : { presence }),
       };
+      const { socket } = request.raw;
       const pulled = await context.node.work.pull(capability, options, gone);
       if (!pulled.ok) return sendProblem(reply, pulled.refusal);
       for (const { lease } of pulled.value) {
@@ -210,7 +211,6 @@ function pullRoute(app: FastifyInstance, context: WorkContext, presences: Presen
         if (presence !== undefined) presences.granted(presence, lease);
       }
       if (gone.aborted) giveBack();
-      const { socket } = request.raw;
       if (taken.length > 0) reply.raw.once("finish", () => unread.watch(socket, giveBack));
       // As it is now: the wait may have been long.
       const current = context.node.work.contractOf("capability", capability) ?? contract.value;
@@ -243,22 +243,36 @@ interface Exchange {
 
 const comma = Buffer.from(",");
 
-async function pulledText(
+/** A second call goes on at the item that did not fit, so no item is rejected or released twice. */
+function pullRenderer(
   context: WorkContext,
   { contract, presences }: Exchange,
   items: readonly PulledItem[],
-): Promise<Buffer> {
+): RenderBody {
   const texts: Buffer[] = [];
-  for (const item of items) {
-    if (texts.reduce((sum, { length }) => sum + length, 0) > apiLimits.pullJsonLength) {
-      release(context, presences, item.lease, "the answer of the pull had no room for it");
-      continue;
+  let sizeBytes = 0;
+  let doneCount = 0;
+  return async (maxBytes) => {
+    for (const item of items.slice(doneCount)) {
+      if (sizeBytes > apiLimits.pullJsonLength) {
+        release(context, presences, item.lease, "the answer of the pull had no room for it");
+        continue;
+      }
+      for (const json of pulledJson(context, contract, item)) {
+        const text = jsonBytes(json);
+        if (sizeBytes + text.length > maxBytes) return undefined;
+        texts.push(text);
+        sizeBytes += text.length;
+      }
+      doneCount += 1;
+      await turnAfter(item.request);
     }
-    texts.push(...pulledJson(context, contract, item).map((json) => jsonBytes(json)));
-    await turnAfter(item.request);
-  }
-  const listed = texts.flatMap((text) => [comma, text]).slice(1);
-  return Buffer.concat([Buffer.from('{"items":['), ...listed, Buffer.from("]}")]);
+    const listed = texts
+      .splice(0)
+      .flatMap((text) => [comma, text])
+      .slice(1);
+    return Buffer.concat([Buffer.from('{"items":['), ...listed, Buffer.from("]}")]);
+  };
 }
 
 async function sendPulled(
@@ -272,9 +286,7 @@ async function sendPulled(
     const requestBytes = items.reduce((sum, item) => sum + item.request.length, 0);
     const expectedBytes = Math.min(requestBytes, apiLimits.pullJsonLength);
     void reply.type(`${jsonMediaType}; charset=utf-8`);
-    return sendWithinBudget(reply, context, expectedBytes, () =>
-      pulledText(context, exchange, items),
-    );
+    return sendWithinBudget(reply, context, expectedBytes, pullRenderer(context, exchange, items));
   }
   const [item] = items;
   if (item === undefined) return reply.code(204).send();

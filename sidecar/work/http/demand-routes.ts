@@ -184,7 +184,9 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       const page = found.value;
       const resultBytes = page.items.reduce((sum, item) => sum + resultOf(item).length, 0);
       void reply.type(`${jsonMediaType}; charset=utf-8`);
-      return sendWithinBudget(reply, context, resultBytes, () => pageText(page, context));
+      return sendWithinBudget(reply, context, resultBytes, (maxBytes) =>
+        pageText(page, context, Math.min(maxBytes, apiLimits.pageJsonBytes)),
+      );
     },
   });
 }
@@ -193,11 +195,15 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
  * Each item becomes text at once: decoded, a result of 4 KiB can take megabytes. The page ends
  * early if the text becomes too long.
  */
-function pageText({ items, more, unavailablePods }: ItemsPage, context: WorkContext): Buffer {
+function pageText(
+  { items, more, unavailablePods }: ItemsPage,
+  context: WorkContext,
+  maxBytes: number,
+): Buffer {
   const texts: Buffer[] = [];
   let bytes = 0;
   for (const item of items) {
-    if (bytes > apiLimits.pageJsonBytes) break;
+    if (bytes > maxBytes) break;
     const text = itemJsonText(item, context.node.work);
     texts.push(text);
     bytes += text.length;

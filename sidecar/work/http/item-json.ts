@@ -1,6 +1,7 @@
 /** Items and outcomes as JSON: results by the contract of their demand. */
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { jsonBytes } from "../../http/json-bytes.ts";
+import { apiLimits } from "../../http/limits.ts";
 import { exactJsonText, parseExactJson } from "../../contract/exact-json.ts";
 import type {
   ApplicationErrorView,
@@ -62,12 +63,16 @@ const longestText = 33_554_432;
 type Contracts = Pick<WorkService, "contractOf">;
 
 /** Texts of items: hundreds may wait for the same one, or read it on a stream. */
-const texts = new WeakMap<ItemView, Buffer>();
+const smallTexts = new WeakMap<ItemView, Buffer>();
 
-/** The JSON text of an item. Cost: as `itemJson`, once for all that have the same view. */
+/** Only the last large text is kept. No budget counts it, and its view may live for long. */
+let lastLargeText = new WeakMap<ItemView, Buffer>();
+
+/** The JSON text of an item. Cost: as `itemJson`, once for all that ask for one view in a row. */
 export function itemJsonText(item: ItemView, contracts: Contracts): Buffer {
-  const text = texts.get(item) ?? newText(item, contracts);
-  texts.set(item, text);
+  const text = smallTexts.get(item) ?? lastLargeText.get(item) ?? newText(item, contracts);
+  if (text.length <= apiLimits.uncountedBytes) smallTexts.set(item, text);
+  else lastLargeText = new WeakMap([[item, text]]);
   return text;
 }
 

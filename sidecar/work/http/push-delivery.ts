@@ -312,14 +312,16 @@ export class PushDelivery {
   async #work(item: PulledItem, use: ExchangeUse): Promise<LeaseVerb> {
     const contract = contractOf(this.#components.node.work, "capability", this.#target.capability);
     if (!contract.ok) return { verb: "release", reason: contract.refusal.detail };
-    const { length } = item.request;
-    const holder = use.memory.request;
-    // Other capabilities may have pulled at the same time.
-    if (!holder.tryReserve(length) && !(await holder.reserve(length, use.signal))) {
-      return { verb: "release", reason: "the sidecar is ending" };
-    }
     const { request, response } = contract.value;
-    const body = request.decodeToJson(item.request);
+    const holder = use.memory.request;
+    const render = () => {
+      const json = request.decodeToJson(item.request);
+      holder.resize(json.ok ? json.value.length : 0);
+      return json;
+    };
+    // Other capabilities may have pulled at the same time, and JSON may be far larger.
+    const body = await holder.withEstimate(item.request.length, render, use.signal);
+    if (body === undefined) return { verb: "release", reason: "the sidecar is ending" };
     if (!body.ok) {
       const refusal = invalidPayload(body.failure);
       const message = withoutQuotation(refusal);
@@ -368,7 +370,6 @@ export class PushDelivery {
   #post(item: PulledItem, body: Buffer, use: ExchangeUse): Promise<PushAnswer> {
     const { port, path } = this.#target;
     const { ticket, lease, attempt, deadlineMs, traceparent } = item;
-    use.memory.request.resize(body.length);
     const headers = {
       "content-type": jsonMediaType,
       "content-length": String(body.length),

@@ -1,6 +1,6 @@
 /** Clients that ask for large responses and do not read them yet. */
 import { text } from "node:stream/consumers";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ByteBudget } from "../../../../runtime/byte-budget.ts";
 import { apiLimits } from "../../../../sidecar/http/limits.ts";
 import { apiFixture } from "../../../support/api-fixture.ts";
@@ -21,11 +21,11 @@ async function sidecarWith(budgetBytes: number) {
   await server.listen(socketPath);
   let requests = 0;
   app.server.on("request", () => (requests += 1));
-  const addResult = async (): Promise<void> => {
+  const addResult = async (result = message): Promise<void> => {
     await node.add("pictures", new Uint8Array(), {});
     const pulled = await node.pull("resizer", { max: 1, waitMs: 0 });
     const lease = pulled.ok ? (pulled.value[0]?.lease ?? "") : "";
-    await node.settle(lease, { verb: "complete", result: message });
+    await node.settle(lease, { verb: "complete", result });
   };
   const askWithoutReading = (call: SocketCall) => {
     const { response, abort } = open(socketPath, call);
@@ -55,6 +55,61 @@ test.each<[string, SocketCall]>([
   const bodies = await Promise.all(responses.map(async (it) => text(await it)));
   expect(bodies.filter(({ length }) => length > mebibyte)).toHaveLength(8);
   await eventually(() => sidecar.budget.usedBytes === 0);
+});
+
+/** Makes the JSON of every payload as large as long names of fields or enum values can. */
+function expandJson({ node }: Awaited<ReturnType<typeof sidecarWith>>, jsonBytes: number): void {
+  const value = Buffer.from(JSON.stringify({ url: "a".repeat(jsonBytes) }));
+  const contracts = [
+    node.contractOf("demand", "pictures"),
+    node.contractOf("capability", "resizer"),
+  ];
+  for (const codec of contracts.flatMap((it) => (it ? [it.request, it.response] : []))) {
+    vi.spyOn(codec, "decodeToJson").mockReturnValue({ ok: true, value });
+  }
+}
+
+describe.each([
+  ["a small payload", Buffer.from([0x0a, 1, 97])],
+  [
+    "a payload of 128 KiB",
+    Buffer.concat([Buffer.from([0x0a, 0x80, 0x80, 8]), Buffer.alloc(2 ** 17, 97)]),
+  ],
+])("the large JSON of %s", (_size, payload) => {
+  test.each<[string, SocketCall]>([
+    ["an item", { path: "/v1/items/t1" }],
+    ["a page", { path: "/v1/demands/pictures/items?state=done" }],
+    [
+      "a pull",
+      { method: "POST", path: "/v1/capabilities/resizer/pull", headers: json, body: "{}" },
+    ],
+    ["a stream", { path: outcomes, headers: { "last-event-id": "0" } }],
+  ])("waits for the budget in %s, and small responses pass it", async (_, call) => {
+    const sidecar = await sidecarWith(3 * mebibyte);
+    const { budget, node, socketPath } = sidecar;
+    await sidecar.addResult(payload);
+    for (let n = 0; n < 8; n++) await node.add("pictures", payload, {});
+    expandJson(sidecar, 2 * mebibyte);
+    const upload = budget.open();
+    upload.resize(budget.limitBytes);
+    const responses = Array.from({ length: 8 }, () => sidecar.askWithoutReading(call));
+    await eventually(() => sidecar.requests() === 8);
+    expect((await socketCall(socketPath, { path: "/v1/items/t9" })).status).toBe(200);
+    expect(budget.usedBytes).toBe(budget.limitBytes);
+    upload.close();
+    await socketCall(socketPath, { path: "/v1/items/t9" });
+    expect(budget.usedBytes).toBeGreaterThan(2 * mebibyte);
+    expect(budget.usedBytes).toBeLessThan(5 * mebibyte);
+    const readBytes = responses.map(() => 0);
+    for (const [n, response] of responses.entries()) {
+      void response.then((it) =>
+        it.on("data", ({ length }: Buffer) => (readBytes[n] = (readBytes[n] ?? 0) + length)),
+      );
+    }
+    await eventually(
+      () => readBytes.every((bytes) => bytes > 2 * mebibyte) && budget.usedBytes === 0,
+    );
+  });
 });
 
 test("a response that is never read holds up others only until its timeout", async () => {

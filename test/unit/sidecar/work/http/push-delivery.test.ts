@@ -287,6 +287,31 @@ describe("memory", () => {
     await eventually(() => node.demands()[0]?.counts.done === 1);
   });
 
+  test("requests that waited together are made into JSON only while the budget has room", async () => {
+    const requests: IncomingMessage[] = [];
+    const app = createServer((request) => void requests.push(request));
+    await new Promise<void>((resolve) => void app.listen(0, "127.0.0.1", resolve));
+    onTestFinished(() => void app.close());
+    const { node, budget } = deliverTo((app.address() as AddressInfo).port, { concurrency: 4 });
+    const other = budget.requests.open();
+    const pull = node.pull.bind(node);
+    node.pull = async (...call) => {
+      node.pull = pull;
+      const pulled = await pull(...call);
+      other.resize(budget.requests.limitBytes);
+      return pulled;
+    };
+    for (let n = 0; n < 4; n++) void node.add("pictures", escapedPayload(), {});
+    const turns = turnsOfJson(node);
+    await eventually(() => node.demands()[0]?.counts.leased === 4);
+    for (let n = 0; n < 5; n++) await new Promise(setImmediate);
+    other.resize(budget.requests.limitBytes - 10 * 2 ** 20);
+    await eventually(() => requests[0]);
+    expect(turns).toHaveLength(1);
+    other.close();
+    await eventually(() => requests.length === 4);
+  });
+
   test("a request counts with the size of its JSON", async () => {
     const requests: IncomingMessage[] = [];
     const app = createServer((request) => void requests.push(request));
