@@ -5,6 +5,10 @@
  * A waiting connection is accepted but not read, which costs a file descriptor and little memory.
  * While any wait, clients are asked to close their connections after the response, and idle
  * keep-alive connections are closed once a second.
+ *
+ * A call that waits for another program must not keep that program out. So in the same rhythm, the
+ * connections of such calls are parked: they stay open and give their permits back. Each takes
+ * about 27 KB, so their number is limited too. Beyond it, the calls are told to stop waiting.
  */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -12,31 +16,81 @@ import type { Timers } from "../../runtime/index.ts";
 import { Semaphore } from "../../runtime/semaphore.ts";
 import { apiLimits } from "./limits.ts";
 
-const closeIdleEveryMs = 1_000;
+const makeRoomEveryMs = 1_000;
+
+/** For each connection, what stops its calls that wait for another program. */
+const longPolls = new WeakMap<Socket, Set<() => void>>();
 
 /**
- * @param server has all its listeners for connections, and does not listen yet.
- * @param permits how many connections are served at once.
+ * Runs a wait for another program, during which the connection may be parked.
+ * @param stop makes the call respond now. It is called if no more connections can be parked.
  */
-export function queueConnections(server: Server, permits: number, timers: Timers): void {
+export async function longPoll<T>(
+  socket: Socket,
+  wait: Promise<T>,
+  stop: () => void = () => undefined,
+): Promise<T> {
+  const stops = longPolls.get(socket) ?? new Set();
+  longPolls.set(socket, stops.add(stop));
+  try {
+    return await wait;
+  } finally {
+    stops.delete(stop);
+  }
+}
+
+/** The limits of a connection queue. */
+export interface ConnectionLimits {
+  /** How many connections are served at once. */
+  readonly permits: number;
+  /** How many more may be open because they were parked. */
+  readonly maxParked: number;
+}
+
+/** @param server has all its listeners for connections, and does not listen yet. */
+export function queueConnections(
+  server: Server,
+  { permits, maxParked }: ConnectionLimits,
+  timers: Timers,
+): void {
   const deadline = { maxWaitMs: apiLimits.waitMs, timers };
   const slots = new Semaphore({ permits, maxWaiting: apiLimits.waitingConnections, deadline });
   const handlers = server.listeners("connection");
   const waiting = new Set<Socket>();
+  /** The connections that have a permit, and what gives it back. */
+  const served = new Map<Socket, () => void>();
+  const parked = new Set<Socket>();
+  const makeRoom = (): void => {
+    server.closeIdleConnections();
+    for (const [socket, release] of served) {
+      const stops = [...(longPolls.get(socket) ?? [])];
+      if (stops.length > 0 && parked.size < maxParked) {
+        parked.add(socket);
+        release();
+      } else for (const stop of stops) stop();
+    }
+  };
   let cancelTimer: (() => void) | undefined;
-  const closeIdleLater = (): void => {
+  const makeRoomLater = (): void => {
     if (waiting.size === 0 || cancelTimer !== undefined) return;
-    cancelTimer = timers.after(closeIdleEveryMs, () => {
+    cancelTimer = timers.after(makeRoomEveryMs, () => {
       cancelTimer = undefined;
-      if (waiting.size > 0) server.closeIdleConnections();
-      closeIdleLater();
+      if (waiting.size > 0) makeRoom();
+      makeRoomLater();
     });
   };
   const serve = async (socket: Socket): Promise<void> => {
     waiting.delete(socket);
     if (!server.listening || socket.destroyed) return;
     for (const handler of handlers) handler.call(server, socket);
-    await new Promise((resolve) => socket.resume().once("close", resolve));
+    await new Promise<void>((release) => {
+      served.set(socket, release);
+      socket.resume().once("close", () => {
+        parked.delete(socket);
+        release();
+      });
+    });
+    served.delete(socket);
   };
   // `http.createServer` does not pass this option of `net.createServer` on.
   Object.assign(server, { pauseOnConnect: true });
@@ -46,9 +100,9 @@ export function queueConnections(server: Server, permits: number, timers: Timers
       .run(() => serve(socket))
       .finally(() => {
         waiting.delete(socket);
-        socket.destroy();
+        if (!parked.has(socket)) socket.destroy();
       });
-    closeIdleLater();
+    makeRoomLater();
   });
   server.prependListener("request", (_request: IncomingMessage, response: ServerResponse) => {
     if (waiting.size > 0) response.setHeader("connection", "close");

@@ -51,6 +51,8 @@ export const apiLimits = {
   connections: 4_096,
   /** Further connections to a unix socket, which wait. */
   waitingConnections: 16_384,
+  /** A unix socket parks one connection for so much of the sidecar's memory limit. */
+  memoryPerParkedConnectionBytes: 64 * 1024,
   /** Open connections of the listener for probes and scrapers. */
   opsConnections: 256,
   /** Entries of one page. */

@@ -7,6 +7,7 @@ import { queueConnections } from "./connection-queue.ts";
 import { apiLimits } from "./limits.ts";
 import type { Timers } from "../../runtime/index.ts";
 import { errorText } from "../../runtime/error-text.ts";
+import { memoryLimitBytes } from "../../runtime/memory-limit.ts";
 
 /** `sun_path` of Linux holds 108 bytes with its end. */
 const maxSocketPathBytes = 107;
@@ -28,7 +29,8 @@ export async function listenOnSocket(
     throw new ApiError("LISTEN_FAILED", `the socket path ${socketPath} has ${sizes}`);
   }
   await removeLeftover(socketPath);
-  queueConnections(app.server, apiLimits.connections, timers);
+  const maxParked = Math.floor(memoryLimitBytes() / apiLimits.memoryPerParkedConnectionBytes);
+  queueConnections(app.server, { permits: apiLimits.connections, maxParked }, timers);
   try {
     // On a unix socket, a client that finds the backlog full gets EAGAIN instead of waiting.
     await app.listen({ path: socketPath, backlog: apiLimits.waitingConnections });

@@ -1,8 +1,10 @@
 /** How an item is to be handled: from headers (one item) or from JSON (a batch). */
 import { isUtf8 } from "node:buffer";
+import type { Socket } from "node:net";
 import { keyFault, maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import { formatDuration, type Timers } from "../../../runtime/index.ts";
+import { longPoll } from "../../http/connection-queue.ts";
 import { durationOf } from "../../http/duration-field.ts";
 import { apiLimits } from "../../http/limits.ts";
 import type { Result, Refusal } from "../../http/refusal.ts";
@@ -217,17 +219,20 @@ export function preferredWaitOf(prefer: string | undefined): Result<number | und
  */
 export async function addWithin<T>(
   components: { readonly timers: Timers },
+  socket: Socket,
   gone: AbortSignal,
   add: (signal: AbortSignal) => Promise<Result<T>>,
 ): Promise<Result<T>> {
   const late = new AbortController();
-  const cancel = components.timers.after(apiLimits.waitMs, () => {
+  const stop = (): void => {
     late.abort();
-  });
+  };
+  const cancel = components.timers.after(apiLimits.waitMs, stop);
   try {
-    const result = await add(AbortSignal.any([gone, late.signal]));
+    const result = await longPoll(socket, add(AbortSignal.any([gone, late.signal])), stop);
     if (result.ok || !late.signal.aborted) return result;
-    const detail = "There was no room in the queue for 300 s. Try again later.";
+    const detail =
+      "There was no room in the queue for 300 s, or too many calls wait. Try again later.";
     return { ok: false, refusal: { code: "QUEUE_FULL", detail } };
   } finally {
     cancel();

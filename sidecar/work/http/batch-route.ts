@@ -1,4 +1,5 @@
 /** Many items in one call, an answer for each. */
+import type { Socket } from "node:net";
 import type { FastifyInstance } from "fastify";
 import type { PayloadCodec } from "../../contract/contract.ts";
 import { type WorkContext, contractOf } from "./work-context.ts";
@@ -81,7 +82,11 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
       for (const [index, entry] of request.body.items.entries()) {
         const at = `items[${String(index)}]`;
         items.push(
-          await addEntry(context, { demand, codec: contract.value.request, at, gone }, entry),
+          await addEntry(
+            context,
+            { demand, codec: contract.value.request, at, gone, socket: request.socket },
+            entry,
+          ),
         );
         // Whoever would read the rest of the answers is gone; those added stay added.
         if (gone.aborted) break;
@@ -96,6 +101,7 @@ interface EntryPlace {
   readonly codec: PayloadCodec;
   readonly at: string;
   readonly gone: AbortSignal;
+  readonly socket: Socket;
 }
 
 async function addEntry(
@@ -103,12 +109,12 @@ async function addEntry(
   place: EntryPlace,
   entry: BatchEntry,
 ): Promise<BatchAnswer> {
-  const { demand, codec, at, gone } = place;
+  const { demand, codec, at, gone, socket } = place;
   const options = addOptionsOfJson(entry.options ?? {}, `${at}.options`);
   if (!options.ok) return { problem: problemBody(options.refusal) };
   const payload = payloadOfJson(codec, entry.request, `${at}.request`);
   if (!payload.ok) return { problem: problemBody(payload.refusal) };
-  const added = await addWithin(context, gone, (signal) =>
+  const added = await addWithin(context, socket, gone, (signal) =>
     context.node.work.add(demand, payload.value, options.value, signal),
   );
   return added.ok

@@ -5,6 +5,7 @@ import type { PayloadFailure, ResolvedContract } from "../../contract/contract.t
 import { waitOf } from "./add-options.ts";
 import { type StreamingContext, type WorkContext, contractOf } from "./work-context.ts";
 import { clientGone, UnreadAnswers } from "../../http/client-gone.ts";
+import { longPoll } from "../../http/connection-queue.ts";
 import { versionOf } from "./contract-routes.ts";
 import { jsonBytes } from "../../http/json-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
@@ -204,7 +205,7 @@ function pullRoute(app: FastifyInstance, context: WorkContext, presences: Presen
         ...(presence === undefined ? {} : { presence }),
       };
       const { socket } = request.raw;
-      const pulled = await context.node.work.pull(capability, options, gone);
+      const pulled = await longPoll(socket, context.node.work.pull(capability, options, gone));
       if (!pulled.ok) return sendProblem(reply, pulled.refusal);
       for (const { lease } of pulled.value) {
         taken.push(lease);

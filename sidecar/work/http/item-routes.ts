@@ -10,6 +10,7 @@ import {
   addWithin,
 } from "./add-options.ts";
 import { clientGone } from "../../http/client-gone.ts";
+import { longPoll } from "../../http/connection-queue.ts";
 import { itemJsonText, payloadBytesOf } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
@@ -54,6 +55,21 @@ function sendItem(
   }
   const render = () => itemJsonText(item, context.node.work);
   return sendWithinBudget(reply.type(jsonMediaType), context, payloadBytesOf(item), render);
+}
+
+/** A wait that is stopped early ends as if its time were over. */
+function waitForOutcome(
+  { node }: WorkContext,
+  { socket }: FastifyRequest,
+  { ticket, waitMs, gone }: { ticket: string; waitMs: number; gone: AbortSignal },
+): ReturnType<WorkContext["node"]["work"]["waitForItem"]> {
+  const stopped = new AbortController();
+  const stop = (): void => {
+    stopped.abort();
+  };
+  if (gone.aborted) stop();
+  gone.addEventListener("abort", stop, { once: true });
+  return longPoll(socket, node.work.waitForItem(ticket, waitMs, stopped.signal), stop);
 }
 
 /** An add that answers another state found an ended item under its idempotency key. */
@@ -109,7 +125,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       // A wait may last minutes: the received bytes need not stay with it.
       request.body = undefined;
       const gone = clientGone(reply);
-      const added = await addWithin(context, gone, (signal) =>
+      const added = await addWithin(context, request.socket, gone, (signal) =>
         context.node.work.add(demand, payload.value, options.value, signal),
       );
       if (!added.ok) return sendProblem(reply, added.refusal);
@@ -117,7 +133,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       void reply.header("location", `/v1/items/${ticket}`);
       const waitMs = wait.value ?? (pendingStates.has(state) ? undefined : 0);
       if (waitMs !== undefined) {
-        const item = await context.node.work.waitForItem(ticket, waitMs, gone);
+        const item = await waitForOutcome(context, request, { ticket, waitMs, gone });
         if (item.ok && item.value.outcome !== undefined) {
           if (wait.value !== undefined) {
             void reply.header("preference-applied", `wait=${String(wait.value / 1_000)}`);
@@ -167,7 +183,11 @@ function lookRoute(app: FastifyInstance, context: WorkContext): void {
       const found =
         wait.value === undefined
           ? await context.node.work.item(ticket)
-          : await context.node.work.waitForItem(ticket, wait.value, clientGone(reply));
+          : await waitForOutcome(context, request, {
+              ticket,
+              waitMs: wait.value,
+              gone: clientGone(reply),
+            });
       return found.ok
         ? sendItem(context, request, reply, found.value)
         : sendProblem(reply, found.refusal);

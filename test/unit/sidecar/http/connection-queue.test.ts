@@ -1,8 +1,10 @@
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
-import { queueConnections } from "../../../../sidecar/http/connection-queue.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { longPoll, queueConnections } from "../../../../sidecar/http/connection-queue.ts";
+import { apiLimits } from "../../../../sidecar/http/limits.ts";
+import { socketCall, type SocketCall } from "../../../support/socket-client.ts";
 import { apiFixture } from "../../../support/api-fixture.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeTime } from "../../../support/fake-time.ts";
@@ -23,7 +25,7 @@ async function smallServer() {
   const [time, socketPath] = [new FakeTime(), `${temporaryFolder()}/app.sock`];
   const responses: ServerResponse[] = [];
   const server = createServer({ keepAliveTimeout: 0 }, (_request, it) => void responses.push(it));
-  queueConnections(server, 2, time);
+  queueConnections(server, { permits: 2, maxParked: 2 }, time);
   let accepted = 0;
   server.on("connection", () => (accepted += 1));
   await once(server.listen(socketPath), "listening");
@@ -54,6 +56,54 @@ test("idle connections make room for one that waits, and one in a call does not"
   await eventually(() => responses.length === 2);
   for (const response of responses) response.end();
   await eventually(() => busy() === 1 && late() === 1);
+});
+
+test("long polls are parked for those that wait, and beyond that limit they are stopped", async () => {
+  const { socketPath, server, responses, accepted, time } = await smallServer();
+  server.on("request", ({ socket }, response) => {
+    void longPoll(socket, once(response, "finish"), () => response.end());
+  });
+  const calls = Array.from({ length: 5 }, () => call(socketPath));
+  await eventually(() => accepted() === 5 && responses.length === 2);
+  await time.elapse(1_000);
+  await eventually(() => responses.length === 4);
+  await time.elapse(1_000);
+  await eventually(() => responses.length === 5);
+  expect(responses.map((it) => it.writableEnded)).toEqual([false, false, true, true, false]);
+  for (const response of responses) response.end();
+  await eventually(() => calls.every((served) => served() === 1));
+});
+
+const post = { method: "POST", headers: { "content-type": "application/json" }, body: "{}" };
+const add = { ...post, path: "/v1/demands/pictures/items" };
+
+test.each<[string, "add" | "waitForItem" | "pull", SocketCall]>([
+  [
+    "the outcome of their add",
+    "waitForItem",
+    { ...add, headers: { ...post.headers, prefer: "wait=20" } },
+  ],
+  ["the outcome of a ticket", "waitForItem", { path: "/v1/items/t1?wait=20s" }],
+  ["room", "add", add],
+  ["an item", "pull", { ...post, path: "/v1/capabilities/resizer/pull" }],
+])("calls that wait for %s keep nobody out, and are not cut off", async (_, method, waiting) => {
+  const { connections } = apiLimits;
+  Object.assign(apiLimits, { connections: 2 });
+  onTestFinished(() => void Object.assign(apiLimits, { connections }));
+  const [time, socketPath] = [new FakeTime(), `${temporaryFolder()}/app.sock`];
+  const { server, node, app } = await apiFixture({ timers: time });
+  await server.listen(socketPath);
+  onTestFinished(() => app.server.closeAllConnections());
+  const end = Promise.withResolvers<{ ok: false; refusal: { code: "DRAINING"; detail: "" } }>();
+  const waits = vi.spyOn(node, method).mockReturnValue(end.promise);
+  const calls = [socketCall(socketPath, waiting), socketCall(socketPath, waiting)];
+  await eventually(() => waits.mock.calls.length === 2);
+  const worker = call(socketPath);
+  await once(app.server, "connection");
+  await time.elapse(1_000);
+  await eventually(() => worker() === 1);
+  end.resolve({ ok: false, refusal: { code: "DRAINING", detail: "" } });
+  await expect(Promise.all(calls)).resolves.toHaveLength(2);
 });
 
 test("waiting connections do not keep a server from closing", async () => {
