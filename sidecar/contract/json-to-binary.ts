@@ -1,6 +1,7 @@
 /** Converts JSON to protobuf as it reads it. The head of contract-payload.ts says why. */
-import { fromJson, toBinary } from "@bufbuild/protobuf";
+import { fromJson } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import type { Duration } from "@bufbuild/protobuf/wkt";
 import { errorText } from "../../runtime/error-text.ts";
 import {
   fieldOf,
@@ -197,7 +198,10 @@ class Encoder {
     if (this.#json.kind() !== "string") throw wrongKind(this.#json, "string");
     const source = this.#json.string();
     try {
-      this.#writer.raw(toBinary(schema, fromJson(schema, source)));
+      // Both types have these two fields. `toBinary` would allocate a buffer for each value.
+      const { seconds, nanos } = fromJson(schema, source) as Duration;
+      if (seconds !== 0n) this.#writer.tag(1, WireType.Varint).int64(seconds);
+      if (nanos !== 0) this.#writer.tag(2, WireType.Varint).int32(nanos);
     } catch (error) {
       const reason = errorText(error).replace(/^.*? from JSON: /, "");
       throw new PayloadError(`expected ${schema.typeName}: ${reason}`);
