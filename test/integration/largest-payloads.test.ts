@@ -13,13 +13,15 @@ const descriptorSet = compileProto({ "p.proto": shapesProto });
 
 /** Half of the default memory limit. The rest is for the process and its queues. */
 const allowedMib = 256;
+/** The heap that Node chooses in a container of 512 MiB. On a large machine it is far larger. */
+const heapFlags = [`--max-old-space-size=${allowedMib}`, "--max-semi-space-size=1"];
 
 test.each(Object.keys(shapes))(
   "the largest payload of %s is converted both ways",
   async (shape) => {
     const file = join(temporaryFolder(), "p.binpb");
     writeFileSync(file, descriptorSet);
-    const args = [`--max-old-space-size=${allowedMib}`, program, file, shape];
+    const args = [...heapFlags, program, file, shape];
     const { stdout } = await promisify(execFile)(process.execPath, args);
     const { grownBytes } = JSON.parse(stdout) as { grownBytes: number };
     expect(grownBytes / 1_048_576).toBeLessThan(allowedMib);
