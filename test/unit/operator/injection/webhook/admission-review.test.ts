@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   readReview,
   reviewAnswer,
@@ -47,11 +47,12 @@ describe("a request", () => {
   test("of a million small things is refused unparsed", () => {
     const review = JSON.stringify(podReview({}, { spec: "PAD" }));
     const body = Buffer.from(review.replace('"PAD"', `[${"{},".repeat(1_300_000)}{}]`));
-    const startedMs = performance.now();
+    const parse = vi.spyOn(JSON, "parse");
+    onTestFinished(() => parse.mockRestore());
     const sentence: unknown = expect.stringMatching(/^it has \d+ values, but at most/);
     expect(readReview(body)).toEqual({ type: "malformed", sentence });
-    // Parsing takes ten times as long, and 80 MB.
-    expect(performance.now() - startedMs).toBeLessThan(100);
+    // Parsing would take ten times as long, and 80 MB.
+    expect(parse).not.toHaveBeenCalled();
   });
 
   test("with 100,000 annotations is refused unparsed", () => {
