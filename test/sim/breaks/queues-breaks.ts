@@ -84,6 +84,7 @@ export const queuesBreaks: readonly SourceBreak[] = [
     file: `${room}held-turns.ts`,
     from: "turn <= saved.turn && write <= saved.write",
     to: "turn <= saved.turn + 1e9 && write <= saved.write",
+    firstSeed: 26,
   },
   {
     name: "no-copy-is-whole",
