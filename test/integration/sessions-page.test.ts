@@ -17,11 +17,12 @@ const cwd = usersFolder(["express", "express-session", "@fastify/cookie", "@fast
 const page = readFileSync(join(repository, "docs/sessions.md"), "utf8");
 const programs = blocksOf(page).filter(({ language }) => language === "ts");
 
-test("the SessionTier is one that the operator takes", () => {
+test("each SessionTier is one that the operator takes", () => {
   const manifests = blocksOf(page).filter(({ language }) => language === "yaml");
-  expect(manifests.map(({ text }) => check(schemas.SessionTier, parse(text)))).toEqual([
-    expect.objectContaining({ ok: true }),
-  ]);
+  expect(manifests).not.toEqual([]);
+  for (const { text } of manifests) {
+    expect(check(schemas.SessionTier, parse(text))).toMatchObject({ ok: true });
+  }
 });
 
 test.each([
