@@ -25,10 +25,14 @@ export default defineConfig({
             "test/cluster/**",
             "test/chart/**",
             "test/pods/**",
-            // It takes half a minute, and finds little that others do not.
+            // Each is slow, and finds little that others do not.
             ...(process.env["CI_FULL"] === "1"
               ? []
-              : ["test/integration/up/what-can-break.test.ts"]),
+              : [
+                  "test/integration/idle-requests.test.ts",
+                  "test/integration/largest-payloads.test.ts",
+                  "test/integration/up/what-can-break.test.ts",
+                ]),
           ],
         },
       },
