@@ -178,8 +178,9 @@ test("annotations change the sidecar: memory, its limit, CPU, its log", async ()
   });
   const limit = runInside(name, sidecarName, limitCode);
   expect(Number(limit)).toBe(320 * mebibyte);
-  // At its default level it says that it is ready.
-  expect(kubectl(["-n", restricted, "logs", "annotated", "-c", sidecarName])).toBe("");
+  // At its default level it says that it is ready. On a slow machine it may warn of the wait.
+  const log = kubectl(["-n", restricted, "logs", "annotated", "-c", sidecarName]);
+  expect(log).not.toContain('"level":"info"');
 });
 
 /** What the kernel holds the container to; the first place is of cgroup v1. */

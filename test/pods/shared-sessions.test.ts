@@ -65,13 +65,15 @@ async function users(): Promise<readonly unknown[]> {
   );
 }
 
-beforeAll(() => {
+beforeAll(async () => {
   installChart();
   optedInNamespace(namespace);
   applyPrograms(namespace);
   tier.apply({});
   apply(namespace, webs.map(webPod));
   ready(webs);
+  // These pods have no probe, so they are ready before their programs listen.
+  await users();
 });
 
 afterAll(() => {
