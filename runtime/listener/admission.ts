@@ -14,7 +14,7 @@ export interface AdmissionOptions {
   readonly wait?: {
     /** Above 0. */
     readonly maxMs: number;
-    /** Who ends the wait. */
+    /** The timers that enforce the deadline. */
     readonly timers: Timers;
   };
   /** Called before one is ended: there were too many, or it waited too long. @default nothing */

@@ -31,7 +31,7 @@ describe("the table of a tier", () => {
   });
 
   test.each([{ entryCount: 200 }, { entrySizeBytes: 512 }, { hashSeed: "0123456789abcdef" }])(
-    "is made anew for %j, and keeps its sessions",
+    "is recreated for %j, and keeps its sessions",
     async (changed) => {
       const { tiers, configure, write, read, folder } = await tierRig();
       await write("ann", "a");
