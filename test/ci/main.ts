@@ -32,8 +32,11 @@ const moreSteps = [
   ),
 ];
 
-/** CI ends a run after 90 minutes, and then nothing says which test hung. */
-const runLimitMs = 85 * 60_000;
+/**
+ * CI ends the default run after 90 minutes, and then nothing says which test hung. A person starts
+ * the full run, which takes two hours on a slow machine, so its limit only ends a step that hangs.
+ */
+const runLimitMs = (isFull ? 240 : 85) * 60_000;
 
 const env = {
   ...process.env,
