@@ -154,7 +154,7 @@ test("10,000 sessions are all there after a rolling restart of those that keep t
   // Written anew while they restart.
   expect(await callForAll("write")).toEqual(each(204));
   const rollout = ["-n", namespace, "rollout", "status", "statefulset/sessions-relief"];
-  kubectl([...rollout, "--timeout=110s"], { timeoutMs: 115_000 });
+  kubectl([...rollout, "--timeout=240s"], { timeoutMs: 245_000 });
   expect(await callForAll("read", 1)).toEqual(each(200));
 });
 

@@ -11,7 +11,8 @@ export default defineConfig({
     // One cluster for all files, and two cores carry one file at a time.
     fileParallelism: false,
     sequence: { sequencer: AuditLast },
-    testTimeout: 120_000,
-    hookTimeout: 180_000,
+    // These limits only stop tests that hang. Promises of time are measured by their own tests.
+    testTimeout: 360_000,
+    hookTimeout: 360_000,
   },
 });

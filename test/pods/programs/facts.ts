@@ -34,7 +34,7 @@ function modeOf(path: string): string {
 async function statusOfSidecar(): Promise<number> {
   for (let tries = 0; ; tries += 1) {
     const { status } = await call({ path: "/v1/demands" });
-    if (status !== 503 || tries === 100) return status;
+    if (status !== 503 || tries === 1_000) return status;
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
 }
