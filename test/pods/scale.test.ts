@@ -18,8 +18,11 @@ import { openWebEntry } from "./web-entry.ts";
 const namespace = "scaled";
 /** The Demand's `maxProviders`. It is lower than `maxReplicas`, so it limits the replicas. */
 const maxProviders = 4;
-/** Uploads at once that justify all replicas, and those of a quiet time. */
-const load = { high: 6, low: 1 } as const;
+/**
+ * Uploads at once that justify all replicas, and those of a quiet time. Some uploads are always on
+ * their way to or from the queue, so the high load is far above the items that the replicas need.
+ */
+const load = { high: 24, low: 1 } as const;
 const stepMs = 90_000;
 
 let replicas: ScaledReplicas;
