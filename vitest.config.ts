@@ -9,7 +9,7 @@ export default defineConfig({
     // The tests are written for two cores. More workers make them time out.
     maxWorkers: 2,
     // These limits only stop tests that hang. Promises of time are measured by their own tests.
-    testTimeout: 90_000,
+    testTimeout: 180_000,
     hookTimeout: 120_000,
     // Run in the order of their names: the long files first, then the many short ones fill both cores.
     projects: [

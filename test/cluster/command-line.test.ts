@@ -393,6 +393,8 @@ test("check finds a namespace whose rules refuse the sidecar, and stores no pod"
 });
 
 test("check finds what is wrong, a line each", async () => {
+  // A running operator restores its version in the ConfigMap once a minute.
+  await operator.stop();
   const crd = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/demands.spillway.dev";
   const { spec } = await cluster.admin.api.get(crd);
   const versions = structuredClone(spec.versions);

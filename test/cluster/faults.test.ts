@@ -78,17 +78,20 @@ async function editDemands(value: number, editCount = campaign.demandCount): Pro
   }
 }
 
+/** For faults that must not cost the Lease. A busy API server takes over 10 s to come back. */
+const longLease = ["--lease-duration=90s", "--renew-deadline=60s"];
+
 const seconds = (ms: number): string => `${Math.round(ms / 100) / 10} s`;
 
 test("the API server is killed and started again", { timeout: timeoutMs }, async () => {
-  const operator = await settleOne();
+  const mayRestart = campaign.killedMs > 10_000;
+  const operator = await settleOne(mayRestart ? [] : longLease);
   operator.supervise();
   await cluster.apiServer.kill();
   await delay(campaign.killedMs);
   await cluster.apiServer.start();
   await editDemands(1);
   const convergedMs = await converged(cluster.admin.api, namespace, 60_000);
-  const mayRestart = campaign.killedMs > 10_000;
   reportFault({
     fault: `API server killed, away for ${seconds(campaign.killedMs)}, started again`,
     expected: `every edit seen; restarts of the operator ${mayRestart ? "at most 1" : "0"}`,
@@ -100,7 +103,8 @@ test("the API server is killed and started again", { timeout: timeoutMs }, async
 });
 
 test("the API server is stopped and goes on", { timeout: timeoutMs }, async () => {
-  const operator = await settleOne();
+  const losesLease = campaign.stoppedMs > 10_000;
+  const operator = await settleOne(losesLease ? [] : longLease);
   operator.supervise();
   cluster.apiServer.freeze();
   await delay(campaign.stoppedMs);
@@ -108,7 +112,6 @@ test("the API server is stopped and goes on", { timeout: timeoutMs }, async () =
   await eventually(async () => await cluster.admin.api.isReady());
   await editDemands(2);
   const convergedMs = await converged(cluster.admin.api, namespace, 90_000);
-  const losesLease = campaign.stoppedMs > 10_000;
   const expected = losesLease ? "it gives up the lost Lease and is started again" : "no restart";
   reportFault({
     fault: `API server stopped for ${seconds(campaign.stoppedMs)} (SIGSTOP), connections open`,
@@ -122,8 +125,7 @@ test("the API server is stopped and goes on", { timeout: timeoutMs }, async () =
 });
 
 test("etcd is compacted past the watch", { timeout: timeoutMs }, async () => {
-  // It stands still while the API server restarts. On a busy machine that outlasts a usual Lease.
-  const operator = await settleOne(["--lease-duration=90s", "--renew-deadline=60s"]);
+  const operator = await settleOne(longLease);
   operator.supervise();
   operator.process.freeze();
   // Past what the operator has seen when its connections end, so that nothing waits in a socket.

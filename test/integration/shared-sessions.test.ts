@@ -44,7 +44,7 @@ const browser = chromiumPath();
 
 skipUnless(browser !== undefined, "needs Chromium (Debian: chromium)")("in a browser", () => {
   test("a user stays signed in while each program, sidecar and keeper of sessions is killed", async () => {
-    const { programOf, ports } = await startedExample();
+    const { programOf, call, ports } = await startedExample();
     const chrome = await chromium.launch({
       executablePath: browser ?? "",
       args: [
@@ -56,7 +56,9 @@ skipUnless(browser !== undefined, "needs Chromium (Debian: chromium)")("in a bro
     onTestFinished(() => chrome.close());
     const page = await chrome.newPage();
     const isSignedIn = async (): Promise<void> => {
-      for (const port of ports) {
+      for (const [replica, port] of ports.entries()) {
+        // Each error page costs the browser so much CPU that the killed program hardly starts.
+        await eventually(async () => await call(replica, "/user", ""));
         await eventually(async () => page.goto(`http://127.0.0.1:${String(port)}/`));
         await page.getByText("Signed in as Cleo").waitFor();
       }
