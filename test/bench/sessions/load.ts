@@ -8,8 +8,19 @@ export interface Load {
 
 /** What came of it. */
 export interface LoadFigures {
+  readonly count: number;
   readonly perSecond: number;
   readonly medianMs: number;
+}
+
+/** One way in which a program stores sessions. */
+export interface SessionClient {
+  /** The sidecars or servers behind it. */
+  readonly serverPids: readonly number[];
+  /** Resolves when a second replica has the session. */
+  set(id: string, value: Buffer): Promise<unknown>;
+  /** Resolves to undefined when there is no such session. */
+  get(id: string): Promise<Buffer | undefined>;
 }
 
 /** @param call is given 0, 1, 2 … */
@@ -32,5 +43,9 @@ export async function measureLoad(
   );
   const perSecond = (tookMs.length * 1_000) / (performance.now() - beganMs);
   tookMs.sort((left, right) => left - right);
-  return { perSecond, medianMs: tookMs[Math.floor(tookMs.length / 2)] ?? Number.NaN };
+  return {
+    count: tookMs.length,
+    perSecond,
+    medianMs: tookMs[Math.floor(tookMs.length / 2)] ?? Number.NaN,
+  };
 }

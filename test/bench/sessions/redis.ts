@@ -5,15 +5,14 @@ import { Redis } from "ioredis";
 import type { BenchPems } from "../transport/bench-credentials.ts";
 import { startServer } from "../work/server.ts";
 import type { Spawn } from "../work/system.ts";
+import type { SessionClient } from "./load.ts";
 
-/** Servers that run, with a connection for each call that is under way. */
-export interface RedisPair {
-  /** Resolves when the replica has it. */
-  readonly set: (connection: number, key: string, value: Buffer) => Promise<void>;
-  readonly close: () => void;
+/** Servers that run, and a client with a connection for each write that is under way. */
+export interface RedisPair extends SessionClient {
+  close(): void;
 }
 
-/** @param connections how many calls are under way at most. */
+/** @param connections how many writes are under way at most. */
 export async function startRedisPair(
   spawn: Spawn,
   pems: BenchPems,
@@ -48,18 +47,24 @@ export async function startRedisPair(
     checkServerIdentity: () => undefined,
   };
   const clients = Array.from({ length: connections }, () => new Redis({ port, tls }));
+  // `WAIT` blocks its connection. Reads share one, which lets the client pipeline them.
+  const idle = [...clients];
+  const reader = new Redis({ port, tls });
   return {
-    set: async (connection, key, value) => {
-      const client = clients[connection];
-      if (client === undefined) throw new Error("no such connection");
+    serverPids: [...first.pids, ...second.pids],
+    get: async (key) => (await reader.getBuffer(key)) ?? undefined,
+    set: async (key, value) => {
+      const client = idle.pop();
+      if (client === undefined) throw new Error("more writes than connections are under way");
       const [, copies] = await Promise.all([
         client.set(key, value, "PX", 1_800_000),
         client.wait(1, 10_000),
       ]);
+      idle.push(client);
       if (copies !== 1) throw new Error("the replica did not answer");
     },
     close: () => {
-      for (const client of clients) client.disconnect();
+      for (const client of [reader, ...clients]) client.disconnect();
       second.close();
       first.close();
     },

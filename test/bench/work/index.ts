@@ -2,18 +2,21 @@
  * Question: how many items per second go the whole way (added, pulled by another process, result
  * recorded and back at the producer), and how long does one take, beside the queues that people use
  * for it: NATS JetStream with memory storage, and BullMQ over Redis?
- * Method: a producer's and a provider's process per system, 128-byte requests and results, 1, 64
- * and 256 items in flight, up to 256 at once at the provider; rounds visit the systems in turn, so
- * that a slow moment of the machine meets all of them; medians. Once with all processes, servers
- * included, on one core, once wherever the scheduler puts them.
- * Then how much slower items are that outlive their process, at the highest rate that each system
- * reaches, with JetStream with files beside them. In the real
- * size also: how long a sidecar takes to hand its queue over and end, and 100,000 waiting items.
- * Not asked: several providers, real networks, the HTTP edge of the sidecar.
+ * Method: a producer's and a worker's process for each system, 128-byte requests and results, 1, 64
+ * and 256 items in flight, up to 256 at once at the worker. The rows "SDK" and "HTTP" are programs
+ * with real sidecars, as in a pod. The rows "embedded" are the engine alone. Every system is warmed
+ * up. Rounds visit the systems in turn, so that a slow moment of the machine meets all of them, and
+ * the medians are reported. CPU time is that of all processes of a system: programs, and sidecars
+ * or the server. All of this runs once wherever the scheduler puts it, and once on one core.
+ * Then: how much slower are items that outlive their process, at the highest rate that each system
+ * reaches, beside JetStream with files? In the real size also: how long does a sidecar take to hand
+ * its queue over and end, and what do 100,000 waiting items cost?
+ * Not asked: several workers, real networks.
  */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { askChild, nextMessage } from "../children.ts";
+import { withCpuTime } from "../cpu-time.ts";
 import { type BenchRow, type BenchRun, type BenchSize, ratio, summarise } from "../report.ts";
 import type { DepthFigures } from "./depth-process.ts";
 import { measureHandOver } from "./hand-over.ts";
@@ -28,13 +31,14 @@ const flights = [1, 64, 256];
 const durableFlights = [...flights, 1_024];
 const handOvers = 3;
 
-/** `small` must end within 60 s. */
+/** `small` only shows that the benchmark runs. */
 const plans: Readonly<Record<BenchSize, { rounds: number; durationMs: number; warmUpMs: number }>> =
   {
     small: { rounds: 3, durationMs: 250, warmUpMs: 500 },
-    real: { rounds: 7, durationMs: 1_000, warmUpMs: 2_500 },
+    real: { rounds: 7, durationMs: 1_000, warmUpMs: 6_000 },
   };
 
+const embedded = "spillway, embedded";
 const allSystems = { ...systems, ...durableSystems };
 
 /** Where the processes run. */
@@ -44,7 +48,9 @@ type Placement = "free" | "one core";
 interface Running {
   readonly name: string;
   readonly producer: ChildProcess;
-  close(): void;
+  /** Of all its processes. */
+  readonly pids: readonly number[];
+  close(): Promise<void>;
 }
 
 /** Runs the benchmark. */
@@ -57,11 +63,11 @@ export const runBench: BenchRun = async (size, progress) => {
   for (const placement of placements) {
     rows.push(...(await measure({ size, placement, names, flights }, progress)));
   }
-  const ratios = placements.flatMap((placement) => ratiosOf(rows, placement));
-  const durable = ["spillway", ...namesOf(durableSystems, progress)];
+  const ratios = [...programRatios(rows), ...placements.flatMap((it) => embeddedRatios(rows, it))];
+  const durable = [embedded, ...namesOf(durableSystems, progress)];
   const plan = { size, placement: "free", names: durable, flights: durableFlights } as const;
   const lasting = await measure(plan, progress);
-  rows.push(...lasting.filter(({ system }) => system !== "spillway"));
+  rows.push(...lasting.filter(({ system }) => system !== embedded));
   ratios.push(...durableRatios(lasting));
   if (size === "small") return { rows, ratios };
   const tookMs: number[] = [];
@@ -119,14 +125,14 @@ async function measure(
     for (let round = 1; round <= rounds; round += 1) {
       progress(`${placement}: round ${String(round)} of ${String(rounds)}`);
       for (const inFlight of plan.flights) {
-        for (const { name, producer } of all) {
-          const answer = await run(producer, { inFlight, durationMs });
+        for (const { name, producer, pids } of all) {
+          const answer = await withCpuTime(pids, () => run(producer, { inFlight, durationMs }));
           rows.add(caseName(inFlight, placement), name, answer);
         }
       }
     }
   } finally {
-    for (const running of all) running.close();
+    await Promise.all(all.map((running) => running.close()));
   }
   return rows.summary();
 }
@@ -138,8 +144,9 @@ class Rows {
     { row: { case: string; system: string; unit: string }; values: number[] }
   >();
 
-  add(benchCase: string, system: string, answer: RunAnswer): void {
+  add(benchCase: string, system: string, answer: RunAnswer & { readonly cpuEachUs: number }): void {
     this.#add({ case: benchCase, system, unit: "items/s" }, answer.perSecond);
+    this.#add({ case: `${benchCase}, CPU`, system, unit: "µs/item" }, answer.cpuEachUs);
     if (answer.trip === undefined) return;
     this.#add({ case: `${benchCase}, p50`, system, unit: "ms" }, answer.trip.medianMs);
     this.#add({ case: `${benchCase}, p99`, system, unit: "ms" }, answer.trip.p99Ms);
@@ -170,9 +177,9 @@ async function startSystem(name: string, placement: Placement): Promise<Running>
   if (system === undefined) throw new Error(`no system ${name}`);
   const children: ChildProcess[] = [];
   const prepared = await system.prepare(spawnOn(placement, "ignore"));
-  const close = (): void => {
+  const close = async (): Promise<void> => {
     for (const child of children) child.kill("SIGKILL");
-    prepared.close();
+    await prepared.close();
   };
   const start = async (...args: string[]): Promise<[ChildProcess, Setup]> => {
     const child = spawnOn(placement, "ipc")(process.execPath, [
@@ -191,9 +198,10 @@ async function startSystem(name: string, placement: Placement): Promise<Running>
     await start("provide", setup, JSON.stringify(address));
     producer.send("ready");
     await nextMessage(producer, name);
-    return { name, producer, close };
+    const pids = [...children.map(({ pid = 0 }) => pid), ...prepared.pids];
+    return { name, producer, pids, close };
   } catch (error) {
-    close();
+    await close();
     throw error;
   }
 }
@@ -218,17 +226,34 @@ function run(producer: ChildProcess, request: RunRequest): Promise<RunAnswer> {
   return askChild(producer, request, "a producer");
 }
 
-/** The figures of the design that this benchmark decides; those of a rival that is there. */
-function ratiosOf(rows: readonly BenchRow[], placement: Placement) {
+/** What a program gets through both sidecars, against each rival that is installed. */
+function programRatios(rows: readonly BenchRow[]) {
+  const goals = [
+    ["SDK", 64, "nats jetstream", ">= 1"],
+    ["SDK", 64, "bullmq", ">= 4"],
+    ["SDK", 1, "bullmq", ">= 1"],
+    ["HTTP", 64, "bullmq", ">= 1.5"],
+  ] as const;
+  return goals
+    .map(([client, inFlight, rival, goal]) => {
+      const name = caseName(inFlight, "free");
+      const value = rateOf(rows, name, `spillway, ${client}`) / rateOf(rows, name, rival);
+      return ratio(`${client} ÷ ${rival}, ${name}`, value, goal);
+    })
+    .filter(({ value }) => !Number.isNaN(value));
+}
+
+/** What the engine alone reaches, against each rival that is installed. */
+function embeddedRatios(rows: readonly BenchRow[], placement: Placement) {
   const goals = { "nats jetstream": ">= 6", bullmq: ">= 20" } as const;
   const rate = (inFlight: number, system: string): number =>
     rateOf(rows, caseName(inFlight, placement), system);
   return Object.entries(goals).flatMap(([rival, goal]) =>
     [64, 256]
-      .map((inFlight) => ({ inFlight, value: rate(inFlight, "spillway") / rate(inFlight, rival) }))
+      .map((inFlight) => ({ inFlight, value: rate(inFlight, embedded) / rate(inFlight, rival) }))
       .filter(({ value }) => !Number.isNaN(value))
       .map(({ inFlight, value }) =>
-        ratio(`items ÷ ${rival}, ${caseName(inFlight, placement)}`, value, goal),
+        ratio(`embedded ÷ ${rival}, ${caseName(inFlight, placement)}`, value, goal),
       ),
   );
 }
@@ -237,13 +262,13 @@ function ratiosOf(rows: readonly BenchRow[], placement: Placement) {
 function durableRatios(rows: readonly BenchRow[]) {
   const highest = (system: string): number =>
     Math.max(...durableFlights.map((it) => rateOf(rows, caseName(it, "free"), system)));
-  const copy = highest("spillway, Copy") / highest("spillway");
-  const disk = highest("spillway, Disk") / highest("nats jetstream, file");
+  const copy = highest(`${embedded}, Copy`) / highest(embedded);
+  const disk = highest(`${embedded}, Disk`) / highest("nats jetstream, file");
   return [
-    ratio("Copy ÷ Memory, highest rates", copy, ">= 0.4"),
+    ratio("embedded Copy ÷ Memory, highest rates", copy, ">= 0.4"),
     ...(Number.isNaN(disk)
       ? []
-      : [ratio("Disk ÷ nats jetstream, file, highest rates", disk, ">= 2")]),
+      : [ratio("embedded Disk ÷ nats jetstream, file, highest rates", disk, ">= 2")]),
   ];
 }
 

@@ -14,7 +14,8 @@ export interface RunRequest {
 
 /** What it gets. */
 export interface RunAnswer {
-  /** Items whose results came, per second. */
+  /** Items whose results came. */
+  readonly count: number;
   readonly perSecond: number;
   /** From add to result, of the items of a run with one in flight. */
   readonly trip?: { readonly medianMs: number; readonly p99Ms: number };
@@ -79,7 +80,7 @@ function runner(producer: Producer): (request: RunRequest) => Promise<RunAnswer>
         const at = (share: number): number =>
           tripsMs[Math.floor(tripsMs.length * share)] ?? Number.NaN;
         const trip = { medianMs: at(0.5), p99Ms: at(0.99) };
-        resolve({ perSecond, ...(inFlight === 1 && { trip }) });
+        resolve({ count, perSecond, ...(inFlight === 1 && { trip }) });
       };
       for (let index = 0; index < inFlight; index += 1) producer.add(request);
     });

@@ -27,7 +27,7 @@ export async function startServer(
   spawn: Spawn,
   program: string,
   argsOf: (port: number, folder: string) => readonly string[],
-): Promise<Prepared> {
+): Promise<Omit<Prepared, "close"> & { close(): void }> {
   const folder = mkdtempSync(join(tmpdir(), "sw-bench-"));
   const port = await freePort();
   const child = spawn(program, argsOf(port, folder));
@@ -43,7 +43,7 @@ export async function startServer(
     }
     await delay(20);
   }
-  return { setup: { port }, close };
+  return { setup: { port }, pids: [child.pid ?? 0], close };
 }
 
 function accepts(port: number): Promise<boolean> {

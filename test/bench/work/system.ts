@@ -13,8 +13,10 @@ export interface Setup {
 /** What the parent prepares before the two processes start. */
 export interface Prepared {
   readonly setup: Setup;
-  /** Ends the server and removes its files. */
-  close(): void;
+  /** The servers or sidecars, whose CPU time counts for the system. */
+  readonly pids: readonly number[];
+  /** Ends them and removes their files. */
+  close(): void | Promise<void>;
 }
 
 /** The side that adds items and gets results. */

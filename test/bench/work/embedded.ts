@@ -40,10 +40,10 @@ type Durability = "Memory" | "Copy" | "Disk";
 /**
  * Two nodes as two sidecars have them: mutual TLS, queue, leases, credit, results checked against
  * their contract and recorded before the provider is told. The application's side calls the node's
- * service, as an embedded SDK does; no HTTP on either side, as no rival has it. With `Copy` a third
- * node keeps a copy of the queue.
+ * service directly, so this is the cost of the engine alone, without the SDK or a socket. With
+ * `Copy` a third node keeps a copy of the queue.
  */
-export const spillwaySystem = (durability: Durability): WorkSystem => ({
+export const embeddedSystem = (durability: Durability): WorkSystem => ({
   missing: () => undefined,
   async prepare() {
     const cluster = await createTestCluster();
@@ -56,7 +56,7 @@ export const spillwaySystem = (durability: Durability): WorkSystem => ({
     const ports = { producer: await freePort(), keeper: await freePort() };
     const authority = cluster.authority.certificatePem;
     const detail: Detail = { nodes, authority, descriptorSet, ports };
-    return { setup: { detail: JSON.stringify(detail) }, close: () => undefined };
+    return { setup: { detail: JSON.stringify(detail) }, pids: [], close: () => undefined };
   },
   async produce(setup) {
     const node = await start("producer", setup, { demands: [demandOf(setup, durability)] });

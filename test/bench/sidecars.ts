@@ -1,0 +1,79 @@
+/**
+ * Real sidecars for a benchmark, started by `spillway up`. The programs of the folder only sleep:
+ * the benchmark's own processes connect to their sockets.
+ */
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { stringify } from "yaml";
+import { eventually } from "../support/eventually.ts";
+import type { Json } from "../support/manifests.ts";
+import { type FolderStatus, repository, runCli } from "../support/running-folder.ts";
+import type { Spawn } from "./work/system.ts";
+
+/** What to start. */
+export interface SidecarsPlan {
+  /** One sidecar for each name. Its program has the label `app: NAME`. */
+  readonly programs: readonly string[];
+  readonly manifests: readonly Json[];
+  /** Further arguments of `spillway up`. @default [] */
+  readonly flags?: readonly string[];
+}
+
+/** Sidecars that run. */
+export interface Sidecars {
+  /** In the order of `programs`. */
+  readonly socketPaths: readonly string[];
+  /** Of all sidecars, including those that stand for relief pods. */
+  readonly pids: readonly number[];
+  close(): Promise<void>;
+}
+
+/** Starts the sidecars and waits until each program has been started beside its own. */
+export async function startSidecars(
+  spawn: Spawn,
+  { programs, manifests, flags = [] }: SidecarsPlan,
+): Promise<Sidecars> {
+  const folder = mkdtempSync(join(tmpdir(), "sw-bench-"));
+  const command = ["sleep", "3600"];
+  const apps = programs.map((name) => ({ name, labels: { app: name }, command }));
+  writeFileSync(join(folder, "apps.yaml"), stringify({ apps }));
+  writeFileSync(join(folder, "resources.yaml"), manifests.map((it) => stringify(it)).join("---\n"));
+  const up = spawn(process.execPath, [
+    join(repository, "dist/cli/main.js"),
+    "up",
+    folder,
+    ...flags,
+  ]);
+  const exited = once(up, "exit");
+  const close = async (): Promise<void> => {
+    up.kill("SIGTERM");
+    await exited;
+    rmSync(folder, { recursive: true, force: true });
+  };
+  try {
+    return { ...(await eventually(() => startedIn(folder, programs), startup)), close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+const startup = { what: "the start of the sidecars", intervalMs: 1_000 };
+
+function startedIn(folder: string, names: readonly string[]): Omit<Sidecars, "close"> {
+  const { stdout, stderr } = runCli(["status", folder, "--json"]);
+  if (stdout === "") throw new Error(stderr);
+  const { programs } = JSON.parse(stdout) as FolderStatus;
+  const socketPaths = names.map((name) => {
+    const program = programs.find((it) => it.name === name && it.pid !== null);
+    if (program === undefined) throw new Error(`${name} has not started`);
+    return program.sidecar.socketPath;
+  });
+  const pids = programs.map(({ name, sidecar }) => {
+    if (sidecar.pid === null) throw new Error(`the sidecar of ${name} has not started`);
+    return sidecar.pid;
+  });
+  return { socketPaths, pids };
+}

@@ -1,0 +1,112 @@
+/**
+ * Spillway as a program in a pod gets it: a producer and a worker, each with a real sidecar. The
+ * sidecars use mutual TLS, and check every request and result against the contract.
+ */
+import { BytesValueSchema } from "@bufbuild/protobuf/wkt";
+import { Pool } from "undici";
+import { Capability, CML, Demand } from "../../../sidecar/sdk/index.ts";
+import { eventually } from "../../support/eventually.ts";
+import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
+import { startSidecars } from "../sidecars.ts";
+import { concurrency, type Producer, type Setup, type WorkSystem } from "./system.ts";
+
+const name = "work";
+const contract = { name, request: BytesValueSchema, response: BytesValueSchema };
+
+/** The most items that one pull returns. */
+const maxPull = 100;
+
+const sidecars: Pick<WorkSystem, "missing" | "prepare"> = {
+  missing: () => undefined,
+  async prepare(spawn) {
+    const rename = (manifest: Json): void => {
+      manifest.metadata.name = name;
+      manifest.spec.contract.request = BytesValueSchema.typeName;
+      manifest.spec.contract.response = BytesValueSchema.typeName;
+    };
+    const capability = capabilityManifest(rename);
+    capability.spec.concurrency = concurrency;
+    const manifests = [demandManifest(rename), capability];
+    const running = await startSidecars(spawn, { programs: ["web", "worker"], manifests });
+    return { ...running, setup: { detail: JSON.stringify(running.socketPaths) } };
+  },
+};
+
+function socketsOf({ detail = "" }: Setup): { producer: string; worker: string } {
+  const [producer = "", worker = ""] = JSON.parse(detail) as string[];
+  return { producer, worker };
+}
+
+/** @param call adds an item and resolves to the size of its result, bytes. */
+function producerOf(call: (request: Uint8Array) => Promise<number>): Producer {
+  let onResult: (sizeBytes: number) => void = () => undefined;
+  return {
+    address: {},
+    // An unhandled rejection ends the process: a refused item must not be taken for a slow one.
+    add: (request) => void call(request).then(onResult),
+    onResult: (listener) => {
+      onResult = listener;
+    },
+    ready: async () => {
+      await eventually(() => call(new Uint8Array(1)));
+    },
+  };
+}
+
+/** Programs that use the TypeScript SDK. */
+export const sdkSystem: WorkSystem = {
+  ...sidecars,
+  produce(setup) {
+    CML.Config.useSidecar(socketsOf(setup).producer);
+    const demand = new Demand(contract);
+    demand.announce();
+    const producer = producerOf(async (value) => {
+      const outcome = await demand.addWorkItem({ value }).outcome;
+      if (outcome.kind !== "result") throw new Error(`an item failed: ${JSON.stringify(outcome)}`);
+      return outcome.result.value.length;
+    });
+    return Promise.resolve(producer);
+  },
+  provide(setup, _address, value) {
+    CML.Config.useSidecar(socketsOf(setup).worker);
+    void new Capability({ ...contract, concurrency }, () => ({ value }));
+    return Promise.resolve();
+  },
+};
+
+/** @returns a function that posts JSON on kept-alive connections, and resolves to the answer. */
+function jsonClient(socketPath: string, moreHeaders: Readonly<Record<string, string>> = {}) {
+  const pool = new Pool("http://localhost", { connect: { socketPath } });
+  const headers = { "content-type": "application/json", ...moreHeaders };
+  return async (path: string, value: unknown): Promise<Json> => {
+    const request = { method: "POST", path, headers, body: JSON.stringify(value) } as const;
+    const { statusCode, body } = await pool.request(request);
+    if (statusCode !== 200) throw new Error(`${String(statusCode)}: ${await body.text()}`);
+    return await body.json();
+  };
+}
+
+/** Programs that use HTTP with JSON: an add that waits for its outcome, pulls, and completions. */
+export const httpSystem: WorkSystem = {
+  ...sidecars,
+  produce(setup) {
+    const post = jsonClient(socketsOf(setup).producer, { prefer: "wait=60" });
+    const producer = producerOf(async (request) => {
+      const item = await post(`/v1/demands/${name}/items`, Buffer.from(request).toString("base64"));
+      return Buffer.from(String(item.outcome.result), "base64").length;
+    });
+    return Promise.resolve(producer);
+  },
+  provide(setup, _address, result) {
+    const post = jsonClient(socketsOf(setup).worker);
+    const response = Buffer.from(result).toString("base64");
+    const work = async (): Promise<never> => {
+      for (;;) {
+        const { items } = await post(`/v1/capabilities/${name}/pull`, { max: maxPull });
+        for (const { lease } of items) void post(`/v1/leases/${String(lease)}/complete`, response);
+      }
+    };
+    void work();
+    return Promise.resolve();
+  },
+};
