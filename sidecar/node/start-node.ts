@@ -25,7 +25,7 @@ import { type AnnouncementKey, announcementKey } from "../peers/signed-announcem
 import type { Announcements } from "../peers/announcements.ts";
 import type { Incompatible } from "../work/host-components.ts";
 import { announcementKeyOf, credentialsOf } from "./identity.ts";
-import { mirrorNode, nodeMetrics } from "../work/metrics.ts";
+import { mirrorNode, nodeMetrics, observeItemTimes } from "../work/metrics.ts";
 import { LateQueueLog } from "../store/queue-log.ts";
 import type { NamedPeer } from "../peers/neighbourhood.ts";
 import { Node } from "../work/node.ts";
@@ -273,6 +273,7 @@ function makeNode(
     announceDemands: (demands) => {
       told.tell(demands);
     },
+    onItemTimes: observeItemTimes(handles),
     onIncompatible: (incompatible) => {
       logger.warn({ ...incompatible }, "a Demand and a Capability cannot work together");
       components.onIncompatible?.(incompatible);

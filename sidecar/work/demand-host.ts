@@ -108,6 +108,7 @@ export class DemandHost implements LinkOwner {
     });
     this.#lasting = new LastingQueue(this.#queue, components);
     this.backpressure = new WorkerBackpressure(components, () => this.#lasting.uncommittedBytes);
+    const reportTimes = (): void => components.onItemTimes?.(this.name, this.#queue.takeTimes());
     this.#pump = hostPump(this.#lasting, components, {
       perform: (effect) => {
         this.#perform(effect);
@@ -117,8 +118,10 @@ export class DemandHost implements LinkOwner {
       },
       onRan: () => {
         this.backpressure.update();
+        reportTimes();
       },
     });
+    reportTimes();
     this.#restore();
   }
 

@@ -2,7 +2,7 @@
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Clock, Random } from "../../runtime/pure/ports.ts";
-import type { Tickets } from "./engine/index.ts";
+import type { ItemTimes, Tickets } from "./engine/index.ts";
 import type { Logger, Timers, WallClock } from "../../runtime/index.ts";
 import { type Turns, realTurns } from "../peers/transport/index.ts";
 import type { Links } from "../peers/links.ts";
@@ -68,6 +68,8 @@ export interface HostComponents {
   readonly receiveBudget: ByteBudget;
   /** Told once for each peer and reason. */
   readonly onIncompatible: (incompatible: Incompatible) => void;
+  /** Gets the waiting and running times of a Demand after each turn. @default none are recorded */
+  readonly onItemTimes?: (demand: string, times: ItemTimes) => void;
   readonly logger: Logger;
   /** Where queues go that are to be on a disk; opened with the first. */
   readonly queueFile?: () => QueueStore;

@@ -1,9 +1,12 @@
 /** Metrics of the node: its queues, its pools, its peers. */
-import type { DemandSnapshot, DemandTotals } from "./engine/index.ts";
+import type { DemandSnapshot, DemandTotals, ItemTimes } from "./engine/index.ts";
 import { declareMetrics, type Handles, type Metrics } from "../../runtime/index.ts";
 import type { Node } from "./node.ts";
 
 const demand = ["demand"] as const;
+
+/** From an idle worker's round trip to an hour in a backlog, seconds. */
+const timeBuckets = [0.005, 0.025, 0.1, 0.25, 1, 2.5, 10, 30, 120, 600, 3_600];
 
 /** Declared here, registered where the node is started. */
 export const nodeMetrics = declareMetrics("sidecar/node", {
@@ -48,6 +51,20 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     name: "spillway_demand_oldest_ready_seconds",
     help: "How long the oldest ready item has waited. 0 if there is none.",
     labels: demand,
+  },
+  waited: {
+    kind: "histogram",
+    name: "spillway_demand_item_wait_seconds",
+    help: "Time from when an item became ready until a provider first got it. Retries do not count.",
+    labels: demand,
+    buckets: timeBuckets,
+  },
+  ran: {
+    kind: "histogram",
+    name: "spillway_demand_attempt_duration_seconds",
+    help: "Time from when a worker started an attempt until it ended, with or without success.",
+    labels: demand,
+    buckets: timeBuckets,
   },
   providers: {
     kind: "gauge",
@@ -192,6 +209,15 @@ const demandGauges = [
   "providers",
   "deficit",
 ] as const satisfies readonly (keyof NodeHandles)[];
+
+/** @returns a listener that counts the times of a Demand's items into the histograms. */
+export function observeItemTimes(handles: NodeHandles): (name: string, times: ItemTimes) => void {
+  return (name, { waitedMs, ranMs }) => {
+    const labels = { demand: name };
+    for (const ms of waitedMs) handles.waited.observe(labels, ms / 1_000);
+    for (const ms of ranMs) handles.ran.observe(labels, ms / 1_000);
+  };
+}
 
 /** Mirrors a node's state at each collection; the engines only count for themselves. */
 export function mirrorNode(node: Node, metrics: Metrics, handles: NodeHandles): void {

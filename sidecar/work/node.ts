@@ -43,6 +43,7 @@ export interface NodeComponents
       | "turns"
       | "maxInputsOfTurn"
       | "onIncompatible"
+      | "onItemTimes"
       | "queueFile"
       | "isStateKept"
     > {

@@ -64,6 +64,25 @@ describe("POST /thumbnails", () => {
     }
   });
 
+  test("each item adds one waiting time and one running time to the metrics", async () => {
+    const web = running.status().programs.find(({ port }) => port === running.port);
+    const counts = async (): Promise<number[]> => {
+      const text = await (await fetch(`${web?.sidecar.adminUrl ?? ""}/metrics`)).text();
+      return ["item_wait", "attempt_duration"].map((name) => {
+        const line = new RegExp(`^spillway_demand_${name}_seconds_count\\S* (\\d+)$`, "m");
+        return Number(line.exec(text)?.[1] ?? 0);
+      });
+    };
+    const before = await counts();
+    const image = await drawPlain(samples[0] ?? expect.fail("no sample"));
+    await Promise.all([post(image), post(image), post(image)]);
+    // The sidecar renders its metrics once a second at most.
+    await eventually(async () => {
+      expect(await counts()).toEqual(before.map((count) => count + 3));
+      return true;
+    });
+  });
+
   test("spreads work over the workers", async () => {
     const images = await Promise.all(samples.map(drawLandscape));
     const answers = await Promise.all(

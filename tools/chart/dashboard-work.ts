@@ -14,6 +14,15 @@ function rateByDemand(metric: string): string {
 
 const demandName = "{{namespace}}/{{demand}}";
 
+/** The median and the 99th percentile of a histogram, for each Demand. */
+function percentiles(histogram: string) {
+  const buckets = `rate(${histogram}_bucket{${ofDemand}}[$__rate_interval])`;
+  return [50, 99].map((percent) => ({
+    expr: `histogram_quantile(${String(percent / 100)}, sum by (namespace, demand, le) (${buckets}))`,
+    legend: `p${String(percent)} ${demandName}`,
+  }));
+}
+
 /** Queues. */
 export const workRow: RowSpec = {
   title: "Work",
@@ -69,6 +78,20 @@ export const workRow: RowSpec = {
           legend: `granted ${demandName}`,
         },
       ],
+    },
+    {
+      title: "Waiting time",
+      about: "From ready until a provider first got the item. If it rises, add workers.",
+      kind: "lines",
+      unit: "s",
+      queries: percentiles("spillway_demand_item_wait_seconds"),
+    },
+    {
+      title: "Running time",
+      about: "From the start of an attempt until it ended, with or without success.",
+      kind: "lines",
+      unit: "s",
+      queries: percentiles("spillway_demand_attempt_duration_seconds"),
     },
     {
       title: "Oldest waiting item by Demand",

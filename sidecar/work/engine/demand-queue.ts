@@ -37,6 +37,7 @@ import {
 import { sameContract } from "./known-contracts.ts";
 import { recordOf } from "./item-record.ts";
 import { itemSnapshot, ticketOf, ticketPartsOf } from "./item-snapshot.ts";
+import type { ItemTimes } from "./item-times.ts";
 import { providersOf, toProvider } from "./messages.ts";
 import type { DemandComponents } from "./ports.ts";
 import type { DemandSnapshot, ItemPage, OutcomeEntry } from "./snapshot.ts";
@@ -369,6 +370,11 @@ export class DemandQueue {
 
   snapshot(nowMs: number): DemandSnapshot {
     return demandSnapshot(this.#state, this.#calls.waiters, nowMs);
+  }
+
+  /** @returns waiting and running times since the last call. The first call starts recording. */
+  takeTimes(): ItemTimes {
+    return this.#state.store.takeTimes();
   }
 
   /** The configuration no longer has the demand: when it is closed. Infinity: it has it. */

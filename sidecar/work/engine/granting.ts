@@ -45,6 +45,7 @@ function grant(
   const { item, link, nowMs } = to;
   const provider = link.provider;
   if (provider === undefined) throw new Error("a link with credit has a provider");
+  state.store.recordWait(item, nowMs);
   item.delivery += 1;
   const wire = leaseOf(item.sequence, item.delivery);
   state.store.lease(item, {

@@ -56,6 +56,7 @@ export type {
 } from "./lasting-events.ts";
 export { LastingQueue } from "./lasting-queue.ts";
 export { outcomeOfRecord, outcomeRecord, wordsOf } from "./item-record.ts";
+export type { ItemTimes } from "./item-times.ts";
 export { oneLine } from "./one-line.ts";
 export { largestPayloadBytes, mostWords } from "./option-bound.ts";
 export { type ProgressAge, progressAge } from "./progress.ts";

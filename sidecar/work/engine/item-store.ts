@@ -18,6 +18,7 @@ import {
 } from "./item.ts";
 import { errorBytes, shortErrors } from "./item-errors.ts";
 import { OutcomeLog } from "./outcome-log.ts";
+import type { ItemTimes } from "./item-times.ts";
 import { ReadyQueue } from "./ready-queue.ts";
 import { WorkError } from "./refusal.ts";
 import type { ItemCounts } from "./snapshot.ts";
@@ -59,6 +60,8 @@ export class ItemStore {
   readonly #adopted = new Map<string, number>();
   /** Items that changed since they were asked for; undefined: nobody asks. */
   #changed: Set<number> | undefined;
+  /** Undefined until somebody takes them, so that they cannot pile up. */
+  #times: ItemTimes | undefined;
   #pendingBytes = 0;
   #errorBytes = 0;
   #lastOrder = 0;
@@ -167,6 +170,18 @@ export class ItemStore {
     this.reschedule(item);
   }
 
+  /** The ready item is about to be granted. Only the first grant of a run ends its waiting time. */
+  recordWait(item: Item, nowMs: number): void {
+    if (item.acquired === 0) this.#times?.waitedMs.push(nowMs - item.readySinceMs);
+  }
+
+  /** @returns the samples since the last call. The first call starts the recording. */
+  takeTimes(): ItemTimes {
+    const times = this.#times ?? { waitedMs: [], ranMs: [] };
+    this.#times = { waitedMs: [], ranMs: [] };
+    return times;
+  }
+
   /** The provider's application got the leased item. */
   start(item: Item, lease: ItemLease, nowMs: number): void {
     lease.startedAtMs = nowMs;
@@ -185,7 +200,7 @@ export class ItemStore {
   requeue(item: Item, readyAtMs: number, nowMs: number): void {
     expectState(item, item.state === "leased");
     this.#changed?.add(item.sequence);
-    takeFromProvider(item);
+    this.#endAttempt(item, nowMs);
     if (readyAtMs > nowMs) this.#delay(item, readyAtMs);
     else this.#makeReady(item, nowMs);
   }
@@ -200,7 +215,7 @@ export class ItemStore {
   end(item: Item, state: EndState, outcome: Outcome, nowMs: number): void {
     expectState(item, item.outcome === undefined);
     this.#changed?.add(item.sequence);
-    if (item.state === "leased") takeFromProvider(item);
+    if (item.state === "leased") this.#endAttempt(item, nowMs);
     this.ready.remove(item, true);
     this.#timers.remove(item);
     this.#countPending(item, -1);
@@ -338,6 +353,12 @@ export class ItemStore {
     this.#lastPosition = Math.max(this.#lastPosition + 1, item.position);
     item.position = this.#lastPosition;
     this.ready.joinKey(item);
+  }
+
+  #endAttempt(item: Item, nowMs: number): void {
+    const startedAtMs = item.lease?.startedAtMs;
+    if (startedAtMs !== undefined) this.#times?.ranMs.push(nowMs - startedAtMs);
+    takeFromProvider(item);
   }
 
   #makeReady(item: Item, nowMs: number): void {
