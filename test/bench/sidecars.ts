@@ -12,7 +12,7 @@ import type { Json } from "../support/manifests.ts";
 import { type FolderStatus, repository, runCli } from "../support/running-folder.ts";
 import type { Spawn } from "./work/system.ts";
 
-/** What to start. */
+/** The contents of the folder that `spillway up` runs, and its flags. */
 export interface SidecarsPlan {
   /** One sidecar for each name. Its program has the label `app: NAME`. */
   readonly programs: readonly string[];
@@ -21,7 +21,7 @@ export interface SidecarsPlan {
   readonly flags?: readonly string[];
 }
 
-/** Sidecars that run. */
+/** Running sidecars. `close` stops them and removes their folder. */
 export interface Sidecars {
   /** In the order of `programs`. */
   readonly socketPaths: readonly string[];
@@ -30,7 +30,10 @@ export interface Sidecars {
   close(): Promise<void>;
 }
 
-/** Starts the sidecars and waits until each program has been started beside its own. */
+/**
+ * Starts the sidecars and waits until all programs run. The CLI must have been built.
+ * @throws {Error} when they have not started within a minute.
+ */
 export async function startSidecars(
   spawn: Spawn,
   { programs, manifests, flags = [] }: SidecarsPlan,

@@ -126,7 +126,7 @@ class Rivals {
     await nextMessage(this.#lane, "a lane");
   }
 
-  /** Those that are installed, by the name in the table. */
+  /** The clients of the installed rivals, by their names in the report. */
   get clients(): Readonly<Record<string, SessionClient>> {
     return this.#redis === undefined ? {} : { "redis-server": this.#redis };
   }

@@ -7,12 +7,12 @@ import { startServer } from "../work/server.ts";
 import type { Spawn } from "../work/system.ts";
 import type { SessionClient } from "./load.ts";
 
-/** Servers that run, and a client with a connection for each write that is under way. */
+/** A primary, its replica, and a client with one connection for each write in flight. */
 export interface RedisPair extends SessionClient {
   close(): void;
 }
 
-/** @param connections how many writes are under way at most. */
+/** @param connections the maximum number of writes in flight. */
 export async function startRedisPair(
   spawn: Spawn,
   pems: BenchPems,
@@ -55,7 +55,7 @@ export async function startRedisPair(
     get: async (key) => (await reader.getBuffer(key)) ?? undefined,
     set: async (key, value) => {
       const client = idle.pop();
-      if (client === undefined) throw new Error("more writes than connections are under way");
+      if (client === undefined) throw new Error("more writes are in flight than connections exist");
       const [, copies] = await Promise.all([
         client.set(key, value, "PX", 1_800_000),
         client.wait(1, 10_000),

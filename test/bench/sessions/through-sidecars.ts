@@ -16,7 +16,10 @@ export interface SidecarClients {
   close(): Promise<void>;
 }
 
-/** Resolves when a write is acknowledged. */
+/**
+ * Starts the sidecar and the relief pods, and waits until they acknowledge a first write.
+ * @throws {Error} when the start or that write takes more than a minute.
+ */
 export async function startSidecarClients(spawn: Spawn): Promise<SidecarClients> {
   const manifest = tierManifest((it) => {
     it.spec.relief = {};

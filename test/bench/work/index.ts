@@ -226,7 +226,7 @@ function run(producer: ChildProcess, request: RunRequest): Promise<RunAnswer> {
   return askChild(producer, request, "a producer");
 }
 
-/** What a program gets through both sidecars, against each rival that is installed. */
+/** @returns the throughput of programs with sidecars, divided by that of each installed rival. */
 function programRatios(rows: readonly BenchRow[]) {
   const goals = [
     ["SDK", 64, "nats jetstream", ">= 1"],
@@ -243,7 +243,7 @@ function programRatios(rows: readonly BenchRow[]) {
     .filter(({ value }) => !Number.isNaN(value));
 }
 
-/** What the engine alone reaches, against each rival that is installed. */
+/** @returns the throughput of the embedded engine, divided by that of each installed rival. */
 function embeddedRatios(rows: readonly BenchRow[], placement: Placement) {
   const goals = { "nats jetstream": ">= 6", bullmq: ">= 20" } as const;
   const rate = (inFlight: number, system: string): number =>
