@@ -26,7 +26,7 @@ import type { AddAnswer, DemandLink, DemandSpec } from "./work-backend.ts";
 import { errorText } from "../../runtime/error-text.ts";
 
 /** Options of an item. All durations are in ms from now. */
-export type WorkItemOptions = Omit<AddOptions, "submitter">;
+export type WorkItemOptions = Omit<AddOptions, "submitter" | "origin">;
 
 /** What a handler gets besides the request and the outcome. */
 export interface HandlerContext {

@@ -5,7 +5,7 @@
 import type { ResolvedContract } from "../contract/contract.ts";
 import type { Capabilities } from "./capabilities.ts";
 import type { Demands } from "./demands.ts";
-import type { ItemState } from "./engine/index.ts";
+import type { AddOrigin, ItemState } from "./engine/index.ts";
 import type { ReasonCode } from "./http/reason-code.ts";
 import type { QueueSharing } from "./sharing/queue-sharing.ts";
 import type { CopyStatus } from "./work-status.ts";
@@ -29,6 +29,8 @@ export interface AddOptions {
   readonly traceparent?: string;
   /** Who added it: outcome streams can be narrowed to one submitter. */
   readonly submitter?: string;
+  /** Makes the add safe to repeat. Absent: each call makes an item. */
+  readonly origin?: AddOrigin;
 }
 
 /** An error of the application that did the work. */

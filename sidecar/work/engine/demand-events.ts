@@ -15,6 +15,18 @@ export interface WorkPeer {
   readonly incarnation: Incarnation;
 }
 
+/** Identifies one add of one producer, across reconnects. */
+export interface AddOrigin {
+  /** Random, 1 … 64 characters. */
+  readonly producerId: string;
+  /** From 1. */
+  readonly number: number;
+  /** The producer will repeat no add up to this number. */
+  readonly confirmedThrough: number;
+  /** It may have been accepted before, also by a queue that another pod continues now. */
+  readonly isRepeat: boolean;
+}
+
 /** How an item is to be handled. Durations in ms from now. */
 export interface AddItemOptions {
   /**
@@ -33,6 +45,8 @@ export interface AddItemOptions {
   readonly traceparent?: string;
   /** Who added it, at most 256 characters; outcomes carry it. */
   readonly submitter?: string;
+  /** Makes the add safe to repeat. Absent: each call makes an item. */
+  readonly origin?: AddOrigin;
 }
 
 /** Which dead items of a queue are meant: those for which all of it holds. */

@@ -20,6 +20,7 @@ export {
 export { CapabilityPool } from "./capability-pool.ts";
 export type {
   AddItemOptions,
+  AddOrigin,
   DeadSelection,
   DemandEffect,
   DemandInput,
