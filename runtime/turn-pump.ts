@@ -98,6 +98,11 @@ export class TurnPump<Input, Effect> {
     this.#components.afterTurn(this.#turnOver);
   }
 
+  /** Gives the engine the inputs that wait for the end of the turn now. */
+  flush(): void {
+    if (!this.#running && this.#waits) this.#run();
+  }
+
   /** Stops for good: no effect is carried out after it. */
   close(): void {
     this.#closed = true;

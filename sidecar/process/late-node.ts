@@ -49,6 +49,7 @@ export function unconfiguredNode(health: Health): NodeService {
       redrive: refuseLater,
       deadItems: refuseLater,
       subscribeOutcomes: refuse,
+      acknowledge: () => undefined,
       countReader: () => undefined,
       capabilities: () => [],
       capability: refuse,

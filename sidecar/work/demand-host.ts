@@ -12,6 +12,7 @@ import type {
   ItemsQuery,
   ItemState,
   ItemView,
+  Unsubscribe,
 } from "./work-service.ts";
 import { assertNever, type NodeId } from "../../runtime/pure/ports.ts";
 import {
@@ -172,6 +173,24 @@ export class DemandHost implements LinkOwner {
       });
       this.#pump.handle({ type: "deadItems", call, action, which });
     });
+  }
+
+  /** See `ProducerService.acknowledge`. */
+  acknowledge(ticket: string): void {
+    const sequence = this.sequenceOf(ticket);
+    if (sequence !== undefined) this.#pump.later({ type: "acknowledge", sequence });
+  }
+
+  /** Subscribes to outcomes. Earlier acknowledgements count, even those of the same tick. */
+  subscribe(...args: Parameters<OutcomeStreams["subscribe"]>): Unsubscribe {
+    this.#pump.flush();
+    return this.outcomes.subscribe(...args);
+  }
+
+  /** The sequence that a ticket has in this queue, which may have dropped the item since. */
+  sequenceOf(ticket: string): number | undefined {
+    const resolved = this.tickets.resolve(ticket);
+    return resolved.ok ? resolved.value : this.adoptedAs(ticket);
   }
 
   /** The item, while this queue knows it or keeps its outcome. */

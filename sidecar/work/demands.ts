@@ -199,8 +199,7 @@ export class Demands {
       if (readTicket(ticket) === undefined) {
         return { ok: false, refusal: { ...invalidTicket, fieldPath: `tickets[${index}]` } };
       }
-      const resolved = host.tickets.resolve(ticket);
-      const sequence = resolved.ok ? resolved.value : host.adoptedAs(ticket);
+      const sequence = host.sequenceOf(ticket);
       if (sequence !== undefined) named.add(sequence);
     }
     return host.deadItems(action, { ...which, sequences: named });
@@ -214,7 +213,11 @@ export class Demands {
     const host = this.#hosts.get(demand);
     return host === undefined
       ? this.#unknown(demand)
-      : { ok: true, value: host.outcomes.subscribe(options, listener) };
+      : { ok: true, value: host.subscribe(options, listener) };
+  }
+
+  acknowledge(demand: string, ticket: string): void {
+    this.#hosts.get(demand)?.acknowledge(ticket);
   }
 
   countReader({ demand, outcome }: ItemView, change: 1 | -1): void {

@@ -325,6 +325,12 @@ export interface ProducerService {
     },
     listener: (event: OutcomeEvent) => void,
   ): Result<Unsubscribe>;
+  /**
+   * The submitter has handled the item's outcome: from now on `subscribeOutcomes` with `submitter`
+   * leaves the item out, also after a redrive. Unknown tickets, unfinished items and items of other
+   * pods are ignored. A crash can lose an acknowledgement, so an outcome may still come twice.
+   */
+  acknowledge(demand: string, ticket: string): void;
   /** A reader begins (1) or ends (-1) to wait for the item's result. Workers slow down for it. */
   countReader(item: ItemView, change: 1 | -1): void;
 }
@@ -415,6 +421,7 @@ export function workServiceOf(
     deadItems: (demand, action, query, scope) =>
       (scope === "pod" ? demands : allQueues).deadItems(demand, action, query),
     subscribeOutcomes: (...args) => demands.subscribeOutcomes(...args),
+    acknowledge: (...args) => demands.acknowledge(...args),
     countReader: (...args) => demands.countReader(...args),
     capabilities: () => capabilities.capabilities(),
     capability: (name) => capabilities.capability(name),

@@ -245,6 +245,7 @@ export class MemoryNode implements NodeService, WorkService {
     return { ok: true, value: { done: taken.length, left: dead.length - taken.length } };
   }
 
+  acknowledge: WorkService["acknowledge"] = () => undefined;
   countReader: WorkService["countReader"] = () => undefined;
 
   subscribeOutcomes(

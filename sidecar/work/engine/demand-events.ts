@@ -74,6 +74,8 @@ export type DemandInput =
     }
   /** The caller of a waiting `add` went away; no reply follows. Unknown calls are ignored. */
   | { readonly type: "addCancelled"; readonly call: number }
+  /** The submitter has handled the outcome, so the item loses its submitter. No reply follows. */
+  | { readonly type: "acknowledge"; readonly sequence: number }
   /** Cancels; answered by `cancelled` (also when it was cancelled before) or `refused`. */
   | { readonly type: "cancel"; readonly call: number; readonly sequence: number }
   /** Starts run n + 1 of a dead item; answered by `redriven` or `refused`. */

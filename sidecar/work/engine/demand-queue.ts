@@ -102,6 +102,9 @@ export class DemandQueue {
       case "addCancelled":
         this.#calls.abandon(input.call);
         return;
+      case "acknowledge":
+        state.store.acknowledge(input.sequence);
+        return;
       case "cancel":
         this.#calls.cancel(input, nowMs);
         return;

@@ -233,6 +233,14 @@ export class ItemStore {
     }
   }
 
+  /** Removes the submitter of an ended item, so that its outcome is not replayed to it. */
+  acknowledge(sequence: number): void {
+    const known = this.#items.get(sequence);
+    if (known?.outcome === undefined || known.submitter === undefined) return;
+    known.submitter = undefined;
+    this.#changed?.add(sequence);
+  }
+
   /** Dead items that ended at `atMs` or before, oldest first. Cost: a walk of the dead items. */
   deadBy(atMs: number): Item[] {
     return this.#dead.endedBy(atMs).filter((known) => known instanceof Item);

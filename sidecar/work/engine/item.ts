@@ -173,7 +173,8 @@ export class Item implements ItemFacts {
   readonly idempotencyKey: string | undefined;
   readonly digest: string;
   readonly traceparent: string;
-  readonly submitter: string | undefined;
+  /** Removed when the submitter acknowledges the outcome. */
+  submitter: string | undefined;
   readonly request: Uint8Array;
   readonly lifetimeMs: number;
   readonly isAdopted: boolean;
@@ -244,7 +245,7 @@ export class EndedItem {
   readonly createdAtMs: number;
   readonly idempotencyKey: string | undefined;
   readonly digest: string;
-  readonly submitter: string | undefined;
+  submitter: string | undefined;
   /** Undefined: it follows from the sequence. */
   readonly adoptedTicket: string | undefined;
   readonly outcome: Outcome;
