@@ -53,7 +53,7 @@ export const conditionReasons = {
   AuthorityReplaced:
     "The operator has a new certificate authority. The pods that the message names do not trust it yet, so their sidecars cannot connect. Run the commands in the message. docs/upgrade.md has more.",
   NoProviders:
-    "No provider is connected. Start pods that do this work: a Capability with the same request and response must select them.",
+    "No provider is connected. Start pods that do this work: a Capability with the same contract must select them.",
   ApplicationNotAccepting:
     "The application in the pod that the message names takes no items. The message says why. Look at the log of that pod, and see docs/runbooks/application-not-accepting.md.",
   BelowDesired:
@@ -86,7 +86,7 @@ export const conditionReasons = {
     "Multicast is switched off in the sidecars. They learn about each other from the operator.",
   MulticastUnknown: "No sidecar has known another one for long enough to measure it.",
   RouteAlreadyScaled:
-    "Another Capability in this namespace already scales this target, or scales for the same request and response. Remove `scale` from one of them.",
+    "Another Capability in this namespace already scales this target, or scales for the same contract. Remove `scale` from one of them.",
 } as const;
 
 /** Type of a condition. */

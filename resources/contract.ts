@@ -1,5 +1,6 @@
 /** What is sent and what is wanted back: the part that Demand and Capability share. */
 import { z } from "zod";
+import { jsonNameForm } from "../runtime/pure/contract-names.ts";
 import { celRule, immutable, refusedWith } from "./rule.ts";
 import { dnsName, exampleWord, formField, type TextForm } from "./text-form.ts";
 
@@ -52,6 +53,15 @@ const configMapRef = z
       "A ConfigMap with the compiled .proto files (a descriptor set). `spillway contract FOLDER` makes it. For `spillway up` write any name and key: it reads the .proto files of the folder.",
   });
 
+/** What to add to a protobuf contract if a field is missing. */
+const examples = {
+  request: "`request: words.v1.Text`, with the full name of your message",
+  response: "`response: words.v1.Count`, with the full name of your message",
+  schema:
+    "`schema: { configMapRef: { name: words, key: words.binpb } }`; " +
+    "`spillway up` then reads the .proto files of this folder",
+};
+
 const oneSource = {
   problem: "must have either configMapRef or descriptorSet",
   remedy: "Write one of the two.",
@@ -71,9 +81,7 @@ const schemaSource = z
   )
   .meta({
     description: "Where the messages are defined. Write one of the two fields.",
-    [exampleWord]:
-      "`schema: { configMapRef: { name: words, key: words.binpb } }`; " +
-      "`spillway up` then reads the .proto files of this folder",
+    [exampleWord]: examples.schema,
     "x-kubernetes-validations": [
       celRule(
         "[has(self.configMapRef), has(self.descriptorSet)].filter(x, x).size() == 1",
@@ -82,28 +90,86 @@ const schemaSource = z
     ],
   });
 
-/** Request and response messages and where they are described. */
+/** Any JSON value, matched by a name. */
+export interface JsonContract {
+  readonly json: string;
+}
+
+/** Two protobuf messages, and where they are defined. */
+export interface ProtobufContract {
+  readonly request: string;
+  readonly response: string;
+  readonly schema: z.output<typeof schemaSource>;
+}
+
+/** A contract as it is read from a resource. */
+export type Contract = JsonContract | ProtobufContract;
+
+const protobufFields = ["request", "response", "schema"] as const;
+const hasProtobufField = protobufFields.map((field) => `has(self.${field})`).join(" || ");
+
+const oneKind = {
+  problem: "must have either json, or request, response and schema",
+  remedy: "Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+};
+
+const requiredRules = protobufFields.map((field) =>
+  celRule(
+    `has(self.json) || has(self.${field}) || !(${hasProtobufField})`,
+    { problem: "is missing", remedy: `Add ${examples[field]}.` },
+    field,
+  ),
+);
+
+/** A rule on the field itself would not run when the field is added or removed. */
+const immutableJson = {
+  ...immutable,
+  rule: "has(self.json) ? has(oldSelf.json) && self.json == oldSelf.json : !has(oldSelf.json)",
+  fieldPath: ".json",
+};
+
+/** The name of a JSON contract, or two messages and where they are defined. */
 export const contractField = z
   .strictObject({
+    // What waits and what is connected was made for these names.
+    json: formField(jsonNameForm, {
+      description:
+        "Name of a JSON contract, in place of the other fields. Requests and results are any JSON values. A Demand and a Capability match if they have the same name here. It cannot be changed later.",
+    }).optional(),
     request: formField(messageNameForm, {
-      // What waits and what is connected was made for these messages.
       description: "Full name of the request message. It cannot be changed later.",
       rules: [immutable],
-      example: "`request: words.v1.Text`, with the full name of your message",
-    }),
+      example: examples.request,
+    }).optional(),
     response: formField(messageNameForm, {
       description: "Full name of the response message. It cannot be changed later.",
       rules: [immutable],
-      example: "`response: words.v1.Count`, with the full name of your message",
-    }),
-    schema: schemaSource,
+      example: examples.response,
+    }).optional(),
+    schema: schemaSource.optional(),
+  })
+  .transform((contract, context): Contract => {
+    const { json, request, response, schema } = contract;
+    const absent = protobufFields.filter((field) => contract[field] === undefined);
+    if ((json === undefined) === (absent.length === protobufFields.length)) {
+      const { error, params } = refusedWith(oneKind);
+      context.addIssue({ code: "custom", message: error, params });
+      return z.NEVER;
+    }
+    if (json !== undefined) return { json };
+    if (request && response && schema) return { request, response, schema };
+    for (const field of absent) {
+      context.addIssue({ code: "invalid_type", expected: "nonoptional", path: [field] });
+    }
+    return z.NEVER;
   })
   .meta({
-    description: "The request and response messages.",
-    [exampleWord]:
-      "`contract: { request: words.v1.Text, response: words.v1.Count, " +
-      "schema: { configMapRef: { name: words, key: words.binpb } } }`, with your own names",
+    description:
+      "What requests and results are. Write either `json`, or `request`, `response` and `schema` for protobuf messages.",
+    [exampleWord]: "`contract: { json: welcome-mail }`, with your own name",
+    "x-kubernetes-validations": [
+      celRule(`has(self.json) != (${hasProtobufField})`, oneKind),
+      ...requiredRules,
+      immutableJson,
+    ],
   });
-
-/** A contract as it is read from a resource. */
-export type Contract = z.output<typeof contractField>;

@@ -21,7 +21,7 @@ interface KindNames {
   readonly selectableFields: readonly string[];
 }
 
-const contractFields = [".spec.contract.request", ".spec.contract.response"];
+const contractFields = [".spec.contract.json", ".spec.contract.request", ".spec.contract.response"];
 
 const kinds = {
   Demand: {

@@ -10,7 +10,7 @@ export { apiGroup, apiVersion, resourceNamePattern } from "./resource.ts";
 export { maxReplicasOfFolder } from "./apps.ts";
 export type { App, Restart } from "./apps.ts";
 export type { Capability } from "./capability.ts";
-export type { Contract } from "./contract.ts";
+export type { Contract, ProtobufContract } from "./contract.ts";
 export { maxDescriptorSetBytes } from "./contract.ts";
 export type { CapabilityStatus } from "./capability-status.ts";
 export { notCarriedOut } from "./carried-out.ts";

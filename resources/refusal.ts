@@ -3,6 +3,7 @@
  * sentences that do not depend on zod's own words.
  */
 import type { z } from "zod";
+import { jsonNameForm } from "../runtime/pure/contract-names.ts";
 import { pathForm } from "./capability.ts";
 import { base64Form, dataKeyForm, messageNameForm, objectNameForm } from "./contract.ts";
 import { durationForm } from "./duration.ts";
@@ -238,6 +239,7 @@ const forms: readonly TextForm[] = [
   durationForm,
   quantityForm,
   messageNameForm,
+  jsonNameForm,
   objectNameForm,
   dataKeyForm,
   base64Form,

@@ -6,7 +6,9 @@ import {
   ResourceSchema,
   type SharingSchema,
 } from "../proto/gen/spillway/control/v1/node_config_pb.ts";
+import { contractNames } from "../runtime/pure/contract-names.ts";
 import type { Capability } from "./capability.ts";
+import type { Contract } from "./contract.ts";
 import type { Demand } from "./demand.ts";
 import type { SessionTier } from "./session-tier.ts";
 import {
@@ -43,13 +45,14 @@ export function sidecarResource(
   { name, uid = "", generation = 0, descriptorSet = "", sharing, roster }: ResourceOrigin,
 ): Resource {
   const settings = writtenSettings(settingsOf[kind], spec);
-  const contract =
-    "contract" in spec
-      ? { contract: { request: spec.contract.request, response: spec.contract.response } }
-      : {};
+  const contract = "contract" in spec ? { contract: withoutSchema(spec.contract) } : {};
   return create(ResourceSchema, {
     ...{ uid, kind, name, descriptorSet, sharing, roster },
     generation: BigInt(generation),
     spec: JSON.stringify({ ...contract, ...settings }),
   });
+}
+
+function withoutSchema(contract: Contract): object {
+  return "json" in contract ? contract : contractNames(contract);
 }

@@ -28,6 +28,7 @@ import {
   type StoredDemand,
   type StoredSessionTier,
 } from "../../resources/index.ts";
+import { contractNames } from "../../runtime/pure/contract-names.ts";
 import type { ClusterError } from "./cluster-error.ts";
 import { hasFinished, isOnLostNode, isRunning, type Pod } from "./resources.ts";
 
@@ -153,7 +154,7 @@ function withoutIdleWorkers(
   if (!report.ok || finished.size === 0) return report;
   const capabilities = report.capabilities.map((capability) => {
     const served = demands.filter((read) => {
-      const { request, response } = read.ok ? read.resource.spec.contract : {};
+      const { request, response } = read.ok ? contractNames(read.resource.spec.contract) : {};
       return request === capability.request && response === capability.response;
     });
     const isIdle =

@@ -8,7 +8,7 @@ import { errorText } from "../../runtime/error-text.ts";
 /** What is sent. */
 export interface SendRequest {
   readonly demand: string;
-  /** The request message by the protobuf JSON mapping. */
+  /** The request: a message by the protobuf JSON mapping, or any value of a JSON contract. */
   readonly json: string;
   /** Wait for the outcome this long; undefined: only for the ticket. */
   readonly waitSeconds: number | undefined;

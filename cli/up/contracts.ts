@@ -10,6 +10,7 @@ import {
   type FieldPath,
   maxDescriptorSetBytes,
   nearestName,
+  type ProtobufContract,
 } from "../../resources/index.ts";
 import { typesForAny } from "./any-types.ts";
 import type { Problem } from "./local-error.ts";
@@ -24,8 +25,8 @@ export interface DescriptorSetBytes {
   readonly content: Uint8Array;
 }
 
-/** A resource whose messages are found. */
-export type Resolved<T> = Located<T> & { readonly descriptorSet: DescriptorSetBytes };
+/** A resource whose messages are found. A JSON contract has no descriptor set. */
+export type Resolved<T> = Located<T> & { readonly descriptorSet: DescriptorSetBytes | undefined };
 
 /** A ConfigMap that the folder's protos stand for. */
 export interface DescriptorConfigMap {
@@ -43,7 +44,8 @@ export interface ResolvedContracts {
   readonly problems: readonly Problem[];
 }
 
-type Resource = Located<Demand | Capability>;
+/** A resource with a protobuf contract. */
+type Resource = Located<Demand | Capability> & { readonly contract: ProtobufContract };
 type Prune = (descriptorSet: Uint8Array, messages: readonly string[]) => Promise<Uint8Array>;
 
 /**
@@ -59,15 +61,17 @@ export async function resolveContracts(
   protos: CompiledProtos | undefined,
   prune: Prune,
 ): Promise<ResolvedContracts> {
-  const all: readonly Resource[] = [...resources.demands, ...resources.capabilities];
+  const all = [...resources.demands, ...resources.capabilities].flatMap(
+    (it) => withProtobuf(it) ?? [],
+  );
   const problems = all.flatMap((it) => messageProblems(it, protos));
   if (problems.length > 0) return { demands: [], capabilities: [], configMaps: [], problems };
   const sets = await pruneByReference(all, protos, prune);
   problems.push(...all.flatMap((it) => sizeProblems(it, sets)));
-  const resolve = <T extends Demand | Capability>(it: Located<T>): Resolved<T> => ({
-    ...it,
-    descriptorSet: setOf(it, sets),
-  });
+  const resolve = <T extends Demand | Capability>(it: Located<T>): Resolved<T> => {
+    const resource = withProtobuf(it);
+    return { ...it, descriptorSet: resource && setOf(resource, sets) };
+  };
   return {
     demands: resources.demands.map(resolve),
     capabilities: resources.capabilities.map(resolve),
@@ -76,10 +80,15 @@ export async function resolveContracts(
   };
 }
 
+function withProtobuf(it: Located<Demand | Capability>): Resource | undefined {
+  const { contract } = it.resource.spec;
+  return "json" in contract ? undefined : { ...it, contract };
+}
+
 const schemaPath: FieldPath = ["spec", "contract", "schema"];
 
 function messageProblems(it: Resource, protos: CompiledProtos | undefined): Problem[] {
-  const { contract } = it.resource.spec;
+  const { contract } = it;
   const inline = contract.schema.descriptorSet;
   let messages: readonly string[];
   if (inline === undefined) {
@@ -119,8 +128,8 @@ function nearestMessage(name: string, messages: readonly string[]): string | und
 }
 
 /** The key of a set: `configMap/key`, or the text itself where it stands in the manifest. */
-function referenceOf({ resource }: Resource): string {
-  const { configMapRef, descriptorSet } = resource.spec.contract.schema;
+function referenceOf({ contract }: Resource): string {
+  const { configMapRef, descriptorSet } = contract.schema;
   return configMapRef === undefined
     ? `inline:${descriptorSet ?? ""}`
     : `${configMapRef.name}/${configMapRef.key}`;
@@ -134,7 +143,7 @@ async function pruneByReference(
 ): Promise<Map<string, DescriptorSetBytes>> {
   const wanted = new Map<string, { from: Uint8Array; messages: string[] }>();
   for (const it of all) {
-    const { request, response, schema } = it.resource.spec.contract;
+    const { request, response, schema } = it.contract;
     const reference = referenceOf(it);
     const inline = schema.descriptorSet;
     const from = inline === undefined ? protos?.descriptorSet : Buffer.from(inline, "base64");
@@ -187,7 +196,7 @@ function configMapsOf(
 ): DescriptorConfigMap[] {
   const maps = new Map<string, Map<string, DescriptorSetBytes>>();
   for (const it of all) {
-    const reference = it.resource.spec.contract.schema.configMapRef;
+    const reference = it.contract.schema.configMapRef;
     if (reference === undefined) continue;
     const keys = maps.get(reference.name) ?? new Map<string, DescriptorSetBytes>();
     keys.set(reference.key, setOf(it, sets));

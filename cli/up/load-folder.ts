@@ -48,6 +48,7 @@ export async function loadManifests(
   const manifests = readManifests(read.flatMap(({ documents }) => documents));
   refuse([...read.flatMap(({ problems }) => problems), ...manifests.problems]);
   const messages = [...manifests.demands, ...manifests.capabilities].flatMap(({ resource }) => {
+    if ("json" in resource.spec.contract) return [];
     const { request, response, schema } = resource.spec.contract;
     return schema.descriptorSet === undefined ? [request, response] : [];
   });

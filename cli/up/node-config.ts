@@ -163,7 +163,8 @@ export function nodeConfigYaml(config: NodeConfig): string {
 }
 
 function descriptorSets(list: readonly Resolved<Demand | Capability>[]) {
-  const byHash = new Map(list.map(({ descriptorSet }) => [descriptorSet.hash, descriptorSet]));
+  const sets = list.flatMap(({ descriptorSet }) => descriptorSet ?? []);
+  const byHash = new Map(sets.map((set) => [set.hash, set]));
   return [...byHash.values()];
 }
 
@@ -174,7 +175,7 @@ function workResource(
 ): Resource {
   return sidecarResource(resource, {
     name: resource.metadata.name,
-    descriptorSet: descriptorSet.hash,
+    descriptorSet: descriptorSet?.hash,
     roster,
   });
 }

@@ -10,6 +10,7 @@ const rulesOptionNumber = 1_159;
 /** One sentence for each resource whose request or response has rules, at any depth. */
 export function uncheckedRuleWarnings(all: readonly Resolved<Demand | Capability>[]): string[] {
   return all.flatMap(({ resource, document, descriptorSet }) => {
+    if ("json" in resource.spec.contract || descriptorSet === undefined) return [];
     const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, descriptorSet.content));
     const { request, response } = resource.spec.contract;
     const roots = [request, response].flatMap((name) => registry.getMessage(name) ?? []);

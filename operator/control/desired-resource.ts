@@ -14,6 +14,7 @@ import {
   type SessionTier,
   sidecarResource,
 } from "../../resources/index.ts";
+import { contractNames } from "../../runtime/pure/contract-names.ts";
 import { type ConfigPart, keptPart, resourcePart } from "./config-part.ts";
 import type { Part } from "./snapshot.ts";
 
@@ -25,7 +26,7 @@ export interface DescriptorSetBytes {
   readonly content: Uint8Array;
 }
 
-/** What a resource without a contract is told with. */
+/** What a resource without a protobuf contract is sent with. */
 export const noDescriptors: DescriptorSetBytes = { hash: "", content: new Uint8Array() };
 
 /** A resource that can be told: its contract, if it has one, is resolved. */
@@ -37,7 +38,7 @@ export interface ResolvedResource<T extends Demand | Capability | SessionTier> {
   readonly namespace: string;
   readonly name: string;
   readonly spec: T["spec"];
-  /** Without a contract `noDescriptors`. */
+  /** Without a protobuf contract `noDescriptors`. */
   readonly descriptorSet: DescriptorSetBytes;
 }
 
@@ -175,6 +176,6 @@ function partOf(
 
 function shared(resource: UnresolvedResource<Demand | Capability>) {
   const { uid, namespace, name } = resource;
-  const { request, response } = resource.spec.contract;
+  const { request, response } = contractNames(resource.spec.contract);
   return { uid, namespace, name, route: routeHash(namespace, request, response) };
 }

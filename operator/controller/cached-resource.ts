@@ -246,6 +246,7 @@ export const keepTier = keeper(
 );
 
 function slimContract(contract: Contract): Contract {
+  if ("json" in contract) return contract;
   const { descriptorSet } = contract.schema;
   if (descriptorSet === undefined) return contract;
   const hash = createHash("sha256").update(Buffer.from(descriptorSet, "base64")).digest("hex");
@@ -295,7 +296,7 @@ function contractFacts(
   resource: Pick<StoredDemand | StoredCapability, "metadata" | "spec">,
 ): SpecFacts {
   const { metadata, spec } = resource;
-  const { configMapRef } = spec.contract.schema;
+  const configMapRef = "json" in spec.contract ? undefined : spec.contract.schema.configMapRef;
   return {
     selector: spec.selector,
     route: texts.of(routeOf(resource)),

@@ -8,7 +8,11 @@ import { createHash } from "node:crypto";
 import type { DescriptorSetBytes } from "../control/index.ts";
 import { labels } from "../manifests/index.ts";
 import { ApiError } from "../kubernetes/index.ts";
-import { type Contract, maxDescriptorSetBytes, nearestName } from "../../resources/index.ts";
+import {
+  maxDescriptorSetBytes,
+  nearestName,
+  type ProtobufContract,
+} from "../../resources/index.ts";
 import { RecentMap } from "../../runtime/pure/recent-map.ts";
 import { readDescriptorSet } from "../../sidecar/contract/contract-descriptors.ts";
 import { ByteBoundedMap } from "./byte-bounded-map.ts";
@@ -158,7 +162,7 @@ export class ContractResolver {
    */
   async resolve(
     owner: ContractOwner,
-    contract: Contract,
+    contract: ProtobufContract,
     { served, signal }: { readonly served: ServedContracts; readonly signal: AbortSignal },
   ): Promise<ResolvedContract> {
     const { configMapRef, descriptorSet: hash = "" } = contract.schema;
@@ -216,7 +220,7 @@ export class ContractResolver {
 
   /** @param read gives the set, or why there is none. */
   async #verdictOn(
-    contract: Contract,
+    contract: ProtobufContract,
     { hash, where }: Hashed,
     read: () => Promise<KnownSet | string>,
   ): Promise<Verdict> {
@@ -343,7 +347,7 @@ function messagesOf(content: Uint8Array): Omit<KnownSet, "descriptorSet"> {
 }
 
 function verdictOn(
-  { request, response }: Contract,
+  { request, response }: ProtobufContract,
   { descriptorSet, messages, problem }: KnownSet,
   where: string,
 ): Verdict {

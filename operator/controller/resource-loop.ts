@@ -81,7 +81,7 @@ export async function contractOf<Resource extends Specified>(
   object: Told<Resource>,
   { contract, signal }: { readonly contract: Contract | undefined; readonly signal: AbortSignal },
 ): Promise<ResolvedContract> {
-  if (contract === undefined) {
+  if (contract === undefined || "json" in contract) {
     return { ok: true, descriptorSet: noDescriptors, againAfterMs: Number.POSITIVE_INFINITY };
   }
   const { kind, metadata } = object;

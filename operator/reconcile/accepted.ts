@@ -44,10 +44,11 @@ export function acceptance(
     );
   }
   if (contract?.ok === false) return refused("ContractUnresolved", contract.problem);
+  const { spec } = read.resource;
   const message =
-    contract === undefined
-      ? "The spec is valid."
-      : "The spec is valid, and the messages of its contract were found.";
+    "contract" in spec && "schema" in spec.contract
+      ? "The spec is valid, and the messages of its contract were found."
+      : "The spec is valid.";
   return { judgement: { status: "True", reason: "Valid", message }, actions: [{ type: "serve" }] };
 }
 

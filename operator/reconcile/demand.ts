@@ -168,7 +168,7 @@ const noProviders: Judgement = {
   status: "False",
   reason: "NoProviders",
   message:
-    "No provider is connected. Start pods that do this work: a Capability with the same request and response must select them.",
+    "No provider is connected. Start pods that do this work: a Capability with the same contract must select them.",
 };
 
 const serving: Judgement = {

@@ -5,6 +5,7 @@ import {
   type StoredCapability,
   type StoredDemand,
 } from "../../resources/index.ts";
+import { contractNames } from "../../runtime/pure/contract-names.ts";
 import type { ObservedPod, QueueReport, SelectedPod } from "./observed.ts";
 
 /** Requests and responses of one namespace that meet. */
@@ -12,7 +13,8 @@ export function routeOf({
   metadata: { namespace },
   spec: { contract },
 }: Pick<StoredDemand | StoredCapability, "metadata" | "spec">): string {
-  return `${namespace}/${contract.request}/${contract.response}`;
+  const { request, response } = contractNames(contract);
+  return `${namespace}/${request}/${response}`;
 }
 
 /** The pods of a namespace that a selector matches, whatever their state. */

@@ -83,7 +83,7 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
   const { observed, memory, previous, nowMs, scale } = input;
   const { target, scaledAlreadyBy } = observed;
   if (scaledAlreadyBy !== undefined) {
-    const message = `Capability ${scaledAlreadyBy} already scales this target, or scales for the same request and response. Remove scale from one of them.`;
+    const message = `Capability ${scaledAlreadyBy} already scales this target, or scales for the same contract. Remove scale from one of them.`;
     return standStill(input, { reason: "RouteAlreadyScaled", message });
   }
   if (target === undefined) {

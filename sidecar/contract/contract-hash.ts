@@ -48,6 +48,15 @@ export function contractHash(request: DescMessage, response: DescMessage): Uint8
     sortedByName(messages).map((message) => [message.typeName, fieldsOf(message)]),
     sortedByName(enums).map((each) => [each.typeName, each.open, valuesOf(each)]),
   ];
+  return hashOf(canonical);
+}
+
+/** The hash of a JSON contract, which has nothing but its type name. */
+export function jsonContractHash(typeName: string): Uint8Array {
+  return hashOf([layout, typeName]);
+}
+
+function hashOf(canonical: unknown): Uint8Array {
   return new Uint8Array(createHash("sha256").update(JSON.stringify(canonical)).digest());
 }
 

@@ -43,9 +43,12 @@ export type PayloadResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly failure: PayloadFailure };
 
-/** Converts and checks the payloads of one message type. */
+/** Converts and checks the payloads of one type. "Binary" is the form in which they travel. */
 export interface PayloadCodec {
+  /** Full name of the message, or `json:NAME`. */
   readonly typeName: string;
+  /** What a binary payload is: an encoded message, or JSON text in UTF-8. */
+  readonly encoding: "protobuf" | "json";
   /** @param json UTF-8. @returns a checked binary payload. */
   encodeJsonText(json: Uint8Array): PayloadResult<Uint8Array>;
   /** @returns the JSON of a binary payload, as UTF-8. */
@@ -66,6 +69,7 @@ export function createPayloadCodec(schema: DescMessage, registry: Registry): Pay
 
 class SchemaCodec implements PayloadCodec {
   readonly typeName: string;
+  readonly encoding = "protobuf";
   readonly #types: WireLayouts;
   readonly #layout: WireLayout;
   readonly #hasRequired: boolean;

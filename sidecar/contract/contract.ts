@@ -1,18 +1,13 @@
 /**
- * A contract: what is sent and what is wanted back, resolved from a descriptor set. The node checks
- * payloads with it, the HTTP edge converts them, links compare its hash.
+ * A contract: what is sent and what is wanted back, resolved from a descriptor set or from the name
+ * of a JSON contract. The node checks payloads with it, the HTTP edge converts them, links compare
+ * its hash.
  */
-import { contractHash } from "./contract-hash.ts";
+import { type ContractNames, jsonNameOf } from "../../runtime/pure/contract-names.ts";
+import { contractHash, jsonContractHash } from "./contract-hash.ts";
 import { type ContractFailure, readDescriptorSet } from "./contract-descriptors.ts";
 import { createPayloadCodec, type PayloadCodec } from "./contract-payload.ts";
-
-/** What names a contract; protobuf's `Contract` fits. */
-export interface ContractNames {
-  /** Full name of the request message. */
-  readonly request: string;
-  /** Full name of the response message. */
-  readonly response: string;
-}
+import { createJsonCodec } from "./json-payload.ts";
 
 /** A usable contract. */
 export interface ResolvedContract {
@@ -20,7 +15,7 @@ export interface ResolvedContract {
   readonly response: PayloadCodec;
   /** Canonical hash, 32 bytes; equal on both sides of a link. */
   readonly hash: Uint8Array;
-  /** What it was resolved from. */
+  /** What it was resolved from. Empty for a JSON contract. */
   readonly descriptorSet: Uint8Array;
 }
 
@@ -31,10 +26,17 @@ export type ContractResult =
 
 /**
  * Finds both messages in an encoded FileDescriptorSet (at most 256 KiB, imports included).
+ * A JSON contract needs none.
  * Failures: the codes of `ContractFailureCode`, each with a sentence.
  * Cost: about 1 ms per 10 KiB of descriptors; resolve once and keep.
  */
 export function resolveContract(names: ContractNames, descriptorSet: Uint8Array): ContractResult {
+  if (jsonNameOf(names) !== undefined) {
+    const codec = createJsonCodec(names.request);
+    const hash = jsonContractHash(names.request);
+    const contract = { request: codec, response: codec, hash, descriptorSet: new Uint8Array() };
+    return { ok: true, contract };
+  }
   const read = readDescriptorSet(descriptorSet);
   if (!read.ok) return read;
   const request = read.registry.getMessage(names.request);

@@ -7,6 +7,14 @@ export type JsonKind = "object" | "array" | "string" | "number" | "boolean" | "n
 const literal = /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)$/;
 const [quote, comma, colon, backslash] = [0x22, 0x2c, 0x3a, 0x5c];
 
+const escapedCharacters = new Set(Buffer.from('"\\/bfnrt'));
+const unicodeEscape = /^u[0-9a-fA-F]{4}$/;
+
+/** The length of the byte order mark at the beginning of a text: 3 or 0. */
+export function byteOrderMarkBytes(bytes: Uint8Array): number {
+  return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 3 : 0;
+}
+
 /** Its methods throw a `PayloadError` at what is no JSON. Check the depth first. */
 export class JsonReader {
   /** Offset of the next byte. */
@@ -15,8 +23,7 @@ export class JsonReader {
 
   constructor(bytes: Uint8Array) {
     this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-    const hasByteOrderMark = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
-    if (hasByteOrderMark) this.at = 3;
+    this.at = byteOrderMarkBytes(bytes);
   }
 
   /** Steps to the beginning of the next value. */
@@ -71,11 +78,16 @@ export class JsonReader {
     return source;
   }
 
-  /** Steps over a value. @param onMember is called in front of the value of each member in it. */
+  /**
+   * Validates a value and steps over it.
+   * @param onMember is called in front of the value of each member in it.
+   */
   skip(onMember?: (name: string, objectAt: number) => void): void {
     const kind = this.kind();
     const { at } = this;
-    if (kind === "object") {
+    if (kind === "object" && onMember === undefined) {
+      this.#skipObject();
+    } else if (kind === "object") {
       this.object((name) => {
         onMember?.(name, at);
         this.skip(onMember);
@@ -94,19 +106,42 @@ export class JsonReader {
     if (this.#peek() !== undefined) throw this.#unexpected();
   }
 
+  /** Unlike `object`, it decodes no names. */
+  #skipObject(): void {
+    this.#expect(0x7b);
+    if (this.#take(0x7d)) return;
+    do {
+      this.#expect(quote);
+      this.#stepOverString();
+      this.#expect(colon);
+      this.skip();
+    } while (this.#take(comma));
+    this.#expect(0x7d);
+  }
+
   /** @returns whether it has escapes. */
   #stepOverString(): boolean {
     const bytes = this.#bytes;
     let hasEscapes = false;
     let { at } = this;
     for (let byte = bytes[at] ?? 0; byte !== quote && byte >= 0x20; byte = bytes[at] ?? 0) {
-      hasEscapes ||= byte === backslash;
-      at += byte === backslash ? 2 : 1;
+      if (byte === backslash) {
+        hasEscapes = true;
+        this.#checkEscape(++at);
+      }
+      at += 1;
     }
     this.at = at;
     if (bytes[at] !== quote) throw this.#unexpected();
     this.at += 1;
     return hasEscapes;
+  }
+
+  /** @param at the byte behind a backslash. */
+  #checkEscape(at: number): void {
+    if (escapedCharacters.has(this.#bytes[at] ?? 0)) return;
+    if (unicodeEscape.test(this.#decoded(at, at + 5))) return;
+    throw new PayloadError(`is not valid JSON: the string at byte ${this.at} has a wrong escape`);
   }
 
   #decoded(start: number, end: number): string {
@@ -120,12 +155,7 @@ export class JsonReader {
   }
 
   #unescaped(start: number): string {
-    let value: string;
-    try {
-      value = String(JSON.parse(this.#bytes.toString("utf8", start - 1, this.at)));
-    } catch {
-      throw new PayloadError(`is not valid JSON: the string at byte ${start} has a wrong escape`);
-    }
+    const value = String(JSON.parse(this.#bytes.toString("utf8", start - 1, this.at)));
     if (value.isWellFormed()) return value;
     throw new PayloadError("has half of a surrogate pair, which UTF-8 cannot encode");
   }

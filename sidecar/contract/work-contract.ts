@@ -1,8 +1,8 @@
 /** What is sent and wanted. */
 export interface WorkContract {
-  /** Full name of the request message. */
+  /** Full name of the request message, or `json:NAME`. */
   readonly request: string;
-  /** Full name of the response message. */
+  /** Full name of the response message, or `json:NAME`. */
   readonly response: string;
   /** Canonical hash of both, SHA-256, 32 bytes. Sides with the same one understand each other. */
   readonly contractHash: Uint8Array;

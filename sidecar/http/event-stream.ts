@@ -21,7 +21,7 @@ import type { ApiMetrics } from "./metrics.ts";
 export interface ServerEvent {
   readonly event: string;
   readonly id?: string;
-  /** Sent as JSON, in one line. A Buffer is that line already. */
+  /** Sent as JSON, in one line. A Buffer is JSON already. */
   readonly data: unknown;
 }
 
@@ -206,7 +206,7 @@ export class EventStream {
     if (!Buffer.isBuffer(data)) return this.#raw.write(`${head}${JSON.stringify(data)}\n\n`);
     // As it is: many streams may send the same.
     this.#raw.write(head);
-    this.#raw.write(data);
+    this.#raw.write(inOneLine(data));
     return this.#raw.write("\n\n");
   }
 
@@ -274,4 +274,10 @@ export class StreamBook {
   #count(): void {
     this.#components.metrics.streams.set({}, this.#open.size);
   }
+}
+
+/** A line break would end the event. In JSON it can only be white space between two tokens. */
+function inOneLine(json: Buffer): Uint8Array {
+  if (!json.includes(0x0a) && !json.includes(0x0d)) return json;
+  return json.map((byte) => (byte === 0x0a || byte === 0x0d ? 0x20 : byte));
 }

@@ -71,6 +71,7 @@ export function payloadOfBytes(
   switch (mediaTypeOf(contentType)) {
     case registeredProtobufMediaType:
     case protobufMediaType: {
+      if (codec.encoding === "json") return { ok: false, refusal: notProtobuf(codec) };
       const bounded = withinBound(bytes, "");
       if (!bounded.ok) return bounded;
       const failure = codec.check(bytes);
@@ -101,6 +102,12 @@ const shortBytes = 4_096;
  */
 export async function turnAfter(payload: Uint8Array): Promise<void> {
   if (payload.length > shortBytes) await turnOver();
+}
+
+/** The refusal of a client that sends or asks for protobuf where the contract is a JSON one. */
+export function notProtobuf({ typeName }: PayloadCodec): Refusal {
+  const detail = `The contract ${typeName} has no protobuf form. Use ${jsonMediaType}.`;
+  return { code: "UNSUPPORTED_MEDIA_TYPE", detail };
 }
 
 /** The refusal of a body that is neither JSON nor protobuf. */

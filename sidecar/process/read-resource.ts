@@ -15,6 +15,11 @@ import {
 } from "../../resources/settings/index.ts";
 import type { Sharing, TierResource } from "../sessions/tier-state.ts";
 import type { WorkResource } from "../work/work-resource.ts";
+import {
+  type ContractNames,
+  contractNames,
+  isJsonName,
+} from "../../runtime/pure/contract-names.ts";
 
 /** A resource that says nothing wrong. */
 export type ReadResource = {
@@ -104,14 +109,22 @@ function work<T>(
   settings: Settings<T>,
   made: (resource: WorkResource<T>) => Without<ReadResource, "ignored">,
 ): ReadResource | Refused {
-  const messages: Readonly<Record<string, unknown>> = recordOf(contract) ?? {};
-  const { request, response } = messages;
-  if (!isMessageName(request)) return { refused: "contract.request is not a message's name" };
-  if (!isMessageName(response)) return { refused: "contract.response is not a message's name" };
+  const names = namesOf(recordOf(contract) ?? {});
+  if ("refused" in names) return names;
   const read = readSettings(settings, written, "manifest");
   if (!read.ok) return { refused: read.problem };
-  const resource = { name, contract: { request, response, descriptorSet }, settings: read.value };
+  const resource = { name, contract: { ...names, descriptorSet }, settings: read.value };
   return { ...made({ ...resource, ...(roster && { roster }) }), ignored: read.ignored };
+}
+
+function namesOf(contract: Readonly<Record<string, unknown>>): ContractNames | Refused {
+  const { json, request, response } = contract;
+  if (json !== undefined) {
+    return isJsonName(json) ? contractNames({ json }) : { refused: "contract.json is not a name" };
+  }
+  if (!isMessageName(request)) return { refused: "contract.request is not a message's name" };
+  if (!isMessageName(response)) return { refused: "contract.response is not a message's name" };
+  return { request, response };
 }
 
 function isMessageName(value: unknown): value is string {

@@ -27,7 +27,7 @@ interface Attempt {
 /** Says that the function has ended on an item whose lease had ended before. */
 const endedRelease: LeaseVerb = { verb: "release", reason: "The work on the item was stopped." };
 
-/** Does work for every Demand with the same request and response. It starts at once. */
+/** Does work for every Demand with the same contract. It starts at once. */
 export class Capability<Req extends Message, Res extends Message> {
   /** The name, as in manifests and in `spillway status`. */
   readonly name: string;

@@ -1,10 +1,9 @@
 import type { CapabilitySettings, DemandSettings } from "../../resources/settings/index.ts";
+import type { ContractNames } from "../../runtime/pure/contract-names.ts";
 
 /** A contract, by the names of its messages and the descriptors that define them. */
-export interface ContractSource {
-  readonly request: string;
-  readonly response: string;
-  /** Hash of the descriptor set: SHA-256, hex. */
+export interface ContractSource extends ContractNames {
+  /** Hash of the descriptor set: SHA-256, hex. Empty for a JSON contract. */
   readonly descriptorSet: string;
 }
 

@@ -140,6 +140,24 @@ describe("manifests", () => {
     await cluster.admin.api.merge(`${demandsPath}/${name}`, source);
   });
 
+  test("keep the kind of their contract, and the name of a JSON contract", async () => {
+    const { api } = cluster.admin;
+    const typed = demand("stays-typed");
+    const untyped = demand("stays-json");
+    untyped.spec.contract = { json: "mail" };
+    for (const manifest of [typed, untyped]) await api.create(demandsPath, manifest);
+    for (const [name, contract] of [
+      ["stays-json", { json: "other" }],
+      ["stays-json", { json: null, ...typed.spec.contract }],
+      ["stays-typed", { json: "mail", request: null, response: null, schema: null }],
+    ]) {
+      const changing = api.merge(`${demandsPath}/${name}`, { spec: { contract } });
+      await expect(changing).rejects.toThrow(/spec\.contract\.json: .*cannot be changed/);
+    }
+    const found = ["get", "dmd", "-o", "wide", "--field-selector", "spec.contract.json=mail"];
+    expect(await cluster.admin.kubectl(found)).toMatch(/JSON.*\nstays-json .* mail /);
+  });
+
   test.each([
     ["get", {}, { relief: {} }],
     ["lose", { relief: {} }, { relief: null }],

@@ -214,6 +214,34 @@ const demands: readonly BadManifest[] = [
     server: "spec.selector.matchLabels: Too many: 17: must have at most 16 items",
   },
   {
+    name: "an empty contract",
+    change: (it) => (it.spec.contract = {}),
+    up: "spec.contract must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+    server:
+      "spec.contract: Invalid value: must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+  },
+  {
+    name: "a contract with json and messages",
+    change: (it) => (it.spec.contract.json = "thumbnail"),
+    up: "spec.contract must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+    server:
+      "spec.contract: Invalid value: must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+  },
+  {
+    name: "an invalid name of a JSON contract",
+    change: (it) => (it.spec.contract = { json: "welcome mail" }),
+    up: 'spec.contract.json is malformed (it is "welcome mail"). Write a name of letters, digits, dots, hyphens and underscores, such as welcome-mail.',
+    server:
+      'spec.contract.json: Invalid value: "welcome mail": is malformed. Write a name of letters, digits, dots, hyphens and underscores, such as welcome-mail.',
+  },
+  {
+    name: "a protobuf contract without its response",
+    change: (it) => delete it.spec.contract.response,
+    up: "spec.contract.response is missing. Add `response: words.v1.Count`, with the full name of your message.",
+    server:
+      "spec.contract.response: Invalid value: is missing. Add `response: words.v1.Count`, with the full name of your message.",
+  },
+  {
     name: "a contract with an empty schema",
     change: (it) => (it.spec.contract.schema = {}),
     up: "spec.contract.schema must have either configMapRef or descriptorSet. Write one of the two.",
@@ -251,7 +279,7 @@ const demands: readonly BadManifest[] = [
   {
     name: "a missing contract",
     change: (it) => delete it.spec.contract,
-    up: "spec.contract is missing. Add `contract: { request: words.v1.Text, response: words.v1.Count, schema: { configMapRef: { name: words, key: words.binpb } } }`, with your own names.",
+    up: "spec.contract is missing. Add `contract: { json: welcome-mail }`, with your own name.",
     server: "spec.contract: Required value",
   },
   {

@@ -245,7 +245,7 @@ export async function httpApiPage(made: string): Promise<string> {
 Programs in any language can use this API. It is HTTP/1.1 on the unix socket whose path is in \`SPILLWAY_SOCKET\`.
 [workers.md](workers.md) has complete examples. \`GET /v1/openapi.json\` has the same as this page, as OpenAPI 3.1.
 
-- Requests and responses of your contract are JSON, or binary protobuf. Numbers with 64 bits are strings in answers. You may send them
+- Requests and responses of a protobuf contract are JSON, or binary protobuf. Numbers with 64 bits are strings in answers. You may send them
   as numbers or strings.
 - Binary protobuf is \`application/protobuf\` or \`application/x-protobuf\`. Any request body may have \`Content-Encoding: gzip\`.
   [Limits](limits.md#http) apply to its inflated size.
@@ -259,6 +259,20 @@ Programs in any language can use this API. It is HTTP/1.1 on the unix socket who
 - Keys may have letters of any script. In a header, send them as UTF-8 or Latin-1. HTTP drops spaces at both ends of a header.
 - Errors are JSON too. [errors.md](errors.md) lists the codes.
 - Durations look like \`250ms\`, \`5s\` or \`1h30m\`. Times in answers look like \`2026-01-31T12:00:00Z\`.
+
+## JSON contracts
+
+With \`contract: { json: NAME }\` a request or result is any JSON value, also a string, a number or \`null\`.
+
+- A sidecar checks only that it is valid JSON in UTF-8, within the [limits](limits.md#contracts-and-configuration). Your programs must
+  check its fields.
+- The text arrives as it was sent, with all digits of its numbers and the order of its keys. Only a byte order mark is removed, and
+  in an event stream line breaks become spaces.
+- There is no protobuf form. A body or a pull in protobuf gets \`UNSUPPORTED_MEDIA_TYPE\`. Items are JSON, whatever \`Accept\` says.
+- An empty response to a pushed item is the result \`null\`.
+- A retry with an idempotency key must be an equal value. White space, the order of keys, escapes and the spelling of a number
+  (\`1.0\` or \`1\`) do not matter. Requests above 1 MiB must be the same text.
+- Where a response names the types of a contract, \`request\` and \`response\` are both \`json:NAME\`.
 
 ${[...sections, pushSection(), opsSection()].join("\n")}`;
 }

@@ -84,7 +84,7 @@ function reasonNotDelivering(
   if (state.draining) return "draining";
   if (state.quiesced) return "it is about to be removed, so it takes no new items";
   if (state.obstacle !== undefined) return state.obstacle.detail;
-  if (demands.length === 0) return "no Demand with the same request and response is known";
+  if (demands.length === 0) return "no Demand with the same contract is known";
   if (!demands.some((demand) => demand.state === "joined")) {
     const reason = demands.find((demand) => demand.reason !== undefined)?.reason;
     return `it is not connected to any Demand${reason === undefined ? "" : `: ${reason}`}`;

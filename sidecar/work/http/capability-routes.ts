@@ -11,7 +11,7 @@ import { jsonBytes } from "../../http/json-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { pageOf, type PageQuery } from "../../http/page.ts";
 import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
-import { invalidPayload, turnAfter, withoutQuotation } from "../../http/payload.ts";
+import { invalidPayload, notProtobuf, turnAfter, withoutQuotation } from "../../http/payload.ts";
 import type { PulledItem } from "../work-service.ts";
 import type { PresenceBook } from "./presence-book.ts";
 import { type RenderBody, sendWithinBudget } from "../../http/program-budget.ts";
@@ -188,7 +188,11 @@ function pullRoute(app: FastifyInstance, context: WorkContext, presences: Presen
       const wait = waitOf(request.body.wait, "wait");
       if (!wait.ok) return sendProblem(reply, wait.refusal);
       const { max = 1 } = request.body;
-      if (max > 1 && preferredProtobufType(request) !== undefined) {
+      const wantsProtobuf = preferredProtobufType(request) !== undefined;
+      if (wantsProtobuf && contract.value.request.encoding === "json") {
+        return sendProblem(reply, notProtobuf(contract.value.request));
+      }
+      if (max > 1 && wantsProtobuf) {
         const detail =
           "A pull with `Accept: application/x-protobuf` takes one item only. Set `max` to 1.";
         return sendProblem(reply, { code: "INVALID_ARGUMENT", detail, fieldPath: "max", bound: 1 });

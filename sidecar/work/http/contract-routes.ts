@@ -9,12 +9,13 @@ import { closedObject, nameSchema } from "../../http/schemas.ts";
 const text = { type: "string" } as const;
 
 const contractSchema = answerObject({
-  request: text,
-  response: text,
+  request: { ...text, description: "Full name of the request message, or `json:NAME`." },
+  response: { ...text, description: "Full name of the response message, or `json:NAME`." },
   version: { ...text, description: "Changes when the messages change." },
   descriptorSet: {
     ...text,
-    description: "The compiled .proto files (a FileDescriptorSet) in base64.",
+    description:
+      "The compiled .proto files (a FileDescriptorSet) in base64. Empty for a JSON contract.",
   },
 });
 

@@ -48,7 +48,10 @@ function sendItem(
   item: ItemView,
 ): Promise<FastifyReply> {
   const protobufType = preferredProtobufType(request);
-  if (item.outcome?.kind === "result" && protobufType !== undefined) {
+  const wantsBytes =
+    protobufType !== undefined &&
+    context.node.work.contractOf("demand", item.demand)?.response.encoding !== "json";
+  if (item.outcome?.kind === "result" && wantsBytes) {
     const { result } = item.outcome;
     void reply.headers({ "spillway-ticket": item.ticket, "spillway-state": item.state });
     return sendWithinBudget(reply.type(protobufType), context, result.length, () => result);

@@ -15,7 +15,7 @@ import type { PayloadCodec } from "../../contract/contract.ts";
 import type { ApiMetrics } from "../../http/metrics.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { jsonMediaType } from "../../http/media-type.ts";
+import { jsonMediaType, protobufMediaType } from "../../http/media-type.ts";
 import { invalidPayload, turnAfter, withoutQuotation } from "../../http/payload.ts";
 import type { ApplicationObstacle, LeaseVerb, PulledItem } from "../work-service.ts";
 import { exchange, type PushAnswer, type PushMemory, type PushRequest } from "./push-exchange.ts";
@@ -328,7 +328,7 @@ export class PushDelivery {
       const { code } = refusal;
       return { verb: "reject", error: { code, message, retryable: false, details: "" } };
     }
-    const answering = this.#post(item, body.value, use);
+    const answering = this.#post(item, body.value, response, use);
     return this.#judge(item.ticket, answering, response);
   }
 
@@ -367,13 +367,19 @@ export class PushDelivery {
     this.#setObstacle(undefined);
   }
 
-  #post(item: PulledItem, body: Buffer, use: ExchangeUse): Promise<PushAnswer> {
+  #post(
+    item: PulledItem,
+    body: Buffer,
+    response: PayloadCodec,
+    use: ExchangeUse,
+  ): Promise<PushAnswer> {
     const { port, path } = this.#target;
     const { ticket, lease, attempt, deadlineMs, traceparent } = item;
     const headers = {
       "content-type": jsonMediaType,
       "content-length": String(body.length),
-      accept: "application/json, application/x-protobuf",
+      accept:
+        response.encoding === "json" ? jsonMediaType : `${jsonMediaType}, ${protobufMediaType}`,
       connection: "close",
       "spillway-ticket": ticket,
       "spillway-lease": lease,

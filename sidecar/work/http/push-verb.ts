@@ -72,8 +72,11 @@ function verbOfStatus(answer: Answered, response: PayloadCodec, nowEpochMs: numb
   return { verb: "fail", error, ...(delayMs === undefined ? {} : { delayMs }) };
 }
 
-/** An empty answer is the empty message, if that is a valid one. */
+/** An empty answer is the empty message, if that is a valid one, or `null` in a JSON contract. */
 function verbOfResult({ contentType, body }: Answered, response: PayloadCodec): LeaseVerb {
+  if (body.length === 0 && response.encoding === "json") {
+    return { verb: "complete", result: new TextEncoder().encode("null") };
+  }
   const type = body.length === 0 ? "application/x-protobuf" : contentType;
   const result = payloadOfBytes(response, body, type);
   if (result.ok) return { verb: "complete", result: result.value };

@@ -1,7 +1,7 @@
 /** Work does not move, or soon will not. */
 import type { Situation } from "./situation.ts";
 
-const sameMessages = "with the same request and response";
+const sameMessages = "with the same contract";
 
 const applications: readonly Situation[] = [
   {

@@ -56,13 +56,31 @@ spec:
               description: What work can be done, which pods do it, and how much at once.
               properties:
                 contract:
+                  description: What requests and results are. Write either `json`, or `request`, `response` and `schema` for protobuf messages.
+                  x-kubernetes-validations:
+                    - rule: has(self.json) != (has(self.request) || has(self.response) || has(self.schema))
+                      message: "must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages."
+                    - rule: has(self.json) || has(self.request) || !(has(self.request) || has(self.response) || has(self.schema))
+                      message: "is missing. Add `request: words.v1.Text`, with the full name of your message."
+                      fieldPath: .request
+                    - rule: has(self.json) || has(self.response) || !(has(self.request) || has(self.response) || has(self.schema))
+                      message: "is missing. Add `response: words.v1.Count`, with the full name of your message."
+                      fieldPath: .response
+                    - rule: has(self.json) || has(self.schema) || !(has(self.request) || has(self.response) || has(self.schema))
+                      message: "is missing. Add `schema: { configMapRef: { name: words, key: words.binpb } }`; `spillway up` then reads the .proto files of this folder."
+                      fieldPath: .schema
+                    - rule: "has(self.json) ? has(oldSelf.json) && self.json == oldSelf.json : !has(oldSelf.json)"
+                      message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
+                      fieldPath: .json
                   type: object
-                  required:
-                    - request
-                    - response
-                    - schema
-                  description: The request and response messages.
                   properties:
+                    json:
+                      type: string
+                      maxLength: 128
+                      description: Name of a JSON contract, in place of the other fields. Requests and results are any JSON values. A Demand and a Capability match if they have the same name here. It cannot be changed later.
+                      x-kubernetes-validations:
+                        - rule: self.matches(r'^[A-Za-z0-9][-._A-Za-z0-9]*$')
+                          message: is malformed. Write a name of letters, digits, dots, hyphens and underscores, such as welcome-mail.
                     request:
                       type: string
                       maxLength: 255
@@ -494,6 +512,11 @@ spec:
           jsonPath: .status.conditions[?(@.type=="MulticastReachable")].status
           description: Whether multicast works.
           priority: 1
+        - name: JSON
+          type: string
+          jsonPath: .spec.contract.json
+          description: The name of a JSON contract.
+          priority: 1
         - name: Request
           type: string
           jsonPath: .spec.contract.request
@@ -509,6 +532,7 @@ spec:
           jsonPath: .metadata.creationTimestamp
           description: Time since it was created.
       selectableFields:
+        - jsonPath: .spec.contract.json
         - jsonPath: .spec.contract.request
         - jsonPath: .spec.contract.response
         - jsonPath: .spec.scale.targetRef.kind

@@ -37,7 +37,7 @@ test("a right folder is read whole", async () => {
 test("a descriptor set holds what the contract needs and nothing else", async () => {
   const folder = writeFolder(temporaryFolder());
   const [demand] = (await loadFolder(folder, environment)).demands;
-  expect(messagesOf(demand?.descriptorSet.content ?? new Uint8Array())).toEqual([
+  expect(messagesOf(demand?.descriptorSet?.content ?? new Uint8Array())).toEqual([
     "images.v1.Thumbnail",
     "images.v1.ThumbnailRequest",
   ]);
@@ -54,7 +54,7 @@ describe("a descriptor set with an Any", () => {
       "other.proto": `${head} message Other {}`,
     };
     const { demands } = await loadManifests(writeFolder(temporaryFolder(), { files }), environment);
-    const names = messagesOf(demands[0]?.descriptorSet.content ?? new Uint8Array());
+    const names = messagesOf(demands[0]?.descriptorSet?.content ?? new Uint8Array());
     return names.map((name) => name.replace("images.v1.", ""));
   }
   const own = ["Paid", "Paid.Part", "Thumbnail", "ThumbnailRequest"];
@@ -80,20 +80,20 @@ test("the ConfigMap of `contract` holds the bytes that `up` gives the sidecars",
   expect(map).toMatchObject({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "images" } });
   const bytes = Buffer.from(map.binaryData["images.binpb"], "base64");
   for (const { descriptorSet } of [...demands, ...capabilities]) {
-    expect(bytes.equals(descriptorSet.content)).toBe(true);
+    expect(bytes.equals(descriptorSet?.content ?? new Uint8Array())).toBe(true);
   }
 });
 
 test("a contract that carries its descriptor set needs no .proto file", async () => {
   const source = await loadManifests(writeFolder(temporaryFolder()), environment);
-  const content = Buffer.from(source.demands[0]?.descriptorSet.content ?? []).toString("base64");
+  const content = Buffer.from(source.demands[0]?.descriptorSet?.content ?? []).toString("base64");
   const folder = writeFolder(temporaryFolder(), {
     demand: demandManifest((it) => (it.spec.contract.schema = { descriptorSet: content })),
     capability: capabilityManifest((it) => (it.spec.contract.schema = { descriptorSet: content })),
   });
   rmSync(join(folder, "images.proto"));
   const loaded = await loadFolder(folder, environment);
-  expect(loaded.demands[0]?.descriptorSet.hash).toBe(source.demands[0]?.descriptorSet.hash);
+  expect(loaded.demands[0]?.descriptorSet?.hash).toBe(source.demands[0]?.descriptorSet?.hash);
   expect(loaded.configMaps).toEqual([]);
 });
 
@@ -121,7 +121,7 @@ describe("a folder as projects have it is accepted", () => {
     rmSync(join(folder, "images.proto"));
     prepare?.(folder);
     const [demand] = (await loadFolder(folder, environment)).demands;
-    return messagesOf(demand?.descriptorSet.content ?? new Uint8Array());
+    return messagesOf(demand?.descriptorSet?.content ?? new Uint8Array());
   }
   const all = ["images.v1.Size", "images.v1.Thumbnail", "images.v1.ThumbnailRequest"];
 
@@ -179,7 +179,7 @@ describe("a folder as projects have it is accepted", () => {
     });
     if (proto === undefined) rmSync(join(folder, "images.proto"));
     const [demand] = (await loadFolder(folder, environment)).demands;
-    expect(messagesOf(demand?.descriptorSet.content ?? new Uint8Array())).toEqual(
+    expect(messagesOf(demand?.descriptorSet?.content ?? new Uint8Array())).toEqual(
       expect.arrayContaining([request, "google.protobuf.Empty"]),
     );
   });

@@ -15,7 +15,7 @@ import { LaterError } from "../../../../operator/controller/later-error.ts";
 import { DecodingTime } from "../../../../operator/controller/quota/decoding-time.ts";
 import { maxServedBytes, ServedSets } from "../../../../operator/controller/quota/served-sets.ts";
 import { ApiError } from "../../../../operator/kubernetes/index.ts";
-import type { Contract } from "../../../../resources/index.ts";
+import type { ProtobufContract } from "../../../../resources/index.ts";
 import { FakeClock } from "../../../support/fake-clock.ts";
 
 const set = toBinary(
@@ -33,7 +33,7 @@ const set = toBinary(
 );
 const base64 = Buffer.from(set).toString("base64");
 
-function contract(change: Partial<Contract> = {}): Contract {
+function contract(change: Partial<ProtobufContract> = {}): ProtobufContract {
   return {
     request: "images.v1.ThumbnailRequest",
     response: "images.v1.Thumbnail",
@@ -94,7 +94,7 @@ const look = { served: new ServedSets({ charge: () => {} }), signal };
 const owner = { kind: "Demand", namespace: "shop", name: "thumbnails" };
 
 /** As the cache keeps a contract whose descriptors stand in the resource. */
-function inlineContract(descriptors: Uint8Array): Contract {
+function inlineContract(descriptors: Uint8Array): ProtobufContract {
   const descriptorSet = createHash("sha256").update(descriptors).digest("hex");
   return contract({ schema: { descriptorSet } });
 }

@@ -84,6 +84,15 @@ describe("a Demand that cannot be read any more", () => {
   });
 });
 
+test("a Demand with a JSON contract is served without any ConfigMap", async () => {
+  rig.server.fail({ answer: 500, matching: /configmaps\//, times: 1_000 });
+  const demand = shopDemand("mails", (it) => (it.spec.contract = { json: "mail" }));
+  rig.server.put(demands, demand);
+  rig.server.put(pods, shopPod("web-0"));
+  await rig.lead();
+  await isTold("web-0", "mails");
+});
+
 describe("a Demand whose contract is gone", () => {
   test("is left to a new leader's pods as they hold it; what else selects them is told", async () => {
     rig.server.put(demands, withoutContract("thumbnails"));

@@ -243,14 +243,14 @@ export type Hello = Message<"spillway.work.v1.Hello"> & {
   demand: string;
 
   /**
-   * Full name of the request message.
+   * Full name of the request message, or `json:NAME` for a JSON contract.
    *
    * @generated from field: string request = 2;
    */
   request: string;
 
   /**
-   * Full name of the response message.
+   * Full name of the response message, or `json:NAME` for a JSON contract.
    *
    * @generated from field: string response = 3;
    */

@@ -216,9 +216,7 @@ describe("changed options", () => {
 describe("views", () => {
   test("links, slots and why nothing comes", () => {
     const rig = new CapabilityRig({ concurrency: 2 });
-    expect(rig.snapshot().notDelivering).toBe(
-      "no Demand with the same request and response is known",
-    );
+    expect(rig.snapshot().notDelivering).toBe("no Demand with the same contract is known");
     const demand = rig.meet("web-0");
     expect(rig.snapshot().demands).toMatchObject([{ state: "asking", leased: 0 }]);
     demand.admit();

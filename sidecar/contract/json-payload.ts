@@ -1,0 +1,105 @@
+/**
+ * Payloads of a JSON contract: any JSON value, as its text in UTF-8. The text is validated where it
+ * is and passed on unchanged, so numbers keep all their digits and objects the order of their keys.
+ * Source: RFC 8259.
+ */
+import { isUtf8 } from "node:buffer";
+import { hash } from "node:crypto";
+import { errorText } from "../../runtime/error-text.ts";
+import { jsonExcess } from "../../runtime/pure/value-count.ts";
+import type { PayloadCodec, PayloadFailure } from "./contract-payload.ts";
+import { byteOrderMarkBytes, JsonReader } from "./json-reader.ts";
+import { payloadLimits } from "./payload-rules.ts";
+
+/** Longer payloads are compared byte by byte: sorting their keys would take too much memory. */
+const maxCanonicalBytes = 1_048_576;
+
+/** Makes the codec of a JSON contract. @param typeName `json:NAME`. */
+export function createJsonCodec(typeName: string): PayloadCodec {
+  const check = (json: Uint8Array): PayloadFailure | undefined => {
+    const rule = brokenRule(json);
+    return rule === undefined ? undefined : { typeName, fieldPath: "", rule };
+  };
+  return {
+    typeName,
+    encoding: "json",
+    check,
+    encodeJsonText: (body) => {
+      const json = body.subarray(byteOrderMarkBytes(body));
+      const failure = check(json);
+      if (failure !== undefined) return { ok: false, failure };
+      // A queued view into a batch would keep the whole batch in memory.
+      const isView = json.length < json.buffer.byteLength;
+      return { ok: true, value: isView ? new Uint8Array(json) : json };
+    },
+    decodeToJson: (json) => {
+      const failure = check(json);
+      if (failure !== undefined) return { ok: false, failure };
+      return { ok: true, value: Buffer.from(json.buffer, json.byteOffset, json.length) };
+    },
+    digest: (json) => hash("sha256", comparedForm(json), "base64url"),
+  };
+}
+
+function brokenRule(json: Uint8Array): string | undefined {
+  const excess = jsonExcess(json, payloadLimits);
+  if (excess !== undefined) return excess;
+  if (!isUtf8(json)) return "is not valid JSON: it is not UTF-8";
+  // Payloads are inserted into other JSON, where the mark is not allowed.
+  if (byteOrderMarkBytes(json) > 0) return "is not valid JSON: it begins with a byte order mark";
+  try {
+    const reader = new JsonReader(json);
+    reader.skip();
+    reader.end();
+    return undefined;
+  } catch (error) {
+    return errorText(error);
+  }
+}
+
+function comparedForm(json: Uint8Array): Uint8Array | string {
+  if (json.length > maxCanonicalBytes) return json;
+  try {
+    return canonicalValue(new JsonReader(json));
+  } catch {
+    // The reader refuses to decode half of a surrogate pair.
+    return json;
+  }
+}
+
+/**
+ * One text for all spellings of a value: without white space, with sorted keys, and with one form
+ * for each string and number. Of two members with one key the last counts, as in `JSON.parse`.
+ * Unlike RFC 8785 it does not round numbers, because two 64-bit ids must stay different.
+ */
+function canonicalValue(reader: JsonReader): string {
+  const kind = reader.kind();
+  if (kind === "object") {
+    const members = new Map<string, string>();
+    reader.object((name) => members.set(JSON.stringify(name), canonicalValue(reader)));
+    const names = [...members.keys()].sort();
+    return `{${names.map((name) => `${name}:${members.get(name)}`).join()}}`;
+  }
+  if (kind === "array") {
+    const elements: string[] = [];
+    reader.array(() => elements.push(canonicalValue(reader)));
+    return `[${elements.join()}]`;
+  }
+  if (kind === "string") return JSON.stringify(reader.string());
+  return kind === "number" ? canonicalNumber(reader.literal()) : reader.literal();
+}
+
+/** `1500`, `1500.0` and `1.5e3` all become `15e2`. */
+function canonicalNumber(source: string): string {
+  const [mantissa = "", exponent = "0"] = source.split(/e/i);
+  // A double could not hold the exponent exactly.
+  if (exponent.length > 15) return source;
+  const [whole = "", fraction = ""] = mantissa.split(".");
+  const digits = whole + fraction;
+  const start = digits.search(/[1-9]/);
+  if (start < 0) return "0";
+  let end = digits.length;
+  while (digits[end - 1] === "0") end -= 1;
+  const sign = source.startsWith("-") ? "-" : "";
+  return `${sign}${digits.slice(start, end)}e${Number(exponent) + whole.length - end}`;
+}

@@ -1,0 +1,179 @@
+/** `contract: { json: NAME }` through real sidecars, in a folder that has no .proto file. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { get } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { stringify } from "yaml";
+import { eventually } from "../../support/eventually.ts";
+import { writeFolder } from "../../support/example-folder.ts";
+import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
+import { freePort, type RunningFolder, startFolder } from "../../support/running-folder.ts";
+import { socketCall } from "../../support/socket-client.ts";
+
+/** Responds with the request, and to `"nothing"` with no body. */
+const echo = `import { createServer } from "node:http";
+import { text } from "node:stream/consumers";
+createServer(async (request, response) => {
+  const body = await text(request);
+  response.setHeader("content-type", "application/json");
+  response.end(body === '"nothing"' ? "" : body);
+}).listen(Number(process.env.PORT), "127.0.0.1");
+`;
+
+const empty = "google.protobuf.Empty";
+const exact = '{"z": 18446744073709551615, "2": 1.10,\r\n "1": "\\u00e9é"}';
+const base = mkdtempSync(join(tmpdir(), "spillway-json-"));
+let running: RunningFolder;
+
+function named(manifest: typeof demandManifest, name: string, spec: Json): string {
+  return stringify(
+    manifest((it) => {
+      it.metadata.name = name;
+      Object.assign(it.spec, spec);
+    }),
+  );
+}
+
+beforeAll(async () => {
+  vi.stubEnv("XDG_STATE_HOME", join(base, "state"));
+  const [webPort, workerPort] = [await freePort(), await freePort()];
+  const app = (name: string, port: number) => {
+    return { name, labels: { app: name }, command: ["node", "echo.mjs"], port };
+  };
+  const deliver = { port: workerPort, path: "/" };
+  const schema = { configMapRef: { name: "empty", key: "empty.binpb" } };
+  const demands = [
+    named(demandManifest, "echo", { contract: { json: "echo" } }),
+    named(demandManifest, "pulled", {
+      contract: { json: "pulled" },
+      queue: { durability: "Disk" },
+    }),
+    named(demandManifest, "unserved", { contract: { json: empty } }),
+  ];
+  const capabilities = [
+    named(capabilityManifest, "echoer", { contract: { json: "echo" }, deliver }),
+    named(capabilityManifest, "puller", { contract: { json: "pulled" } }),
+    named(capabilityManifest, "typed", { contract: { request: empty, response: empty, schema } }),
+  ];
+  const folder = writeFolder(join(base, "folder"), {
+    apps: [app("web", webPort), app("worker", workerPort)],
+    files: {
+      "echo.mjs": echo,
+      "demand.yaml": demands.join("---\n"),
+      "capability.yaml": capabilities.join("---\n"),
+    },
+  });
+  rmSync(join(folder, "images.proto"));
+  running = await startFolder(folder, webPort);
+}, 120_000);
+
+afterAll(async () => {
+  await running.remove();
+  vi.unstubAllEnvs();
+  rmSync(base, { recursive: true, force: true });
+});
+
+const sidecars = new Map<string, { readonly socketPath: string; readonly pid: number | null }>();
+
+function sidecarOf(program: string) {
+  if (sidecars.size === 0) {
+    for (const { name, sidecar } of running.status().programs) sidecars.set(name, sidecar);
+  }
+  return sidecars.get(program) ?? { socketPath: "", pid: null };
+}
+
+function post(program: string, path: string, body: string, headers: Record<string, string> = {}) {
+  return socketCall(sidecarOf(program).socketPath, {
+    method: "POST",
+    path: `/v1/${path}`,
+    headers: { "content-type": "application/json", ...headers },
+    body,
+  });
+}
+
+const read = (path: string) => socketCall(sidecarOf("web").socketPath, { path: `/v1/${path}` });
+const wait = { prefer: "wait=30" };
+
+test.each([exact, "null", "false", "0", '""', "[]"])(
+  "%j arrives as it was written",
+  async (json) => {
+    const { text } = await post("web", "demands/echo/items", json, wait);
+    expect(text).toContain(`"result":${json}}`);
+  },
+);
+
+test("a batch carries scalars and null", async () => {
+  const requests = ["7", "null", exact];
+  const body = `{"items":[${requests.map((it) => `{"request":${it}}`).join()}]}`;
+  const { items } = JSON.parse((await post("web", "demands/echo/items/batch", body)).text);
+  for (const [index, request] of requests.entries()) {
+    const { text } = await read(`items/${items[index].ticket}?wait=30s`);
+    expect(text).toContain(`"result":${request}}`);
+  }
+});
+
+test("an empty response to a pushed item is the result null", async () => {
+  const { text } = await post("web", "demands/echo/items", '"nothing"', wait);
+  expect(JSON.parse(text).outcome.result).toBeNull();
+});
+
+test("a result with line breaks is one line of an event stream", async () => {
+  let events = "";
+  const path = "/v1/demands/echo/outcomes?submitter=me";
+  const stream = get({ socketPath: sidecarOf("web").socketPath, path }, (response) => {
+    response.on("data", (chunk) => (events += chunk)).on("error", () => {});
+  });
+  onTestFinished(() => void stream.destroy());
+  await post("web", "demands/echo/items", "[1,\r\n2]", { "spillway-submitter": "me" });
+  const line = await eventually(() => /^data: (.*"result".*)[\r\n]/m.exec(events)?.[1]);
+  expect(JSON.parse(line).outcome.result).toEqual([1, 2]);
+});
+
+test("an idempotency key takes an equal value as the same request", async () => {
+  const add = async (json: string) =>
+    JSON.parse((await post("web", "demands/echo/items", json, { "idempotency-key": "k" })).text);
+  const { ticket } = await add('{"a":1,"b":2}');
+  expect(await add('{ "b": 2.0, "a": 1 }')).toMatchObject({ ticket });
+  expect(await add('{"a":1,"b":3}')).toMatchObject({ code: "IDEMPOTENCY_CONFLICT" });
+});
+
+test("what is not JSON is refused", async () => {
+  const { text } = await post("web", "demands/echo/items", "{'a':1}");
+  expect(JSON.parse(text)).toMatchObject({ code: "INVALID_PAYLOAD" });
+});
+
+test("nothing is sent or received as protobuf", async () => {
+  const type = "application/x-protobuf";
+  const added = await post("web", "demands/echo/items", "1", { "content-type": type });
+  const pulled = await post("worker", "capabilities/puller/pull", "{}", { accept: type });
+  expect([added.status, pulled.status]).toEqual([415, 415]);
+  const done = await post("web", "demands/echo/items", "1", { ...wait, accept: type });
+  expect(JSON.parse(done.text).outcome.result).toBe(1);
+});
+
+test("workers are matched by the name, and never by a protobuf contract", async () => {
+  await post("web", "demands/unserved/items", "{}");
+  const providersOf = async (demand: string): Promise<number> =>
+    JSON.parse((await read(`demands/${demand}`)).text).providers.length;
+  await eventually(async () => (await providersOf("pulled")) > 0);
+  const all = await Promise.all(["echo", "pulled", "unserved"].map(providersOf));
+  expect(all).toEqual([1, 1, 0]);
+  expect(running.status().problems).toEqual(
+    expect.arrayContaining([expect.stringMatching(/unserved.*no provider/)]),
+  );
+});
+
+test("an item on disk outlives its sidecar, and is pulled and completed unchanged", async () => {
+  const { ticket } = JSON.parse((await post("web", "demands/pulled/items", exact)).text);
+  const { pid } = sidecarOf("web");
+  if (pid === null) throw new Error("the sidecar does not run");
+  process.kill(pid, "SIGKILL");
+  const pulled = await eventually(async () => {
+    const { text } = await post("worker", "capabilities/puller/pull", '{"wait":"5s"}');
+    return text.includes(ticket) && text;
+  });
+  expect(pulled).toContain(`"request":${exact}`);
+  await post("worker", `leases/${JSON.parse(pulled).items[0].lease}/complete`, exact);
+  expect((await read(`items/${ticket}?wait=30s`)).text).toContain(`"result":${exact}}`);
+});

@@ -1,0 +1,82 @@
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { createJsonCodec } from "../../../../sidecar/contract/json-payload.ts";
+import { payloadLimits } from "../../../../sidecar/contract/payload-rules.ts";
+
+const codec = createJsonCodec("json:mail");
+const ruleOf = (text: string) => codec.check(Buffer.from(text))?.rule;
+const digestOf = (text: string) => codec.digest(Buffer.from(text));
+
+function parses(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+describe("a payload of a JSON contract", () => {
+  test("is accepted exactly when JSON.parse accepts it", () => {
+    const junk = fc.constantFrom(...'"\\{}[],:0-.eux \n\u0001\ufeffé', "\\u12", "\\ud800", "");
+    const damaged = fc
+      .tuple(
+        fc.json({ stringUnit: fc.constantFrom(...'a"\\\n\u0001é😀'), maxDepth: 3 }),
+        fc.nat(),
+        fc.nat(2),
+        junk,
+      )
+      .map(([text, position, removed, inserted]) => {
+        const at = position % (text.length + 1);
+        return (text.slice(0, at) + inserted + text.slice(at + removed)).toWellFormed();
+      });
+    const agrees = (text: string) => (ruleOf(text) === undefined) === parses(text);
+    const examples = ["", " ", '"\\x"', '{"\\u12":1}', '{"\\ud800":1}', "01", "NaN", "1 2"];
+    fc.assert(fc.property(damaged, agrees), {
+      numRuns: 2_000,
+      examples: examples.map((it) => [it]),
+    });
+  });
+
+  test("must be UTF-8", () => {
+    expect(codec.check(Uint8Array.of(0x22, 0xff, 0x22))?.rule).toContain("UTF-8");
+  });
+
+  test("has the limits of every payload", () => {
+    const { maxDepth, maxValues } = payloadLimits;
+    const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
+    expect(ruleOf(nested(maxDepth))).toBeUndefined();
+    expect(ruleOf(nested(100_000))).toContain(`${maxDepth} levels`);
+    expect(ruleOf(`[${"0,".repeat(maxValues)}0]`)).toContain(`at most ${maxValues}`);
+  });
+
+  test("loses a byte order mark on its way in, and shares no memory with a larger body", () => {
+    const body = Buffer.from('\ufeff{"a":1} and more');
+    const encoded = codec.encodeJsonText(body.subarray(0, 10));
+    expect(encoded.ok && Buffer.from(encoded.value.buffer).toString()).toBe('{"a":1}');
+  });
+});
+
+describe("the digest for idempotency keys", () => {
+  test.each([
+    ['{"a":1,"b":[{"c":2,"d":3}]}', ' { "b": [ {"d":3, "c":2} ],\n"a": 1 }'],
+    ['{"é":"/😀"}', '{"\\u00e9":"\\/\\ud83d\\ude00"}'],
+    ["[1500,0.5,0]", "[1.50E+3,5e-1,-0.0]"],
+    ['{"a":2}', '{"a":1,"a":2}'],
+  ])("is the same for %s and %s", (left, right) => {
+    expect(digestOf(left)).toBe(digestOf(right));
+  });
+
+  test.each([
+    ["9007199254740993", "9007199254740992"],
+    ["1e9007199254740993", "1e9007199254740992"],
+    ["10", "1"],
+    ["-1", "1"],
+    ['"1"', "1"],
+    ["[1,2]", "[2,1]"],
+    ['{"a":null}', "{}"],
+    ['"\\ud800"', '"\\ud801"'],
+  ])("differs for %s and %s", (left, right) => {
+    expect(digestOf(left)).not.toBe(digestOf(right));
+  });
+});
