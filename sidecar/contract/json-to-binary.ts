@@ -26,11 +26,18 @@ import { errorAt, PayloadError, unknownTypeError } from "./payload-rules.ts";
  */
 export function jsonToBinary(json: Uint8Array, layout: WireLayout, types: WireLayouts): Uint8Array {
   const reader = new JsonReader(json);
-  const writer = new BinaryWriter();
+  const writer = spareWriter ?? new BinaryWriter();
+  spareWriter = undefined;
   new Encoder(reader, writer, types).message(layout);
   reader.end();
-  return writer.finish();
+  const binary = writer.finish();
+  if (binary.length <= maxSpareBytes) spareWriter = writer;
+  return binary;
 }
+
+/** An empty writer whose buffer is small. To allocate one takes longer than a small payload. */
+let spareWriter: BinaryWriter | undefined;
+const maxSpareBytes = 16 * 1024;
 
 /** The field of a `google.protobuf.Value` for each kind of JSON. */
 const fieldOfKind = { null: 1, number: 2, string: 3, boolean: 4, object: 5, array: 6 } as const;

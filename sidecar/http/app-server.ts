@@ -92,24 +92,21 @@ export class AppServer {
 
   #guard(): void {
     const { node, metrics } = this.#components;
-    this.app.addHook("onRequest", async (request, reply) => {
+    this.app.addHook("onRequest", (request, reply, done) => {
       if (this.#token !== undefined && !holdsToken(request.headers.authorization, this.#token)) {
         const detail = "Send the header Authorization: Bearer, with the content of the token file.";
-        return sendProblem(reply.header("www-authenticate", "Bearer"), {
-          code: "UNAUTHENTICATED",
-          detail,
-        });
-      }
-      if (this.#closing) {
-        return sendProblem(reply, { code: "DRAINING", detail: "The sidecar is ending." });
-      }
-      return undefined;
+        void reply.header("www-authenticate", "Bearer");
+        void sendProblem(reply, { code: "UNAUTHENTICATED", detail });
+      } else if (this.#closing) {
+        void sendProblem(reply, { code: "DRAINING", detail: "The sidecar is ending." });
+      } else done();
     });
     refuseUnconfigured(this.app, node);
-    this.app.addHook("onResponse", async (request, reply) => {
+    this.app.addHook("onResponse", (request, reply, done) => {
       const route = request.routeOptions.url ?? "unknown";
       const status = String(reply.raw.statusCode);
       metrics.requests.inc({ route, method: request.method, status });
+      done();
     });
   }
 

@@ -17,8 +17,9 @@ export function takePayloads(app: FastifyInstance, context: BudgetContext): void
 /** Routes that take any bytes: their type is not kept, so it is not looked at either. */
 export function takeBytes(app: FastifyInstance, context: BudgetContext): void {
   app.removeAllContentTypeParsers();
-  app.addHook("onRequest", async (request) => {
+  app.addHook("onRequest", (request, _reply, done) => {
     delete request.headers["content-type"];
+    done();
   });
   app.addContentTypeParser("*", (request: FastifyRequest) => readRequestBody(request, context));
 }
@@ -33,7 +34,8 @@ export function takeJson(
   app.addContentTypeParser(jsonMediaType, async (request: FastifyRequest) =>
     parse(await readRequestBody(request, context)),
   );
-  app.addHook("preValidation", async (request) => {
+  app.addHook("preValidation", (request, _reply, done) => {
     request.body ??= {};
+    done();
   });
 }

@@ -1,22 +1,25 @@
 import type { FastifyReply } from "fastify";
 import type { Socket } from "node:net";
 
+/** Calls `onGone` once if the client goes away before its response has been sent. */
+export function onClientGone({ raw }: FastifyReply, onGone: () => void): void {
+  let isSent = false;
+  raw.on("finish", () => {
+    isSent = true;
+  });
+  raw.on("close", () => {
+    if (!isSent) onGone();
+  });
+}
+
 /**
- * A signal that aborts when the client goes away before its answer is out.
- * @param onGone called once then, for what has to be undone.
+ * Creates the controller for the waits of a call. It aborts when the client goes away before its
+ * response has been sent. A signal takes microseconds to make, so one serves all waits of a call.
  */
-export function clientGone(reply: FastifyReply, onGone?: () => void): AbortSignal {
+export function untilClientGone(reply: FastifyReply): AbortController {
   const controller = new AbortController();
-  let finished = false;
-  reply.raw.once("finish", () => {
-    finished = true;
-  });
-  reply.raw.once("close", () => {
-    if (finished) return;
-    controller.abort();
-    onGone?.();
-  });
-  return controller.signal;
+  onClientGone(reply, () => controller.abort());
+  return controller;
 }
 
 interface LastAnswer {

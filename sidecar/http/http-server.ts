@@ -55,6 +55,8 @@ export function createServer(
 
 function boundConnections(app: FastifyInstance, bounds: ListenerOptions): void {
   const connections = guardListener(app.server, bounds);
+  // Without a limit no connection is evicted, so their order does not matter.
+  if (bounds.max === Infinity) return;
   // A request without the token that a listener asks for does not come this far.
   app.addHook("preHandler", (request, _reply, done) => {
     connections.used(request.socket);
@@ -92,9 +94,11 @@ function cutSlowReaders(app: FastifyInstance, { metrics, timers }: ServerCompone
       unsentOf.delete(socket);
     });
   });
-  app.addHook("onSend", async ({ socket }, reply, payload) => {
-    const unsent = unsentOf.get(socket);
-    if (unsent === undefined) return payload;
+  app.addHook("onSend", ({ socket }, reply, payload, done) => {
+    done(null, payload);
+    // The kernel takes most responses at once, and these need no timer.
+    const unsent = reply.raw.writableFinished ? undefined : unsentOf.get(socket);
+    if (unsent === undefined) return;
     const cutOff = (): void => {
       if (!socket.destroyed) metrics.cutOff.inc({ kind: "answer" });
       socket.destroy();
@@ -106,7 +110,6 @@ function cutSlowReaders(app: FastifyInstance, { metrics, timers }: ServerCompone
     };
     unsent.add(forget);
     reply.raw.once("finish", forget);
-    return payload;
   });
 }
 

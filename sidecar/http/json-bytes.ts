@@ -1,34 +1,52 @@
 /** JSON as UTF-8, around payloads that are JSON already. */
 
+/** A string that JSON writes as it is. */
+const needsNoEscape = /^[ !#-[\]-~]*$/;
+
 /** @param value plain data, as for `JSON.stringify`. Bytes in it are inserted as they are. */
 export function jsonBytes(value: unknown): Buffer {
-  const pieces: Uint8Array[] = [];
-  let pending = "";
-  const write = (part: unknown): void => {
-    if (part instanceof Uint8Array) {
-      pieces.push(Buffer.from(pending), part);
-      pending = "";
-    } else if (Array.isArray(part)) {
-      pending += "[";
-      for (const [index, element] of part.entries()) {
-        if (index > 0) pending += ",";
-        write(element);
-      }
-      pending += "]";
-    } else if (part instanceof Object) {
-      let separator = "";
-      pending += "{";
-      for (const [name, member] of Object.entries(part)) {
-        if (member === undefined) continue;
-        pending += `${separator}${JSON.stringify(name)}:`;
-        separator = ",";
-        write(member);
-      }
-      pending += "}";
-    } else {
-      pending += JSON.stringify(part);
+  const pieces: (string | Uint8Array)[] = [];
+  pieces.push(write(value, "", pieces));
+  let sizeBytes = 0;
+  for (const piece of pieces) sizeBytes += Buffer.byteLength(piece);
+  const bytes = Buffer.allocUnsafe(sizeBytes);
+  let at = 0;
+  for (const piece of pieces) {
+    if (typeof piece === "string") at += bytes.write(piece, at);
+    else {
+      bytes.set(piece, at);
+      at += piece.length;
     }
-  };
-  write(value);
-  return Buffer.concat([...pieces, Buffer.from(pending)]);
+  }
+  return bytes;
+}
+
+/** @param text what follows the last of `pieces`. @returns the same after `value`. */
+function write(value: unknown, text: string, pieces: (string | Uint8Array)[]): string {
+  if (typeof value === "string") return text + quoted(value);
+  if (typeof value !== "object" || value === null) return text + JSON.stringify(value);
+  if (value instanceof Uint8Array) {
+    pieces.push(text, value);
+    return "";
+  }
+  let separator = "";
+  if (Array.isArray(value)) {
+    text += "[";
+    for (const element of value) {
+      text = write(element, text + separator, pieces);
+      separator = ",";
+    }
+    return `${text}]`;
+  }
+  text += "{";
+  for (const [name, member] of Object.entries(value)) {
+    if (member === undefined) continue;
+    text = write(member, `${text}${separator}${quoted(name)}:`, pieces);
+    separator = ",";
+  }
+  return `${text}}`;
+}
+
+function quoted(text: string): string {
+  return needsNoEscape.test(text) ? `"${text}"` : JSON.stringify(text);
 }

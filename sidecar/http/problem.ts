@@ -66,9 +66,9 @@ export function refuseUnconfigured(
   app: FastifyInstance,
   node: { readonly configured: boolean },
 ): void {
-  app.addHook("onRequest", async (_request, reply) => {
-    if (node.configured) return undefined;
+  app.addHook("onRequest", (_request, reply, done) => {
     const detail = "The sidecar has no configuration yet. Try again shortly.";
-    return sendProblem(reply, { code: "NOT_CONFIGURED", detail });
+    if (node.configured) done();
+    else void sendProblem(reply, { code: "NOT_CONFIGURED", detail });
   });
 }

@@ -6,7 +6,7 @@ import type { FastifyReply } from "fastify";
 import { ByteBudget, type ByteHolder } from "../../runtime/byte-budget.ts";
 import type { Timers } from "../../runtime/index.ts";
 import { memoryLimitBytes } from "../../runtime/memory-limit.ts";
-import { clientGone } from "./client-gone.ts";
+import { untilClientGone } from "./client-gone.ts";
 import { apiLimits } from "./limits.ts";
 
 /** What routes with large bodies or responses work with. */
@@ -66,7 +66,8 @@ export async function sendWithinBudget(
     return body;
   };
   const estimatedBytes = Math.max(expectedBytes, uncountedBytes);
-  return reply.send(await holder.withEstimate(estimatedBytes, make, clientGone(reply)));
+  const { signal } = untilClientGone(reply);
+  return reply.send(await holder.withEstimate(estimatedBytes, make, signal));
 }
 
 /** Drops a large body before any `await`, because thousands may be rendered in one turn. */

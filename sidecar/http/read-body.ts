@@ -84,10 +84,12 @@ export async function readRequestBody(
   { budget, timers }: BudgetContext,
 ): Promise<Buffer> {
   const limitBytes = request.routeOptions.bodyLimit;
-  if (Number(request.headers["content-length"]) > limitBytes) throw tooLarge(limitBytes);
+  const announcedBytes = Number(request.headers["content-length"]);
+  if (announcedBytes > limitBytes) throw tooLarge(limitBytes);
   const { raw } = request;
   const gunzip = isGzip(request) ? inflating(raw) : undefined;
-  const holder = budget.open(limitBytes);
+  const isSmall = gunzip === undefined && announcedBytes <= apiLimits.uncountedBytes;
+  const holder = isSmall ? undefined : budget.open(limitBytes);
   const late = Promise.withResolvers<never>();
   const startTimer = () => timers.after(apiLimits.requestTimeoutMs, () => late.reject(tooLate()));
   let cancelTimer = startTimer();
@@ -113,7 +115,7 @@ export async function readRequestBody(
       gunzip.destroy();
     }
     cancelTimer();
-    holder.close();
+    holder?.close();
   }
 }
 

@@ -328,7 +328,7 @@ export class Demands {
     if (this.#isClosed) return shuttingDown;
     const host = this.#hosts.get(parts.demand);
     if (host === undefined) return this.#unknown(parts.demand);
-    const resolved = host.tickets.resolve(ticket);
+    const resolved = host.tickets.resolve(ticket, parts);
     // Of another pod, or an earlier start of this one: unless its queue goes on here.
     if (!resolved.ok && resolved.refusal.code !== "QUEUE_LOST") return resolved;
     const sequence = resolved.ok ? resolved.value : host.adoptedAs(ticket);

@@ -1,7 +1,7 @@
 /** The sessions that bear a tag, such as those of one user. */
 import type { FastifyInstance } from "fastify";
 import { jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
-import { clientGone } from "../../http/client-gone.ts";
+import { untilClientGone } from "../../http/client-gone.ts";
 import { apiLimits } from "../../http/limits.ts";
 import type { PageQuery } from "../../http/page.ts";
 import { sendProblem } from "../../http/problem.ts";
@@ -94,7 +94,7 @@ export function listSessionsRoute(
       if (!checked.ok) return sendProblem(reply, checked.refusal);
       const found = node.sessions.sessions(request.params.tier);
       if (!found.ok) return sendProblem(reply, found.refusal);
-      const signal = clientGone(reply);
+      const { signal } = untilClientGone(reply);
       const page = await found.value.list({ tag, limit, cursor, withValues: values, signal });
       if (!page.ok) return sendProblem(reply, page.refusal);
       const { sessions, next } = page.value;

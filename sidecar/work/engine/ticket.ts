@@ -118,11 +118,11 @@ export class Tickets {
   /**
    * Which item of this start a ticket names. The caller then looks for the sequence in its queues;
    * in none of them: `droppedOutcome`.
+   * @param parts of `text`, if the caller has parsed it already.
    * @returns the sequence, or UNKNOWN_TICKET (never was) or QUEUE_LOST (of another node or an
    *   earlier start: unless another pod has the item, it is gone).
    */
-  resolve(text: string): WorkResult<number> {
-    const parts = parseTicket(text);
+  resolve(text: string, parts = parseTicket(text)): WorkResult<number> {
     if (parts === undefined) return refused(invalidTicket);
     const { nodeId, incarnation, sequence } = parts;
     if (nodeId !== this.#self.nodeId || incarnation < this.#self.incarnation) {

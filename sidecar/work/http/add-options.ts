@@ -157,6 +157,7 @@ export function addOptionsOfJson(input: AddOptionsInput, at: string): Result<Add
 
 function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<AddOptions> {
   for (const field of ["idempotencyKey", "orderingKey", "submitter"] as const) {
+    if (input[field] === undefined) continue;
     const fieldPath = pathOf(field);
     const detail = keyFault(fieldPath, input[field]);
     if (detail === undefined) continue;
@@ -189,7 +190,9 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
  */
 export function waitOf(text: string | undefined, fieldPath: string): Result<number | undefined> {
   const seconds = text !== undefined && /^[0-9]{1,9}(\.[0-9]{1,9})?$/.test(text);
-  const parsed = durationOf(seconds ? `${text}s` : text, fieldPath);
+  const parsed: Result<number | undefined> = seconds
+    ? { ok: true, value: Math.round(Number(text) * 1_000) }
+    : durationOf(text, fieldPath);
   if (!parsed.ok || parsed.value === undefined || parsed.value <= apiLimits.waitMs) return parsed;
   const bound = formatDuration(apiLimits.waitMs);
   const detail = `${fieldPath} is longer than ${bound}; ask again when the time is over.`;
@@ -214,23 +217,21 @@ export function preferredWaitOf(prefer: string | undefined): Result<number | und
 }
 
 /**
- * Runs an add that may wait for room: until the client is gone, and at most 300 s.
+ * Runs an add that may wait for room, for at most 300 s.
+ * @param wait ends the wait early. It is aborted when the time is over.
  * @returns its result; when the time was over, QUEUE_FULL.
  */
 export async function addWithin<T>(
   components: { readonly timers: Timers },
   socket: Socket,
-  gone: AbortSignal,
+  wait: AbortController,
   add: (signal: AbortSignal) => Promise<Result<T>>,
 ): Promise<Result<T>> {
-  const late = new AbortController();
-  const stop = (): void => {
-    late.abort();
-  };
+  const stop = (): void => wait.abort();
   const cancel = components.timers.after(apiLimits.waitMs, stop);
   try {
-    const result = await longPoll(socket, add(AbortSignal.any([gone, late.signal])), stop);
-    if (result.ok || !late.signal.aborted) return result;
+    const result = await longPoll(socket, add(wait.signal), stop);
+    if (result.ok || !wait.signal.aborted) return result;
     const detail =
       "There was no room in the queue for 300 s, or too many calls wait. Try again later.";
     return { ok: false, refusal: { code: "QUEUE_FULL", detail } };

@@ -9,7 +9,7 @@ import {
   addOptionsSchema,
   addWithin,
 } from "./add-options.ts";
-import { clientGone } from "../../http/client-gone.ts";
+import { onClientGone } from "../../http/client-gone.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { payloadOfJson } from "../../http/payload.ts";
 import { problemBody, type ProblemBody, sendProblem } from "../../http/problem.ts";
@@ -77,19 +77,25 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
       const { demand } = request.params;
       const contract = contractOf(context.node.work, "demand", demand);
       if (!contract.ok) return sendProblem(reply, contract.refusal);
-      const gone = clientGone(reply);
+      let isGone = false;
+      let wait: AbortController | undefined;
+      onClientGone(reply, () => {
+        isGone = true;
+        wait?.abort();
+      });
       const items: BatchAnswer[] = [];
       for (const [index, entry] of request.body.items.entries()) {
         const at = `items[${String(index)}]`;
+        wait = new AbortController();
         items.push(
           await addEntry(
             context,
-            { demand, codec: contract.value.request, at, gone, socket: request.socket },
+            { demand, codec: contract.value.request, at, wait, socket: request.socket },
             entry,
           ),
         );
         // Whoever would read the rest of the answers is gone; those added stay added.
-        if (gone.aborted) break;
+        if (isGone) break;
       }
       return reply.send({ items });
     },
@@ -100,7 +106,7 @@ interface EntryPlace {
   readonly demand: string;
   readonly codec: PayloadCodec;
   readonly at: string;
-  readonly gone: AbortSignal;
+  readonly wait: AbortController;
   readonly socket: Socket;
 }
 
@@ -109,12 +115,12 @@ async function addEntry(
   place: EntryPlace,
   entry: BatchEntry,
 ): Promise<BatchAnswer> {
-  const { demand, codec, at, gone, socket } = place;
+  const { demand, codec, at, wait, socket } = place;
   const options = addOptionsOfJson(entry.options ?? {}, `${at}.options`);
   if (!options.ok) return { problem: problemBody(options.refusal) };
   const payload = payloadOfJson(codec, entry.request, `${at}.request`);
   if (!payload.ok) return { problem: problemBody(payload.refusal) };
-  const added = await addWithin(context, socket, gone, (signal) =>
+  const added = await addWithin(context, socket, wait, (signal) =>
     context.node.work.add(demand, payload.value, options.value, signal),
   );
   return added.ok

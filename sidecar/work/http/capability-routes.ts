@@ -4,7 +4,7 @@ import { formatDuration } from "../../../runtime/index.ts";
 import type { PayloadFailure, ResolvedContract } from "../../contract/contract.ts";
 import { waitOf } from "./add-options.ts";
 import { type StreamingContext, type WorkContext, contractOf } from "./work-context.ts";
-import { clientGone, UnreadAnswers } from "../../http/client-gone.ts";
+import { onClientGone, UnreadAnswers, untilClientGone } from "../../http/client-gone.ts";
 import { longPoll } from "../../http/connection-queue.ts";
 import { versionOf } from "./contract-routes.ts";
 import { jsonBytes } from "../../http/json-bytes.ts";
@@ -202,7 +202,8 @@ function pullRoute(app: FastifyInstance, context: WorkContext, presences: Presen
       const giveBack = (): void => {
         for (const lease of taken) release(context, presences, lease, unreadReason);
       };
-      const gone = clientGone(reply, giveBack);
+      const gone = untilClientGone(reply).signal;
+      onClientGone(reply, giveBack);
       const options = {
         max,
         waitMs: wait.value ?? 0,

@@ -9,7 +9,7 @@ import {
   waitOf,
   addWithin,
 } from "./add-options.ts";
-import { clientGone } from "../../http/client-gone.ts";
+import { untilClientGone } from "../../http/client-gone.ts";
 import { longPoll } from "../../http/connection-queue.ts";
 import { itemJsonText, payloadBytesOf } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
@@ -17,6 +17,7 @@ import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
 import { payloadOfBody } from "../../http/payload.ts";
 import type { ItemState, ItemView } from "../work-service.ts";
 import { sendWithinBudget } from "../../http/program-budget.ts";
+import { afterOtherRequests } from "../../http/request-batching.ts";
 import { sendProblem } from "../../http/problem.ts";
 import {
   answerObject,
@@ -64,15 +65,9 @@ function sendItem(
 function waitForOutcome(
   { node }: WorkContext,
   { socket }: FastifyRequest,
-  { ticket, waitMs, gone }: { ticket: string; waitMs: number; gone: AbortSignal },
+  { ticket, waitMs, waits }: { ticket: string; waitMs: number; waits: AbortController },
 ): ReturnType<WorkContext["node"]["work"]["waitForItem"]> {
-  const stopped = new AbortController();
-  const stop = (): void => {
-    stopped.abort();
-  };
-  if (gone.aborted) stop();
-  gone.addEventListener("abort", stop, { once: true });
-  return longPoll(socket, node.work.waitForItem(ticket, waitMs, stopped.signal), stop);
+  return longPoll(socket, node.work.waitForItem(ticket, waitMs, waits.signal), () => waits.abort());
 }
 
 /** An add that answers another state found an ended item under its idempotency key. */
@@ -127,8 +122,9 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       if (!payload.ok) return sendProblem(reply, payload.refusal);
       // A wait may last minutes: the received bytes need not stay with it.
       request.body = undefined;
-      const gone = clientGone(reply);
-      const added = await addWithin(context, request.socket, gone, (signal) =>
+      const waits = untilClientGone(reply);
+      await afterOtherRequests();
+      const added = await addWithin(context, request.socket, waits, (signal) =>
         context.node.work.add(demand, payload.value, options.value, signal),
       );
       if (!added.ok) return sendProblem(reply, added.refusal);
@@ -136,7 +132,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       void reply.header("location", `/v1/items/${ticket}`);
       const waitMs = wait.value ?? (pendingStates.has(state) ? undefined : 0);
       if (waitMs !== undefined) {
-        const item = await waitForOutcome(context, request, { ticket, waitMs, gone });
+        const item = await waitForOutcome(context, request, { ticket, waitMs, waits });
         if (item.ok && item.value.outcome !== undefined) {
           if (wait.value !== undefined) {
             void reply.header("preference-applied", `wait=${String(wait.value / 1_000)}`);
@@ -189,7 +185,7 @@ function lookRoute(app: FastifyInstance, context: WorkContext): void {
           : await waitForOutcome(context, request, {
               ticket,
               waitMs: wait.value,
-              gone: clientGone(reply),
+              waits: untilClientGone(reply),
             });
       return found.ok
         ? sendItem(context, request, reply, found.value)
