@@ -49,6 +49,24 @@ export function refusalOfError(error: unknown, request: FastifyRequest): Refusal
   }
 }
 
+/**
+ * Checks a part of a body that the route's schema leaves out, so that it can be refused alone.
+ * @param schema is compiled once for each route, so pass the same object each time.
+ * @param pointer where the part is in the body, for example `/settle/2`.
+ */
+export function checkBodyPart(
+  request: FastifyRequest,
+  schema: object,
+  part: unknown,
+  pointer: string,
+): Refusal | undefined {
+  const validate = request.compileValidationSchema(schema);
+  const breach = validate(part) ? undefined : validate.errors?.[0];
+  if (breach === undefined) return undefined;
+  const instancePath = pointer + breach.instancePath;
+  return refusalOfBreach({ ...breach, instancePath }, "body", request);
+}
+
 function internal(): Refusal {
   return { code: "INTERNAL", detail: "The sidecar met a bug of its own; its log has the details." };
 }

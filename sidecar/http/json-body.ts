@@ -11,12 +11,12 @@ import { apiLimits } from "./limits.ts";
 const bodyLimits = { maxDepth: 110, maxValues: 100_000 } as const;
 
 /** @returns undefined for an empty body. @throws {ApiError} INVALID_ARGUMENT. */
-export function parseJsonBody(bytes: Buffer, parse = parseExactJson): unknown {
+export function parseJsonBody(bytes: Buffer): unknown {
   if (bytes.length === 0) return undefined;
   const excess = jsonExcess(bytes, bodyLimits);
   if (excess !== undefined) throw refused(excess);
   try {
-    return parse(bytes.toString("utf8"));
+    return parseExactJson(bytes.toString("utf8"));
   } catch (error) {
     throw refused(`is no JSON: ${errorText(error)}`);
   }
@@ -24,42 +24,67 @@ export function parseJsonBody(bytes: Buffer, parse = parseExactJson): unknown {
 
 /** As `parseJsonBody`, but each `items[].request` stays the bytes of its JSON. */
 export function parseBatchBody(bytes: Buffer): unknown {
-  const excess = jsonExcess(bytes, { ...bodyLimits, maxValues: payloadLimits.maxValues });
-  if (excess !== undefined) throw refused(excess);
-  const requests: Buffer[] = [];
-  const rest: Buffer[] = [];
-  let restFrom = 0;
-  eachRequest(bytes, (start, end) => {
-    // The schema refuses a batch that has more.
-    if (requests.length === apiLimits.batchItems) return;
-    rest.push(bytes.subarray(restFrom, start), Buffer.from(String(requests.length)));
-    requests.push(bytes.subarray(start, end));
-    restFrom = end;
-  });
-  const withRequest = (name: string, value: unknown): unknown =>
-    name === "request" && typeof value === "number" ? (requests[value] ?? value) : value;
-  const envelope = Buffer.concat([...rest, bytes.subarray(restFrom)]);
-  return parseJsonBody(envelope, (text) => JSON.parse(text, withRequest));
+  return parseAroundPayloads(bytes, { list: "items", member: "request" });
 }
 
-function eachRequest(bytes: Buffer, visit: (start: number, end: number) => void): void {
+/** As `parseJsonBody`, but each `settle[].complete` stays the bytes of its JSON. */
+export function parseSettleBody(bytes: Buffer): unknown {
+  return parseAroundPayloads(bytes, { list: "settle", member: "complete" });
+}
+
+/** The payloads of a body are at `LIST[].MEMBER`. */
+interface PayloadPath {
+  readonly list: string;
+  readonly member: string;
+}
+
+/** Replaces each payload by its index, parses the rest, and puts the payloads back. */
+function parseAroundPayloads(bytes: Buffer, path: PayloadPath): unknown {
+  if (bytes.length === 0) return undefined;
+  const excess = jsonExcess(bytes, { ...bodyLimits, maxValues: payloadLimits.maxValues });
+  if (excess !== undefined) throw refused(excess);
+  const payloads: Buffer[] = [];
+  const rest: Buffer[] = [];
+  let restFrom = 0;
+  eachPayload(bytes, path, (start, end) => {
+    // The schema refuses a list that has more.
+    if (payloads.length === apiLimits.batchItems) return;
+    rest.push(bytes.subarray(restFrom, start), Buffer.from(String(payloads.length)));
+    payloads.push(bytes.subarray(start, end));
+    restFrom = end;
+  });
+  const body = parseJsonBody(Buffer.concat([...rest, bytes.subarray(restFrom)]));
+  const entries: unknown = Reflect.get(Object(body), path.list);
+  for (const entry of Array.isArray(entries) ? entries : []) {
+    const index: unknown = Reflect.get(Object(entry), path.member);
+    if (index === undefined) continue;
+    Reflect.set(entry, path.member, typeof index === "number" ? payloads[index] : undefined);
+  }
+  return body;
+}
+
+function eachPayload(
+  bytes: Buffer,
+  { list, member }: PayloadPath,
+  visit: (start: number, end: number) => void,
+): void {
   const json = new JsonReader(bytes);
   const inMember = (wanted: string, read: () => void): void => {
     if (json.kind() !== "object") json.skip();
     else json.object((name) => (name === wanted ? read() : json.skip()));
   };
-  const request = (): void => {
+  const payload = (): void => {
     const start = json.at;
     json.skip();
     visit(start, json.at);
   };
   try {
-    inMember("items", () => {
+    inMember(list, () => {
       if (json.kind() !== "array") json.skip();
-      else json.array(() => inMember("request", request));
+      else json.array(() => inMember(member, payload));
     });
   } catch (error) {
-    if (bytes.length > 0) throw refused(errorText(error));
+    throw refused(errorText(error));
   }
 }
 

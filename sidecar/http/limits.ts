@@ -8,7 +8,7 @@ export const apiLimits = {
   payloadBytes,
   /** A JSON body: bytes fields are a third longer as base64. Also the bound of a whole batch. */
   jsonBodyBytes: 24 * 1024 * 1024,
-  /** A body of the verbs and of pull: an application error has at most 16 KiB of details. */
+  /** A body without a payload: an application error has at most 16 KiB of details. */
   verbBodyBytes: 128 * 1024,
   /** A session: no entry of a table is larger. */
   sessionBytes: 1024 * 1024,
@@ -23,6 +23,7 @@ export const apiLimits = {
    * burst of uploads. Node buffers as much for each connection anyway.
    */
   uncountedBytes: 64 * 1024,
+  /** Items that one call adds, and leases that one call settles. */
   batchItems: 1_000,
   pullItems: 100,
   /** Bytes of JSON after which a pull takes no further item. */

@@ -2,14 +2,15 @@
 import type { AppRoutes } from "../http/app-server.ts";
 import { batchRoute } from "../work/http/batch-route.ts";
 import { takeBytes, takeJson, takePayloads } from "../http/body-parsers.ts";
-import { parseBatchBody } from "../http/json-body.ts";
-import { capabilityRoutes } from "../work/http/capability-routes.ts";
+import { parseBatchBody, parseSettleBody } from "../http/json-body.ts";
+import { capabilityRoutes, pullRoute } from "../work/http/capability-routes.ts";
 import { contractRoutes } from "../work/http/contract-routes.ts";
 import { discardItemsRoute, redriveItemsRoute } from "../work/http/dead-item-routes.ts";
 import { demandRoutes } from "../work/http/demand-routes.ts";
 import { addRoute, itemRoutes } from "../work/http/item-routes.ts";
-import { completeRoute, leaseRoutes } from "../work/http/lease-routes.ts";
+import { completeRoute, leaseRoutes, settleRoute } from "../work/http/lease-routes.ts";
 import { PresenceBook } from "../work/http/presence-book.ts";
+import { Settler } from "../work/http/settlements.ts";
 import { listSessionsRoute } from "../sessions/http/list-route.ts";
 import { sessionRoutes, writeSessionRoute } from "../sessions/http/session-routes.ts";
 import type { SessionContext } from "../sessions/session-service.ts";
@@ -21,14 +22,20 @@ export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
   return async (app, streams) => {
     const context = { ...components, streams };
     const presences = new PresenceBook(context.node);
+    const settler = new Settler(context.node, presences);
     await app.register(async (payloads) => {
       takePayloads(payloads, context);
       addRoute(payloads, context);
-      completeRoute(payloads, context, presences);
+      completeRoute(payloads, settler);
     });
     await app.register(async (batches) => {
       takeJson(batches, context, parseBatchBody);
       batchRoute(batches, context);
+    });
+    await app.register(async (settlements) => {
+      takeJson(settlements, context, parseSettleBody);
+      pullRoute(settlements, context, presences, settler);
+      settleRoute(settlements, settler);
     });
     await app.register(async (sessions) => {
       takeBytes(sessions, context);
@@ -47,7 +54,7 @@ export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
       discardItemsRoute(others, context);
       capabilityRoutes(others, context, presences);
       contractRoutes(others, context);
-      leaseRoutes(others, context, presences);
+      leaseRoutes(others, settler);
       tierRoutes(others, context);
       listSessionsRoute(others, context, true);
     });

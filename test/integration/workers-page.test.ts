@@ -1,5 +1,5 @@
 /**
- * The two workers of docs/workers.md run as they stand there, and its calls answer what it shows.
+ * The workers of docs/workers.md run as they stand there, and its calls answer what it shows.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -31,7 +31,7 @@ const helloHash = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9
 
 async function startPage(): Promise<RunningFolder> {
   const [port, pushPort] = [await freePort(), await freePort()];
-  const [worker = "", webWorker = ""] = textsOf("python");
+  const [worker = "", batchLoop = "", webWorker = ""] = textsOf("python");
   const [pulled = "", pushed = ""] = textsOf("yaml");
   const schema = { configMapRef: { name: "digests", key: "digests.binpb" } };
   const demand = demandManifest((it) => {
@@ -46,6 +46,7 @@ async function startPage(): Promise<RunningFolder> {
       { name: "web", labels: { app: "web" }, port, command: ["node", "-e", server] },
       { name: "by-hand", labels: { app: "worker" }, ...idle },
       { name: "worker", labels: { app: "worker" }, command: ["python3", "worker.py"] },
+      { name: "batcher", labels: { app: "batcher" }, command: ["python3", "batcher.py"] },
       {
         ...{ name: "web-worker", labels: { app: "web-worker" }, port: pushPort },
         command: ["python3", "web_worker.py"],
@@ -54,7 +55,13 @@ async function startPage(): Promise<RunningFolder> {
     files: {
       "capability.yaml": pulled,
       "pushed.yaml": pushed.replace("8080", String(pushPort)),
+      "batched.yaml": `${pulled
+        .replace("name: digests }", "name: batched }")
+        .replace("app: worker", "app: batcher")
+        .trimEnd()}\n  concurrency: 50\n`,
       "worker.py": worker,
+      "batcher.py":
+        worker.slice(0, worker.indexOf("while True:")) + batchLoop.replace("digests", "batched"),
       "web_worker.py": webWorker,
     },
   });
@@ -82,28 +89,33 @@ const addSome = (call: Call): Promise<Json[]> =>
     Array.from({ length: 8 }, () => call("web", "demands/digests/items", '{"text": "hello"}')),
   );
 
-test("both workers answer, and each call answers what the page shows", async () => {
+async function pullByHand(call: Call): Promise<Json> {
+  let items: Json;
+  const pulling = call("by-hand", "capabilities/digests/pull", "{}").then((answer) => {
+    ({ items } = answer);
+  });
+  // The other workers take most of them.
+  while (items === undefined) await Promise.race([pulling, addSome(call)]);
+  return items;
+}
+
+test("all workers answer, and each call answers what the page shows", async () => {
   const running = await startPage();
   onTestFinished(() => running.remove());
   const call = callsOf(running);
   const providers = new Set<string>();
-  for (let round = 0; providers.size < 2 && round < 20; round += 1) {
+  for (let round = 0; providers.size < 3 && round < 20; round += 1) {
     for (const { provider, outcome } of await addSome(call)) {
       expect(outcome.result).toEqual({ sha256: helloHash, sizeBytes: "5" });
       providers.add(String(provider).replace(/-0\..*/, ""));
     }
   }
-  expect(providers).toEqual(new Set(["worker", "web-worker"]));
+  expect(providers).toEqual(new Set(["worker", "batcher", "web-worker"]));
 
   const [shownPull = "", shownSettled = ""] = textsOf("json");
   expect(calls.map(({ verb }) => verb)).toHaveLength(5);
   for (const { verb, body = "", state } of calls) {
-    let items: Json;
-    const pulling = call("by-hand", "capabilities/digests/pull", "{}").then((answer) => {
-      ({ items } = answer);
-    });
-    // The other workers take most of them.
-    while (items === undefined) await Promise.race([pulling, addSome(call)]);
+    const items = await pullByHand(call);
     const [shown] = JSON.parse(shownPull).items;
     // The item that failed here may come back.
     const attempt = expect.toBeOneOf([shown.attempt, shown.attempt + 1]);
@@ -114,4 +126,14 @@ test("both workers answer, and each call answers what the page shows", async () 
     expect(answer, verb).toEqual({ ...JSON.parse(shownSettled), state });
     if (state === "leased") await call("by-hand", `leases/${items[0].lease}/release`, "{}");
   }
+
+  // A repeated call gets the same response, and a different one comes too late.
+  const [{ lease }] = await pullByHand(call);
+  const settle = async (entry: object): Promise<Json> => {
+    const body = JSON.stringify({ settle: [{ lease, ...entry }] });
+    return (await call("by-hand", "leases/settle", body)).settled[0];
+  };
+  expect(await settle({ complete: {} })).toEqual(JSON.parse(shownSettled));
+  expect(await settle({ complete: {} })).toEqual(JSON.parse(shownSettled));
+  expect(await settle({ fail: {} })).toMatchObject({ problem: { code: "STALE_LEASE" } });
 });

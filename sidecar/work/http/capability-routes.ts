@@ -13,6 +13,14 @@ import { pageOf, type PageQuery } from "../../http/page.ts";
 import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
 import { invalidPayload, notProtobuf, turnAfter, withoutQuotation } from "../../http/payload.ts";
 import type { PulledItem } from "../work-service.ts";
+import type { Refusal } from "../../http/refusal.ts";
+import {
+  bodyWithSettle,
+  settledListSchema,
+  type SettleEntry,
+  type Settler,
+  type SettleResponse,
+} from "./settlements.ts";
 import type { PresenceBook } from "./presence-book.ts";
 import { type RenderBody, sendWithinBudget } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
@@ -109,15 +117,30 @@ function oneRoute(app: FastifyInstance, context: WorkContext): void {
 interface PullRoute {
   Params: { capability: string };
   Headers: { "spillway-presence"?: string };
-  Body: { max?: number; wait?: string };
+  Body: { max?: number; wait?: string; settle?: readonly SettleEntry[] };
 }
+
+const pullBody = bodyWithSettle({
+  max: { type: "integer", minimum: 1, maximum: apiLimits.pullItems, default: 1 },
+  wait: {
+    ...text,
+    maxLength: 64,
+    default: "30s",
+    description: "Longest time to wait, at most 5m.",
+  },
+});
 
 const pullSchema = {
   ...tag,
   operationId: "pull",
   summary: "Takes up to `max` items. It waits up to `wait` for the first one.",
   description:
-    "With `Accept: application/x-protobuf` you get one item at most. The body is the request " +
+    "With `settle`, it first settles these leases as `POST /v1/leases/settle` does, and the " +
+    "answer has `settled`. If an entry is refused or its item was cancelled, the call does not " +
+    "wait for items. If the pull itself is refused after that, for example with `DRAINING`, the " +
+    "answer is 200 without items, and the next pull without settlements gets the error.\n\n" +
+    "With `Accept: application/x-protobuf` you get one item at most, and cannot use `settle`. " +
+    "The body is the request " +
     "message. The headers are `Spillway-Ticket`, `Spillway-Lease`, `Spillway-Attempt`, " +
     "`Spillway-Deadline`, `Spillway-Contract` and `traceparent`. Status 204 means that there " +
     "was no item.",
@@ -133,19 +156,13 @@ const pullSchema = {
       },
     },
   },
-  body: closedObject({
-    max: { type: "integer", minimum: 1, maximum: apiLimits.pullItems, default: 1 },
-    wait: {
-      ...text,
-      maxLength: 64,
-      default: "30s",
-      description: "Longest time to wait, at most 5m.",
-    },
-  }),
+  body: pullBody.schema,
   response: {
-    200: jsonAnswer(
-      "The items. The list is empty if none came in time.",
-      answerObject({
+    200: jsonAnswer("The items. The list is empty if none came in time.", {
+      type: "object",
+      required: ["items"],
+      properties: {
+        settled: settledListSchema,
         items: {
           type: "array",
           items: {
@@ -161,12 +178,13 @@ const pullSchema = {
             },
           },
         },
-      }),
-    ),
+      },
+    }),
     204: { description: "No item came in time. Only with `Accept: application/x-protobuf`." },
     ...problemAnswers(
       "UNKNOWN_CAPABILITY",
       "UNKNOWN_PRESENCE",
+      "PAYLOAD_TOO_LARGE",
       "UNSUPPORTED_MEDIA_TYPE",
       "TOO_MANY_WAITERS",
       "DRAINING",
@@ -174,11 +192,19 @@ const pullSchema = {
   },
 } as const;
 
-function pullRoute(app: FastifyInstance, context: WorkContext, presences: PresenceBook): void {
+/** Hands out items. Registered among the routes whose bodies have the list `settle`. */
+export function pullRoute(
+  app: FastifyInstance,
+  context: WorkContext,
+  presences: PresenceBook,
+  settler: Settler,
+): void {
   const unread = new UnreadAnswers();
   app.route<PullRoute>({
     method: "POST",
     url: "/v1/capabilities/:capability/pull",
+    bodyLimit: apiLimits.jsonBodyBytes,
+    config: pullBody.config,
     schema: pullSchema,
     handler: async (request, reply) => {
       const { capability } = request.params;
@@ -187,16 +213,8 @@ function pullRoute(app: FastifyInstance, context: WorkContext, presences: Presen
       if (!contract.ok) return sendProblem(reply, contract.refusal);
       const wait = waitOf(request.body.wait, "wait");
       if (!wait.ok) return sendProblem(reply, wait.refusal);
-      const { max = 1 } = request.body;
-      const wantsProtobuf = preferredProtobufType(request) !== undefined;
-      if (wantsProtobuf && contract.value.request.encoding === "json") {
-        return sendProblem(reply, notProtobuf(contract.value.request));
-      }
-      if (max > 1 && wantsProtobuf) {
-        const detail =
-          "A pull with `Accept: application/x-protobuf` takes one item only. Set `max` to 1.";
-        return sendProblem(reply, { code: "INVALID_ARGUMENT", detail, fieldPath: "max", bound: 1 });
-      }
+      const refusal = refusalForProtobuf(request, contract.value);
+      if (refusal !== undefined) return sendProblem(reply, refusal);
       const taken: string[] = [];
       // An answer that did not reach its client gives its items back without an attempt counted.
       const giveBack = (): void => {
@@ -204,15 +222,23 @@ function pullRoute(app: FastifyInstance, context: WorkContext, presences: Presen
       };
       const gone = untilClientGone(reply).signal;
       onClientGone(reply, giveBack);
+      // Not at the same time: leases would run out while the call waits for a slow settlement.
+      const settled =
+        request.body.settle && (await settler.settleAll(request, request.body.settle));
+      // The wait may last minutes, and the results need not stay in memory for it.
+      request.body.settle = undefined;
+      const needsAttention = settled?.some((it) => "problem" in it || it.cancelled) === true;
       const options = {
-        max,
-        waitMs: wait.value ?? 0,
+        max: request.body.max ?? 1,
+        waitMs: needsAttention ? 0 : (wait.value ?? 0),
         ...(presence === undefined ? {} : { presence }),
       };
       const { socket } = request.raw;
       const pulled = await longPoll(socket, context.node.work.pull(capability, options, gone));
-      if (!pulled.ok) return sendProblem(reply, pulled.refusal);
-      for (const { lease } of pulled.value) {
+      // An error would hide what came of the settlements.
+      if (!pulled.ok && (settled?.length ?? 0) === 0) return sendProblem(reply, pulled.refusal);
+      const items = pulled.ok ? pulled.value : [];
+      for (const { lease } of items) {
         taken.push(lease);
         if (presence !== undefined) presences.granted(presence, lease);
       }
@@ -220,9 +246,27 @@ function pullRoute(app: FastifyInstance, context: WorkContext, presences: Presen
       if (taken.length > 0) reply.raw.once("finish", () => unread.watch(socket, giveBack));
       // As it is now: the wait may have been long.
       const current = context.node.work.contractOf("capability", capability) ?? contract.value;
-      return sendPulled(context, { request, reply, contract: current, presences }, pulled.value);
+      return sendPulled(context, { request, reply, contract: current, presences, settled }, items);
     },
   });
+}
+
+/** The response to a pull of protobuf is one request message, and has room for nothing else. */
+function refusalForProtobuf(
+  request: FastifyRequest<PullRoute>,
+  contract: ResolvedContract,
+): Refusal | undefined {
+  if (preferredProtobufType(request) === undefined) return undefined;
+  if (contract.request.encoding === "json") return notProtobuf(contract.request);
+  const { max = 1, settle } = request.body;
+  const subject = "A pull with `Accept: application/x-protobuf`";
+  if (max > 1) {
+    const detail = `${subject} takes one item only. Set \`max\` to 1.`;
+    return { code: "INVALID_ARGUMENT", detail, fieldPath: "max", bound: 1 };
+  }
+  if (settle === undefined) return undefined;
+  const detail = `${subject} cannot settle leases. Accept JSON, or call POST /v1/leases/settle.`;
+  return { code: "INVALID_ARGUMENT", detail, fieldPath: "settle" };
 }
 
 const unreadReason = "the application disconnected before it got the item";
@@ -245,6 +289,8 @@ interface Exchange {
   readonly reply: FastifyReply;
   readonly contract: ResolvedContract;
   readonly presences: PresenceBook;
+  /** Undefined if the request has no `settle`. */
+  readonly settled: readonly SettleResponse[] | undefined;
 }
 
 const comma = Buffer.from(",");
@@ -252,7 +298,7 @@ const comma = Buffer.from(",");
 /** A second call goes on at the item that did not fit, so no item is rejected or released twice. */
 function pullRenderer(
   context: WorkContext,
-  { contract, presences }: Exchange,
+  { contract, presences, settled }: Exchange,
   items: readonly PulledItem[],
 ): RenderBody {
   const texts: Buffer[] = [];
@@ -277,7 +323,8 @@ function pullRenderer(
       .splice(0)
       .flatMap((text) => [comma, text])
       .slice(1);
-    return Buffer.concat([Buffer.from('{"items":['), ...listed, Buffer.from("]}")]);
+    const end = settled === undefined ? "]}" : `],"settled":${JSON.stringify(settled)}}`;
+    return Buffer.concat([Buffer.from('{"items":['), ...listed, Buffer.from(end)]);
   };
 }
 
@@ -385,7 +432,7 @@ function presenceRoute(
   });
 }
 
-/** Lists capabilities, hands out items, keeps presences. */
+/** Lists capabilities and keeps presences. */
 export function capabilityRoutes(
   app: FastifyInstance,
   context: StreamingContext,
@@ -393,6 +440,5 @@ export function capabilityRoutes(
 ): void {
   listCapabilitiesRoute(app, context);
   oneRoute(app, context);
-  pullRoute(app, context, presences);
   presenceRoute(app, context, presences);
 }

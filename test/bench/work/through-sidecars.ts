@@ -13,8 +13,8 @@ import { concurrency, type Producer, type Setup, type WorkSystem } from "./syste
 const name = "work";
 const contract = { name, request: BytesValueSchema, response: BytesValueSchema };
 
-/** The most items that one pull returns. */
-const maxPull = 100;
+/** The HTTP worker's loops, which share its concurrency. */
+const loops = 4;
 
 const sidecars: Pick<WorkSystem, "missing" | "prepare"> = {
   missing: () => undefined,
@@ -86,7 +86,11 @@ function jsonClient(socketPath: string, moreHeaders: Readonly<Record<string, str
   };
 }
 
-/** Programs that use HTTP with JSON: an add that waits for its outcome, pulls, and completions. */
+/**
+ * Programs that use HTTP with JSON. The producer makes one request for each item, which adds it and
+ * waits for its outcome, on as many connections as it has items in flight. The worker has `loops`
+ * loops. Each of their requests completes the items of the one before, and pulls the next ones.
+ */
 export const httpSystem: WorkSystem = {
   ...sidecars,
   produce(setup) {
@@ -101,12 +105,19 @@ export const httpSystem: WorkSystem = {
     const post = jsonClient(socketsOf(setup).worker);
     const response = Buffer.from(result).toString("base64");
     const work = async (): Promise<never> => {
+      const path = `/v1/capabilities/${name}/pull`;
+      let settle: Json[] = [];
       for (;;) {
-        const { items } = await post(`/v1/capabilities/${name}/pull`, { max: maxPull });
-        for (const { lease } of items) void post(`/v1/leases/${String(lease)}/complete`, response);
+        const { items, settled } = await post(path, {
+          max: concurrency / loops,
+          settle,
+        });
+        const refused = settled.find((it: Json) => it.problem !== undefined);
+        if (refused !== undefined) throw new Error(JSON.stringify(refused));
+        settle = items.map(({ lease }: Json) => ({ lease, complete: response }));
       }
     };
-    void work();
+    for (let loop = 0; loop < loops; loop += 1) void work();
     return Promise.resolve();
   },
 };

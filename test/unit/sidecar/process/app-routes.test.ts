@@ -23,6 +23,7 @@ const routes = [
   ["GET", "/v1/capabilities/resizer/contract", "/v1/capabilities/:capability/contract"],
   ["GET", "/v1/capabilities/resizer/presence", "/v1/capabilities/:capability/presence"],
   ["POST", "/v1/leases/l1/complete", "/v1/leases/:lease/complete"],
+  ["POST", "/v1/leases/settle", "/v1/leases/settle"],
   ["POST", "/v1/leases/l1/fail", "/v1/leases/:lease/fail"],
   ["POST", "/v1/leases/l1/reject", "/v1/leases/:lease/reject"],
   ["POST", "/v1/leases/l1/release", "/v1/leases/:lease/release"],
