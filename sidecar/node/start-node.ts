@@ -173,7 +173,8 @@ async function begin(
   const { self, factory, transport, peerAddress } = open;
   const told = new LateDemands();
   const queueFile = new LateQueueLog(config, components.logger.forComponent("sidecar:node"));
-  const node = makeNode(components, { ...open, queueFile }, told);
+  const usesMulticast = config.discovery?.multicast !== undefined;
+  const node = makeNode(components, { ...open, queueFile, usesMulticast }, told);
   node.configure(resources, config.discovery?.staticPeers ?? []);
   const announcing = await announce(config, components, { ...open, node });
   told.tellTo(announcing?.announcements);
@@ -252,7 +253,7 @@ function serviceOf(
 
 function makeNode(
   components: StartNodeComponents,
-  open: OpenNode & { readonly queueFile: LateQueueLog },
+  open: OpenNode & { readonly queueFile: LateQueueLog; readonly usesMulticast: boolean },
   told: LateDemands,
 ): Node {
   const { self, transport, handles, queueFile } = open;
@@ -266,6 +267,7 @@ function makeNode(
     wallClock: realWallClock,
     endsRemoved: components.endsRemoved ?? false,
     ...(components.controlPeers && { controlPeers: components.controlPeers }),
+    usesMulticast: open.usesMulticast,
     memory: components.memory,
     queueFile: queueFile.open,
     isStateKept: queueFile.isStateKept,

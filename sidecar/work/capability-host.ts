@@ -16,7 +16,7 @@ import {
 } from "./engine/index.ts";
 import { PayloadRoom } from "../../runtime/pure/payload-room.ts";
 import { decodeToProvider, encodeToDemand } from "./messages/work-messages.ts";
-import type { NodeContract } from "./contracts.ts";
+import { faultOf, type NodeContract } from "./contracts.ts";
 import type { TurnPump } from "../../runtime/turn-pump.ts";
 import { type HostComponents, workService, hostPump } from "./host-components.ts";
 import type { LinkId, LinkOwner } from "../peers/links.ts";
@@ -83,7 +83,11 @@ export class CapabilityHost implements LinkOwner {
     this.#prepared = prepared;
     this.#pool = new CapabilityPool(
       { name: prepared.name, contract: prepared.contract.work, options: prepared.options },
-      components,
+      {
+        self: components.self,
+        random: components.random,
+        requests: { check: (request) => faultOf(this.contract.resolved.request, request) },
+      },
     );
     this.#pump = hostPump(this.#pool, components, {
       perform: (effect) => {

@@ -1,6 +1,7 @@
 /** The contracts of a configuration, resolved once each. */
 import type { WorkContract } from "../contract/work-contract.ts";
-import { type ResolvedContract, resolveContract } from "../contract/contract.ts";
+import { type PayloadCodec, type ResolvedContract, resolveContract } from "../contract/contract.ts";
+import { invalidPayload, withoutQuotation } from "../http/payload.ts";
 import { NodeError } from "../../runtime/node-error.ts";
 import type { ContractSource, WorkResources } from "./work-resource.ts";
 
@@ -37,6 +38,12 @@ export class Contracts {
       return found;
     };
   }
+}
+
+/** Why a payload is invalid. The sentence is shown to people who may not see payloads. */
+export function faultOf(codec: PayloadCodec, payload: Uint8Array): string | undefined {
+  const failure = codec.check(payload);
+  return failure && withoutQuotation(invalidPayload(failure));
 }
 
 function keyOf(contract: ContractSource): string {

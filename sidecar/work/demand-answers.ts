@@ -1,16 +1,15 @@
-/** What a Demand answers to its callers and workers. */
-import { invalidPayload, withoutQuotation } from "../http/payload.ts";
+/** What a Demand answers to its callers. */
 import type { Refusal, Result } from "../http/refusal.ts";
-import type { NodeContract } from "./contracts.ts";
 import type { DemandReply } from "./engine/index.ts";
 import { refusalOf, type Unanswered } from "./pending-calls.ts";
-import type { ItemView } from "./work-service.ts";
+import type { AddOptions, ItemView } from "./work-service.ts";
 
 /** The answer to an add. */
 export function addedOf(
   reply: DemandReply | Unanswered,
+  { origin }: AddOptions,
 ): Result<Pick<ItemView, "ticket" | "state">> {
-  if (reply.kind !== "added") return refusalOf(reply, gone);
+  if (reply.kind !== "added") return refusalOf(reply, origin === undefined ? gone : uncommitted);
   return { ok: true, value: { ticket: reply.ticket, state: reply.state } };
 }
 
@@ -20,8 +19,9 @@ export const gone: Refusal = {
   detail: "The caller disconnected, or the queue ended, before the answer.",
 };
 
-/** Names nothing of the result: the sentence is shown to people who may not see results. */
-export function sentenceOf(contract: NodeContract, result: Uint8Array): string | undefined {
-  const failure = contract.resolved.response.check(result);
-  return failure && withoutQuotation(invalidPayload(failure));
-}
+/** The same for an add that can be repeated. `DRAINING` would say that it has no item. */
+const uncommitted: Refusal = {
+  code: "QUEUE_AWAY",
+  detail: "The queue ended before it had answered the add. The item may exist. Repeat the add.",
+  retryAfterMs: 1_000,
+};

@@ -16,6 +16,7 @@ import type {
 } from "./work-service.ts";
 import { assertNever, type NodeId } from "../../runtime/pure/ports.ts";
 import {
+  contractTagOf,
   type CopyAnswer,
   type CopyRequest,
   type DeadSelection,
@@ -23,6 +24,7 @@ import {
   type DemandReply,
   type DemandSnapshot,
   type ItemSnapshot,
+  type KnownPods,
   type LastingEffect,
   type LastingInput,
   LastingQueue,
@@ -36,8 +38,8 @@ import { judgeContracts } from "../contract/contract-difference.ts";
 import { PayloadRoom } from "../../runtime/pure/payload-room.ts";
 import { decodeToDemand, encodeToProvider } from "./messages/work-messages.ts";
 import type { TurnPump } from "../../runtime/turn-pump.ts";
-import type { NodeContract } from "./contracts.ts";
-import { addedOf, gone, sentenceOf } from "./demand-answers.ts";
+import { faultOf, type NodeContract } from "./contracts.ts";
+import { addedOf, gone } from "./demand-answers.ts";
 import { explanationViewOf } from "./explanation-view.ts";
 import { type HostComponents, hostPump } from "./host-components.ts";
 import { demandViewOf, itemViewOf, type TwoClocks } from "./item-view.ts";
@@ -62,6 +64,8 @@ export interface DemandHostEvents {
   askPod(to: NodeId, request: CopyRequest): Promise<CopyAnswer | undefined>;
   /** Pods that have copies here are to be told that this one is ending. */
   tellEnding(): void;
+  /** The pods that may have the item of a repeated add. */
+  knownPods(): KnownPods;
 }
 
 /** A queue with its surroundings. */
@@ -97,7 +101,7 @@ export class DemandHost implements LinkOwner {
         tickets: this.tickets,
         random: components.random,
         // Asked each time, for a running demand may get another contract.
-        results: { check: (result) => sentenceOf(this.#prepared.contract, result) },
+        results: { check: (result) => faultOf(this.contract.resolved.response, result) },
         judgeContracts,
         digestOf: (request) => this.#prepared.contract.resolved.request.digest(request),
       },
@@ -107,7 +111,10 @@ export class DemandHost implements LinkOwner {
       source: this.#queue,
       viewOf: (item) => this.viewOf(item),
     });
-    this.#lasting = new LastingQueue(this.#queue, components);
+    this.#lasting = new LastingQueue(this.#queue, {
+      ...components,
+      pods: () => events.knownPods(),
+    });
     this.backpressure = new WorkerBackpressure(components, () => this.#lasting.uncommittedBytes);
     const reportTimes = (): void => components.onItemTimes?.(this.name, this.#queue.takeTimes());
     this.#pump = hostPump(this.#lasting, components, {
@@ -143,14 +150,18 @@ export class DemandHost implements LinkOwner {
     signal?: AbortSignal,
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
     const disk = this.#queue.isOnDisk ? this.#disk : undefined;
-    const refused = disk?.refuseAdd(request.length);
-    if (refused !== undefined) return Promise.resolve(refused);
+    const refusal = disk?.refuseAdd(request.length);
+    // Replies may wait for the disk that is the reason. Only a repeat has to ask the queue.
+    if (refusal !== undefined && options.origin?.isRepeat !== true) {
+      return Promise.resolve({ ok: false, refusal });
+    }
+    const contractTag = contractTagOf(this.contract.work);
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
-        disk?.addEnded(request.length);
-        resolve(addedOf(reply));
+        if (refusal === undefined) disk?.addEnded(request.length);
+        resolve(addedOf(reply, options));
       }, signal && { signal, onGone: this.#abandon });
-      this.#pump.later({ type: "add", call, request, options });
+      this.#pump.later({ type: "add", call, request, options, contractTag, refusal });
     });
   }
 
@@ -462,7 +473,7 @@ export class DemandHost implements LinkOwner {
     logger.info({ demand: this.name, items: items.length }, "continuing a queue from the disk");
     this.#pump.handle({ type: "restored", items });
     for (const { record } of items) {
-      const sequence = this.#queue.adoptedAs(record.ticket);
+      const sequence = this.#queue.recordAdoptedAs(record.ticket);
       if (sequence !== undefined) this.#disk?.name(sequence, record.ticket);
     }
   }

@@ -18,6 +18,7 @@ import {
   type CopyRequest,
   droppedOutcome,
   invalidTicket,
+  type KnownPods,
   lostItem,
   parseTicket,
   type TicketParts,
@@ -48,6 +49,7 @@ export interface DemandsComponents extends HostComponents {
     request: CopyRequest,
   ) => ReturnType<DemandHostEvents["askPod"]>;
   readonly tellEnding: (demand: string) => void;
+  readonly knownPods: (demand: string) => KnownPods;
   /**
    * A demand that the configuration no longer has ends at once, since its program closed it.
    * @default its items are kept for a while
@@ -316,6 +318,7 @@ export class Demands {
         tellEnding: () => {
           this.#components.tellEnding(demand.name);
         },
+        knownPods: () => this.#components.knownPods(demand.name),
       }),
     );
   }

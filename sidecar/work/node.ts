@@ -53,6 +53,8 @@ export interface NodeComponents
   readonly announceDemands: (demands: readonly DemandSummary[]) => void;
   /** Peers that the operator names. Absent: there is no operator. */
   readonly controlPeers?: readonly NamedPeer[];
+  /** Whether it hears of other nodes by multicast. @default false */
+  readonly usesMulticast?: boolean;
   /** As the demands need it. */
   readonly endsRemoved?: DemandsComponents["endsRemoved"];
 }
@@ -78,6 +80,7 @@ export class Node {
   #controlPeers: readonly NamedPeer[] | undefined;
   /** There is a capability, so that peers of unknown demands are worth a session. */
   #dialUnknown = false;
+  #hasStaticPeers = false;
 
   constructor(components: NodeComponents) {
     this.#components = components;
@@ -120,6 +123,7 @@ export class Node {
       tellEnding: (demand) => {
         this.sharing.tellEnding(demand);
       },
+      knownPods: (demand) => this.sharing.knownPods(demand, this.#expectsPods(demand)),
     });
     this.sharing = new QueueSharing(this.demands, {
       ...host,
@@ -150,6 +154,7 @@ export class Node {
     this.sharing.directory.configure(resources.demands);
     this.capabilities.configure(capabilities);
     this.#dialUnknown = capabilities.length > 0;
+    this.#hasStaticPeers = staticPeers.length > 0;
     this.neighbourhood.configurePeers(
       "static",
       staticPeers.map(({ nodeId, host, port }) => ({ nodeId, endpoints: [{ host, port }] })),
@@ -268,6 +273,22 @@ export class Node {
       return [name, pods] as const;
     });
     return new Map(queues);
+  }
+
+  /**
+   * Whether a node that has just started may have yet to hear of other pods of the Demand. The
+   * operator's list is current once it names this start. Without an operator, other pods are
+   * expected if there is a way to discover them, or if the Demand wants a backup.
+   */
+  #expectsPods(demand: string): boolean {
+    const { self, usesMulticast = false } = this.#components;
+    if (this.#controlPeers !== undefined) {
+      return !this.#controlPeers.some(
+        ({ nodeId, incarnation }) => nodeId === self.nodeId && incarnation === self.incarnation,
+      );
+    }
+    const wantsBackup = this.demands.hosts.get(demand)?.isRedundant !== undefined;
+    return usesMulticast || this.#hasStaticPeers || wantsBackup;
   }
 
   #ownDemands(): DemandSummary[] {

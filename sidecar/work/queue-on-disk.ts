@@ -2,20 +2,20 @@
 import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
-import { refusal, type Result } from "../http/refusal.ts";
-import type { LastingEffect, LastingInput } from "./engine/index.ts";
+import type { LastingEffect, LastingInput, WorkRefusal } from "./engine/index.ts";
 import type { QueueStore } from "./host-components.ts";
 import { messageOfBytes } from "./messages/message-of-bytes.ts";
 import { bytesOfItem } from "./messages/record-codec.ts";
 
-const isFull = refusal(
-  "STORAGE_FULL",
-  "The volume of the queue is nearly full. Start more providers, or make the volume larger.",
-);
-const isBad = refusal(
-  "STORAGE_FULL",
-  "The volume of the queue cannot be written. The sidecar's log says why. Try again later.",
-);
+const isFull: WorkRefusal = {
+  code: "STORAGE_FULL",
+  detail:
+    "The volume of the queue is nearly full. Start more providers, or make the volume larger.",
+};
+const isBad: WorkRefusal = {
+  code: "STORAGE_FULL",
+  detail: "The volume of the queue cannot be written. The sidecar's log says why. Try again later.",
+};
 
 type Keep = Extract<LastingEffect, { readonly type: "keep" }>;
 
@@ -58,7 +58,7 @@ export class QueueOnDisk {
   }
 
   /** @returns why nothing can be added; undefined: it can, and `addEnded` is to follow. */
-  refuseAdd(sizeBytes: number): Result<never> | undefined {
+  refuseAdd(sizeBytes: number): WorkRefusal | undefined {
     // Who adds relies on it.
     if (this.#isBad) return isBad;
     return this.#components.store.hasRoomFor(sizeBytes) ? undefined : isFull;

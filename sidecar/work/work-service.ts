@@ -268,7 +268,12 @@ export interface ProducerService {
   demand(name: string): Result<DemandView>;
   /**
    * Adds an item. With overflow `wait` it resolves when there is room or `signal` aborts.
-   * Refusals: UNKNOWN_DEMAND, QUEUE_FULL, PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT, DRAINING, …
+   * The caller has checked `request` against the Demand's current contract.
+   *
+   * A repeat (`options.origin`) gets the ticket of its first add, wherever that item is. Its
+   * `state` then says nothing: read the item. If other pods do not respond for 20 s, or the queue
+   * ends first, the refusal is QUEUE_AWAY, which means that the item may exist.
+   * Other refusals: UNKNOWN_DEMAND, QUEUE_FULL, PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT, DRAINING, …
    */
   add(
     demand: string,
@@ -349,7 +354,8 @@ export interface ProviderService {
   capability(name: string): Result<CapabilityView>;
   /**
    * Takes up to `max` items, waiting up to `waitMs` for the first. When `signal` aborts before the
-   * answer, what was taken goes back without an attempt counted.
+   * answer, what was taken goes back without an attempt counted. Every request fits the
+   * Capability's contract: an item that does not is rejected with INVALID_PAYLOAD instead.
    */
   pull(
     capability: string,
@@ -361,6 +367,7 @@ export interface ProviderService {
    */
   capabilityOfLease(lease: string): string | undefined;
   /**
+   * The caller has checked a result against the Capability's current contract.
    * Refusals: STALE_LEASE, UNKNOWN_LEASE, INVALID_PAYLOAD. Resolves once the demand has recorded
    * it.
    */

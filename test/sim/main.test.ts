@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { brokenSource } from "./breaks/install-break.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
+import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { copiesBreaks, ringBreaks } from "./breaks/ring-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
 
@@ -29,6 +30,7 @@ describe.concurrent("a damaged engine is noticed", () => {
   const breaks = [
     ...workBreaks.map((it) => ({ ...it, simulation: "work" })),
     ...queuesBreaks.map((it) => ({ ...it, simulation: "queues" })),
+    ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
     ...ringBreaks.map((it) => ({ ...it, simulation: "ring" })),
     ...copiesBreaks.map((it) => ({ ...it, simulation: "copies" })),
   ];

@@ -8,6 +8,7 @@ import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { installBreak } from "./breaks/install-break.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
+import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { copiesBreaks, ringBreaks } from "./breaks/ring-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
 import type { SimResult } from "./result.ts";
@@ -21,6 +22,10 @@ const simulations = {
   queues: {
     breaks: queuesBreaks,
     load: async () => (await import("./queues/scenario.ts")).runQueuesSimulation,
+  },
+  repeats: {
+    breaks: repeatsBreaks,
+    load: async () => (await import("./queues/repeats-scenario.ts")).runRepeatsSimulation,
   },
   ring: {
     breaks: ringBreaks,

@@ -18,7 +18,8 @@ import {
   DemandQueue,
   type DemandReply,
   type ItemSnapshot,
-  type ResultCheck,
+  type KnownPods,
+  type PayloadCheck,
   Tickets,
 } from "../../sidecar/work/engine/index.ts";
 import type { WorkContract } from "../../sidecar/contract/work-contract.ts";
@@ -37,6 +38,9 @@ export function rigTickets(nodeId: string, incarnation: number): Tickets {
   return new Tickets({ nodeId, incarnation }, new Uint8Array(16));
 }
 
+/** What a pod knows that is alone. */
+export const noPods = (): KnownPods => ({ present: [], isComplete: true });
+
 type Kind = NonNullable<Parameters<typeof create<typeof ToDemandSchema>>[1]>["kind"];
 
 /** A queue. Time stands still unless `pass` is called. */
@@ -53,7 +57,7 @@ export class DemandRig {
     options: PartialDemandOptions = {},
     extra: {
       readonly random?: number;
-      readonly results?: ResultCheck;
+      readonly results?: PayloadCheck;
       readonly judgeContracts?: ContractJudge;
     } = {},
   ) {

@@ -13,6 +13,7 @@ import { itemOfRecord, outcomeOfRecord, readySinceOf } from "./item-record.ts";
 import type { EndState } from "./item-store.ts";
 import { maxDurationMs } from "./option-bound.ts";
 import { leaseOf, maxNamed, toProvider } from "./messages.ts";
+import { addedTicketOf, isReceipt, type Receipts } from "./receipts.ts";
 
 /** An item as its queue told it last, and its delivery, if it is at a provider. */
 export interface GivenItem {
@@ -29,7 +30,7 @@ export function inQueueOrder(items: readonly GivenItem[]): GivenItem[] {
   return items.toSorted((one, other) => one.record.position - other.record.position);
 }
 
-/** @returns the item; undefined when it is here already. */
+/** @returns the item; undefined when it is here already, or the record is only a receipt. */
 export function adoptItem(
   state: DemandState,
   { record, toldAtMs, lease }: GivenItem,
@@ -37,7 +38,10 @@ export function adoptItem(
 ): Item | undefined {
   const { store, tickets } = state;
   if (store.adoptedAs(record.ticket) !== undefined) return undefined;
-  const item = itemOfRecord(record, tickets.next(), toldAtMs);
+  const sequence = tickets.next();
+  adoptReceipt(store.receipts, record, sequence, nowMs);
+  if (isReceipt(record)) return undefined;
+  const item = itemOfRecord(record, sequence, toldAtMs);
   const readyInMs = Math.min(record.readyInMs, maxDurationMs);
   // Only the disk records grants: a replica may have it as delayed, though it is leased by now.
   store.add(item, lease === undefined ? toldAtMs + readyInMs : nowMs, nowMs);
@@ -54,6 +58,16 @@ export function adoptItem(
   const wasInFlight = record.state === "leased" || lease !== undefined;
   if (wasInFlight && item.state === "ready") item.interrupted += 1;
   return item;
+}
+
+/** An item may return to a queue that has only its receipt. One ticket names one record. */
+function adoptReceipt(receipts: Receipts, record: ItemRecord, sequence: number, nowMs: number) {
+  const earlier = receipts.detached.get(record.ticket);
+  if (earlier !== undefined) receipts.remove(earlier);
+  if (earlier === undefined && record.producerId === "") return;
+  const id = earlier ?? { producerId: record.producerId, number: record.addNumber };
+  const key = isReceipt(record) ? record.ticket : undefined;
+  receipts.add(id, addedTicketOf(record).ticket, { sequence, key }, nowMs);
 }
 
 /** What providers are working on, or are about to. */
@@ -103,6 +117,7 @@ function resume(state: DemandState, item: Item, running: RunningLease, nowMs: nu
   const lease: ItemLease = {
     ...{ wire: leaseOf(item.sequence, item.delivery), provider },
     ...{ isMoved: true, startedAtMs: undefined },
+    link: undefined,
     untilMs: nowMs + durationMs,
     ...{ runtimeUntilMs: Infinity, progressUntilMs: Infinity },
     ...{ progress: undefined, end: undefined, previous: undefined },

@@ -1,13 +1,15 @@
 /**
  * From delivered items to the application: parking, pulls, and the STARTED that goes before.
  */
-import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { create } from "@bufbuild/protobuf";
+import { type Delivery, RejectSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import type { CapabilityInput, PulledWork } from "./capability-events.ts";
 import { abandonLink } from "./capability-links.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import type { HeldLease, PoolLink } from "./held-lease.ts";
 import { outstandingOf } from "./held-lease.ts";
+import { contractTagOf } from "./known-contracts.ts";
 import { toDemand } from "./messages.ts";
 import type { WaitingPull } from "./pull-line.ts";
 import { countTry } from "./target.ts";
@@ -100,6 +102,7 @@ function park(state: CapabilityState, link: PoolLink, delivery: Delivery, nowMs:
   if (token === undefined || state.book.get(token) !== undefined) return false;
   link.received += 1;
   link.creditAtMs = nowMs;
+  if (rejectUnfit(state, link, delivery)) return true;
   // It becomes a header: one that no header can hold would keep the item from its application.
   const traceparent = validTraceparent(delivery.traceparent);
   const item: PulledWork = {
@@ -128,6 +131,21 @@ function park(state: CapabilityState, link: PoolLink, delivery: Delivery, nowMs:
   };
   state.parked.push(lease);
   state.book.add(lease);
+  return true;
+}
+
+/**
+ * A request was checked where it entered. This is the only other check, and it runs only if that
+ * was against another contract. Parked items need none: a new contract drops them with their links.
+ * @returns whether the item was rejected.
+ */
+function rejectUnfit(state: CapabilityState, link: PoolLink, delivery: Delivery): boolean {
+  if (delivery.contractTag === contractTagOf(state.contract)) return false;
+  const message = state.components.requests?.check(delivery.request);
+  if (message === undefined) return false;
+  const error = { code: "INVALID_PAYLOAD", message, retryable: false };
+  const value = create(RejectSchema, { lease: delivery.lease, error });
+  state.send(link, toDemand({ case: "reject", value }));
   return true;
 }
 

@@ -4,12 +4,13 @@
  */
 import { retryKeyPrefix } from "../../../runtime/pure/retry-key.ts";
 import { AddLine, type WaitingAdd } from "./add-line.ts";
-import type { DeadSelection, DemandInput, DemandReply } from "./demand-events.ts";
+import type { AddOrigin, DeadSelection, DemandInput, DemandReply } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
 import { fillText, memoryAdvice } from "./lack-of-room.ts";
 import { defaultPriority, refuseItem } from "./item-admission.ts";
 import { EndedItem, type KnownItem, Item, type ItemFacts } from "./item.ts";
 import { ticketOf } from "./item-snapshot.ts";
+import type { AddId } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
 import { droppedOutcome } from "./ticket.ts";
 
@@ -35,15 +36,16 @@ export class DemandCalls {
   }
 
   add(input: Call<"add">, nowMs: number): void {
+    const { call, request, options, contractTag = 0 } = input;
+    if (options.origin !== undefined && this.#answerRepeat(call, options.origin)) return;
     const { queue } = this.#state.options;
-    const refusal = this.#refusesAll() ?? refuseItem(input.request, input.options, queue);
+    const refusal = input.refusal ?? this.#refusesAll() ?? refuseItem(request, options, queue);
     if (refusal !== undefined) {
-      this.#refuse(input.call, refusal);
+      this.#refuse(call, refusal);
       return;
     }
-    const { call, request, options } = input;
-    const add: WaitingAdd = { call, request, options, askedAtMs: nowMs };
-    if (this.#answerCopy(add)) return;
+    const add: WaitingAdd = { calls: [call], request, options, contractTag, askedAtMs: nowMs };
+    if (this.#answerCopy(add, nowMs)) return;
     if (this.#line.size === 0 && this.#canAdd(request.length)) {
       this.#accept(add, nowMs);
     } else if (queue.overflow === "refuse") {
@@ -53,9 +55,27 @@ export class DemandCalls {
     }
   }
 
+  /** The reply to an add that has a receipt. */
+  findAdd(id: AddId): DemandReply | undefined {
+    const { store, tickets } = this.#state;
+    const ticket = store.receipts.find(id)?.ticket;
+    if (ticket === undefined) return undefined;
+    const own = tickets.resolve(ticket);
+    const item = store.get(store.adoptedAs(ticket) ?? (own.ok ? own.value : 0));
+    const { sequence = 0, state = "ready" } = item ?? {};
+    return { kind: "added", ticket, sequence, state, created: false };
+  }
+
+  /** Stores the receipt of an add that has created no item here. */
+  storeReceipt(id: AddId, ticket: string, nowMs: number): void {
+    const { store, tickets } = this.#state;
+    const sequence = tickets.next();
+    store.receipts.add(id, ticket, { sequence, key: tickets.write(sequence) }, nowMs);
+  }
+
   /** The caller of a waiting add went away. */
   abandon(call: number): void {
-    this.#line.leave(call);
+    this.#line.abandon(call);
   }
 
   /** Lets waiting adds in while there is room. */
@@ -63,12 +83,12 @@ export class DemandCalls {
     for (;;) {
       const add = this.#line.first();
       if (add === undefined) return;
-      if (this.#answerCopy(add)) {
-        this.#line.leave(add.call);
+      if (this.#answerCopy(add, nowMs)) {
+        this.#line.leave(add);
         continue;
       }
       if (!this.#canAdd(add.request.length)) return;
-      this.#line.leave(add.call);
+      this.#line.leave(add);
       this.#accept(add, nowMs);
     }
   }
@@ -76,8 +96,8 @@ export class DemandCalls {
   /** Draining, removed or closed: nobody who waits will be let in. */
   refuseWaiting(): void {
     for (let add = this.#line.first(); add !== undefined; add = this.#line.first()) {
-      this.#line.leave(add.call);
-      this.#refuse(add.call, this.#refusesAll() ?? this.#queueFull());
+      this.#line.leave(add);
+      for (const call of add.calls) this.#refuse(call, this.#refusesAll() ?? this.#queueFull());
     }
   }
 
@@ -161,33 +181,49 @@ export class DemandCalls {
       idempotencyKey: options.idempotencyKey,
       digest: options.idempotencyKey === undefined ? "" : this.#digestOf(add),
       traceparent: options.traceparent ?? "",
+      contractTag: add.contractTag,
       submitter: options.submitter,
     };
     const item = new Item(facts, add.request);
     this.#state.store.add(item, add.askedAtMs + delayMs, nowMs);
+    if (options.origin !== undefined) {
+      const slot = { sequence, key: undefined };
+      this.#state.store.receipts.add(options.origin, item.ticket, slot, nowMs);
+    }
     this.#state.counters.added += 1;
     const hasOwnKey = options.idempotencyKey?.startsWith(retryKeyPrefix) === false;
     if (hasOwnKey || options.orderingKey !== undefined) this.#state.lastKeyedMs = nowMs;
-    this.#replyAdded(add.call, item, true);
+    this.#replyAdded(add, item, true);
+  }
+
+  /** @returns true if the add was accepted before, or waits for room. */
+  #answerRepeat(call: number, origin: AddOrigin): boolean {
+    const reply = this.findAdd(origin);
+    this.#state.store.receipts.confirm(origin.producerId, origin.confirmedThrough);
+    if (reply === undefined) return origin.isRepeat && this.#line.joinFirst(call, origin);
+    this.#reply(call, reply);
+    return true;
   }
 
   /**
    * A copy of an add that was accepted before gets the same ticket.
    * @returns true when answered.
    */
-  #answerCopy(add: WaitingAdd): boolean {
-    const key = add.options.idempotencyKey;
+  #answerCopy(add: WaitingAdd, nowMs: number): boolean {
+    const { idempotencyKey: key, origin } = add.options;
     const item = key === undefined ? undefined : this.#state.store.byKey(key);
     if (item === undefined) return false;
     if (item.digest === this.#digestOf(add)) {
-      this.#replyAdded(add.call, item, false);
-    } else {
-      this.#refuse(add.call, {
-        code: "IDEMPOTENCY_CONFLICT",
-        detail:
-          "The idempotency key was already used for another request. Use a new key for new work.",
-        value: key ?? "",
-      });
+      // The key goes with the outcome and counts in one pod only, so a repeat cannot rely on it.
+      if (origin !== undefined)
+        this.storeReceipt(origin, ticketOf(item, this.#state.tickets), nowMs);
+      this.#replyAdded(add, item, false);
+      return true;
+    }
+    const detail =
+      "The idempotency key was already used for another request. Use a new key for new work.";
+    for (const call of add.calls) {
+      this.#refuse(call, { code: "IDEMPOTENCY_CONFLICT", detail, value: key ?? "" });
     }
     return true;
   }
@@ -250,10 +286,11 @@ export class DemandCalls {
     };
   }
 
-  #replyAdded(call: number, item: KnownItem, created: boolean): void {
+  #replyAdded({ calls }: WaitingAdd, item: KnownItem, created: boolean): void {
     const { sequence, state } = item;
     const ticket = ticketOf(item, this.#state.tickets);
-    this.#reply(call, { kind: "added", ticket, sequence, state, created });
+    for (const call of calls)
+      this.#reply(call, { kind: "added", ticket, sequence, state, created });
   }
 
   #refuse(call: number, refusal: WorkRefusal): void {

@@ -71,6 +71,10 @@ export type DemandInput =
       readonly call: number;
       readonly request: Uint8Array;
       readonly options: AddItemOptions;
+      /** `contractTagOf` the contract that `request` was checked against. Absent: none. */
+      readonly contractTag?: number;
+      /** No item may be created for this reason. A repeat still gets its first ticket. */
+      readonly refusal?: WorkRefusal;
     }
   /** The caller of a waiting `add` went away; no reply follows. Unknown calls are ignored. */
   | { readonly type: "addCancelled"; readonly call: number }
@@ -142,9 +146,10 @@ export type DemandReply =
   | {
       readonly kind: "added";
       readonly ticket: string;
+      /** Of a repeat whose item was dropped or is at another pod: 0, and the state is `ready`. */
       readonly sequence: number;
       readonly state: ItemState;
-      /** False when an idempotency key found an item that was there already. */
+      /** False for a repeat, and when an idempotency key found an item that was there already. */
       readonly created: boolean;
     }
   | { readonly kind: "cancelled"; readonly sequence: number; readonly state: ItemState }

@@ -34,6 +34,8 @@ export interface DemandLink {
   phase: "opened" | "admitted" | "guest";
   /** Set by Hello. */
   provider: DemandProvider | undefined;
+  /** `contractTagOf` the contract in Hello; 0 before. */
+  contractTag: number;
   /** Deliveries permitted and made since Admit. Invariant: delivered grows only below limit. */
   limit: number;
   delivered: number;
@@ -91,6 +93,7 @@ export class DemandLinks {
       peer,
       phase: "opened",
       provider: undefined,
+      contractTag: 0,
       limit: 0,
       delivered: 0,
       revision: 0,

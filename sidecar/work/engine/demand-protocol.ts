@@ -23,6 +23,7 @@ import {
   type ItemLease,
   type LeaseEnd,
 } from "./item.ts";
+import { contractTagOf } from "./known-contracts.ts";
 import { maxNamed, toProvider } from "./messages.ts";
 import { maxDurationMs } from "./option-bound.ts";
 import { progressOf } from "./progress.ts";
@@ -221,7 +222,11 @@ function completeVerb(state: DemandState, from: Arrival, complete: Complete): Ve
     lease: complete.lease,
     end: "complete",
     apply: (item, lease) => {
-      const fault = resultFault(state, complete.result);
+      // The worker's sidecar has checked it. A new contract there means a new link, and a result
+      // for a lease of an earlier link may have been checked against the old one.
+      const { link, contractTag } = from.link;
+      const isChecked = lease.link === link && contractTag === contractTagOf(state.contract);
+      const fault = resultFault(state, complete.result, isChecked);
       if (fault === undefined) {
         state.settlement.complete(item, lease, complete.result, from.nowMs);
         return SettledStatus.ACCEPTED;
@@ -255,12 +260,16 @@ function failVerb(state: DemandState, from: Arrival, fail: Fail): Verb {
   };
 }
 
-function resultFault(state: DemandState, result: Uint8Array): string | undefined {
+function resultFault(
+  state: DemandState,
+  result: Uint8Array,
+  isChecked: boolean,
+): string | undefined {
   const bound = state.options.queue.maxPayloadBytes;
   if (result.length > bound) {
     return `the result has ${String(result.length)} bytes; the bound is ${String(bound)}`;
   }
-  return state.components.results?.check(result);
+  return isChecked ? undefined : state.components.results?.check(result);
 }
 
 /** The item whose live lease this is, held by the link's provider. */

@@ -19,7 +19,7 @@ import {
 } from "./provider-admission.ts";
 import { adoptItem, type GivenItem, runningLeases, tellMoved } from "./adoption.ts";
 import { DemandCalls } from "./demand-calls.ts";
-import type { DemandEffect, DemandInput } from "./demand-events.ts";
+import type { DemandEffect, DemandInput, DemandReply } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { takeMessage } from "./demand-protocol.ts";
@@ -40,6 +40,7 @@ import { itemSnapshot, ticketOf, ticketPartsOf } from "./item-snapshot.ts";
 import type { ItemTimes } from "./item-times.ts";
 import { providersOf, toProvider } from "./messages.ts";
 import type { DemandComponents } from "./ports.ts";
+import type { AddedTicket, AddId } from "./receipts.ts";
 import type { DemandSnapshot, ItemPage, OutcomeEntry } from "./snapshot.ts";
 import { parseTicket, type TicketParts } from "./ticket.ts";
 import { AdoptedOrigins, compareTickets } from "./ticket-origins.ts";
@@ -239,9 +240,32 @@ export class DemandQueue {
     return this.#state.store.takeChanges();
   }
 
-  /** Sequences of all items. */
+  /** Sequences of all records: items and detached receipts. */
   sequences(): number[] {
-    return [...this.#state.store.all()].map(({ sequence }) => sequence);
+    const { store } = this.#state;
+    return [...store.all(), ...store.receipts.detached.values()].map(({ sequence }) => sequence);
+  }
+
+  /** The sequence of the record that was adopted with this ticket: an item or a receipt. */
+  recordAdoptedAs(ticket: string): number | undefined {
+    return this.adoptedAs(ticket) ?? this.#state.store.receipts.detached.get(ticket)?.sequence;
+  }
+
+  /** The reply to an add that has a receipt. */
+  findAdd(id: AddId): DemandReply | undefined {
+    return this.#calls.findAdd(id);
+  }
+
+  /** All receipts of a producer. */
+  receiptsOf(producerId: string): readonly AddedTicket[] {
+    return this.#state.store.receipts.of(producerId);
+  }
+
+  /** Stores receipts of adds whose items are elsewhere. */
+  storeReceipts(producerId: string, receipts: readonly AddedTicket[], nowMs: number): void {
+    for (const { number, ticket } of receipts) {
+      this.#calls.storeReceipt({ producerId, number }, ticket, nowMs);
+    }
   }
 
   /** Tickets of all items. */
@@ -256,10 +280,13 @@ export class DemandQueue {
     for (const it of [...store.all()]) if (tickets.has(ticketOf(it, writer))) store.drop(it);
   }
 
-  /** An item as another pod is told it; undefined when it is not kept any more. */
+  /** The record of an item or a detached receipt; undefined when there is neither any more. */
   record(sequence: number, nowMs: number): ItemRecord | undefined {
-    const item = this.#state.store.get(sequence);
-    return item === undefined ? undefined : recordOf(item, this.#state.tickets, nowMs);
+    const { store } = this.#state;
+    const item = store.get(sequence);
+    return item === undefined
+      ? store.receipts.record(sequence)
+      : recordOf(item, this.#state, nowMs);
   }
 
   /** What providers hold, as another pod is told it. */
@@ -309,8 +336,14 @@ export class DemandQueue {
   }
 
   /** Items that it knows, ended ones too. */
-  get size(): number {
+  get itemCount(): number {
     return this.#state.store.size;
+  }
+
+  /** Its records: items, ended ones too, and detached receipts. */
+  get size(): number {
+    const { size, receipts } = this.#state.store;
+    return size + receipts.detached.size;
   }
 
   /** Items that it may hold, ended ones too, without those of other pods. */

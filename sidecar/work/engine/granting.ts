@@ -51,6 +51,7 @@ function grant(
   state.store.lease(item, {
     wire,
     provider,
+    link: link.link,
     startedAtMs: undefined,
     untilMs: nowMs + state.options.lease.durationMs,
     runtimeUntilMs: Infinity,
@@ -70,6 +71,7 @@ function grant(
     request: item.request,
     attempt: item.failed + item.interrupted + 1,
     traceparent: item.traceparent,
+    contractTag: item.contractTag,
   };
   if (item.deadlineAtMs !== Infinity) {
     delivery.deadlineMs = Math.max(1, Math.ceil(item.deadlineAtMs - nowMs));

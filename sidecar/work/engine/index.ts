@@ -46,7 +46,7 @@ export type {
   CapabilityComponents,
   ContractJudge,
   DemandComponents,
-  ResultCheck,
+  PayloadCheck,
 } from "./ports.ts";
 export type {
   CopyAnswer,
@@ -55,6 +55,7 @@ export type {
   LastingInput,
   OtherPod,
 } from "./lasting-events.ts";
+export { contractTagOf } from "./known-contracts.ts";
 export { LastingQueue } from "./lasting-queue.ts";
 export { outcomeOfRecord, outcomeRecord, wordsOf } from "./item-record.ts";
 export type { ItemTimes } from "./item-times.ts";
@@ -62,6 +63,7 @@ export { oneLine } from "./one-line.ts";
 export { largestPayloadBytes, mostWords } from "./option-bound.ts";
 export { type ProgressAge, progressAge } from "./progress.ts";
 export { WorkError, type WorkRefusal, type WorkRefusalCode, type WorkResult } from "./refusal.ts";
+export type { KnownPods } from "./repeat-lookups.ts";
 export type {
   CapabilityLinkSnapshot,
   CapabilityLinkState,

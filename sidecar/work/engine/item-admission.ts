@@ -3,13 +3,15 @@
  */
 import { durationText } from "../../../runtime/pure/duration-text.ts";
 import { keyFault, maxKeyLength } from "../../../runtime/pure/item-key.ts";
-import type { AddItemOptions } from "./demand-events.ts";
+import type { AddItemOptions, AddOrigin } from "./demand-events.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { maxDurationMs } from "./option-bound.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
 /** Priority of an item that names none. */
 export const defaultPriority = 4;
+
+const maxProducerIdLength = 64;
 
 /** @returns why the item is refused whatever room there is, or undefined. */
 export function refuseItem(
@@ -34,7 +36,17 @@ export function refuseItem(
     refuseText("idempotencyKey", options.idempotencyKey) ??
     refuseText("orderingKey", options.orderingKey) ??
     refuseText("traceparent", options.traceparent) ??
-    refuseText("submitter", options.submitter)
+    refuseText("submitter", options.submitter) ??
+    (options.origin && refuseOrigin(options.origin))
+  );
+}
+
+/** @returns why no receipt can be stored for the add, or undefined. */
+export function refuseOrigin({ producerId, number }: AddOrigin): WorkRefusal | undefined {
+  const { length } = producerId;
+  return (
+    refuseNumber("The length of the producer's id", length, 1, maxProducerIdLength) ??
+    refuseNumber("The number of the add", number, 1, Number.MAX_SAFE_INTEGER)
   );
 }
 

@@ -9,16 +9,21 @@ import {
   type Outcome as OutcomeRecord,
   SystemErrorSchema,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { DemandState } from "./demand-state.ts";
 import { Item, type KnownItem, type Outcome } from "./item.ts";
 import { ticketOf } from "./item-snapshot.ts";
 import { shortErrors } from "./item-errors.ts";
-import type { Tickets } from "./ticket.ts";
 
 const noBytes = new Uint8Array(0);
 
 /** An item as it is now. Without `create`, which takes as long as all other work on an item. */
-export function recordOf(item: KnownItem, tickets: Tickets, nowMs: number): ItemRecord {
+export function recordOf(
+  item: KnownItem,
+  { tickets, store }: DemandState,
+  nowMs: number,
+): ItemRecord {
   const pending = item instanceof Item ? item : undefined;
+  const receipt = store.receipts.at(item.sequence);
   return {
     $typeName: "spillway.queues.v1.Item",
     ticket: ticketOf(item, tickets),
@@ -45,6 +50,10 @@ export function recordOf(item: KnownItem, tickets: Tickets, nowMs: number): Item
     orderingKey: pending?.orderingKey,
     deadlineInMs: pending && finite(pending.deadlineAtMs - nowMs),
     lifetimeMs: pending && finite(pending.lifetimeMs),
+    producerId: receipt?.producerId ?? "",
+    addNumber: receipt?.number ?? 0,
+    receiptFor: "",
+    contractTag: pending?.contractTag ?? 0,
   };
 }
 
@@ -90,6 +99,7 @@ export function itemOfRecord(record: ItemRecord, sequence: number, nowMs: number
       orderingKey: record.orderingKey,
       idempotencyKey: record.idempotencyKey,
       traceparent: record.traceparent,
+      contractTag: record.contractTag,
       submitter: record.submitter,
     },
     record.request,

@@ -20,6 +20,7 @@ import { errorBytes, shortErrors } from "./item-errors.ts";
 import { OutcomeLog } from "./outcome-log.ts";
 import type { ItemTimes } from "./item-times.ts";
 import { ReadyQueue } from "./ready-queue.ts";
+import { Receipts } from "./receipts.ts";
 import { WorkError } from "./refusal.ts";
 import type { ItemCounts } from "./snapshot.ts";
 
@@ -34,6 +35,7 @@ const noChanges: ReadonlySet<number> = new Set();
 /** Items of one queue. Cost of a transition: O(log n). */
 export class ItemStore {
   readonly ready = new ReadyQueue();
+  readonly receipts = new Receipts((sequence) => this.#changed?.add(sequence));
   /** Whether the whole process is. */
   isShortOfMemory = false;
   readonly #items = new SequenceMap<KnownItem>();
@@ -293,6 +295,7 @@ export class ItemStore {
   trim(options: DemandOptions, nowMs: number): void {
     for (const item of this.#kept.trim(options.retention, nowMs)) this.#forget(item);
     for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#forget(item);
+    this.receipts.expire(nowMs);
   }
 
   /** Forgets the oldest outcomes, or dead items if these take more memory. */
@@ -345,6 +348,7 @@ export class ItemStore {
       this.#timers.peek()?.dueMs ?? Infinity,
       this.#kept.nextDeadlineMs(options.retention),
       this.#dead.nextDeadlineMs(options.deadLetter),
+      this.receipts.nextDeadlineMs,
     );
   }
 
@@ -389,6 +393,7 @@ export class ItemStore {
   #forget(known: KnownItem): void {
     if (this.#isByKey(known)) this.#keys.delete(known.idempotencyKey ?? "");
     this.#items.delete(known.sequence);
+    this.receipts.itemDropped(known.sequence);
     this.#changed?.add(known.sequence);
     const ticket = known instanceof Item ? known.ticket : known.adoptedTicket;
     if (ticket !== undefined) this.#adopted.delete(ticket);

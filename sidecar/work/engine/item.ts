@@ -100,6 +100,8 @@ export interface ItemLease {
   /** The name both sides use; its delivery number grows with each grant of the item. */
   readonly wire: Lease;
   readonly provider: DemandProvider;
+  /** The link that it was granted on. Undefined: another pod granted it. */
+  readonly link: number | undefined;
   /** Another pod granted it: its provider may yet have to hear that it is here. */
   readonly isMoved: boolean;
   /** When STARTED came. Its end counts as a failed attempt only when this is set. */
@@ -154,6 +156,8 @@ export interface ItemFacts {
   /** Of the request, for copies with the same idempotency key; empty without a key. */
   readonly digest: string;
   readonly traceparent: string;
+  /** `contractTagOf` the contract that the request was checked against. 0: none. */
+  readonly contractTag: number;
   readonly submitter: string | undefined;
   /** Its queue was in another pod, or another start of this one, which gave its ticket. */
   readonly isAdopted?: boolean;
@@ -173,6 +177,7 @@ export class Item implements ItemFacts {
   readonly idempotencyKey: string | undefined;
   readonly digest: string;
   readonly traceparent: string;
+  readonly contractTag: number;
   /** Removed when the submitter acknowledges the outcome. */
   submitter: string | undefined;
   readonly request: Uint8Array;
@@ -220,6 +225,7 @@ export class Item implements ItemFacts {
     this.idempotencyKey = facts.idempotencyKey;
     this.digest = facts.digest;
     this.traceparent = facts.traceparent;
+    this.contractTag = facts.contractTag;
     this.submitter = facts.submitter;
     this.request = request;
     this.lifetimeMs = facts.lifetimeMs;

@@ -8,6 +8,7 @@ import type {
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { type GivenItem, inQueueOrder } from "./adoption.ts";
 import type { WorkPeer } from "./demand-events.ts";
+import { isReceipt } from "./receipts.ts";
 
 /** A pod that nobody says has ended, and that does not come back, is forgotten after this, ms. */
 const forgottenAfterMs = 3_600_000;
@@ -27,6 +28,8 @@ export interface KeptQueue {
   readonly items: Map<number, KeptItem>;
   /** Number of the last copy that was whole; 0: none was. */
   wholeCopy: number;
+  /** Whether a detached receipt has ever been among the records. */
+  hasReceipts: boolean;
   /** When the connection to its pod was lost; Infinity while there is one. */
   lostAtMs: number;
 }
@@ -66,6 +69,7 @@ export class KeptQueues {
     for (const { sequence, item: record } of records) {
       if (record === undefined) items.delete(Number(sequence));
       else items.set(Number(sequence), { record, toldAtMs: nowMs, copy });
+      kept.hasReceipts ||= record !== undefined && isReceipt(record);
     }
     if (!isWhole || copy <= kept.wholeCopy) return;
     kept.wholeCopy = copy;
@@ -77,7 +81,7 @@ export class KeptQueues {
     const [oldest] = starts;
     if (oldest !== undefined && starts.length >= maxStarts)
       this.#queues.delete(keyOf(oldest.owner));
-    const kept = { owner, items: new Map(), wholeCopy: 0, lostAtMs: Infinity };
+    const kept = { owner, items: new Map(), wholeCopy: 0, hasReceipts: false, lostAtMs: Infinity };
     this.#queues.set(keyOf(owner), kept);
     return kept;
   }

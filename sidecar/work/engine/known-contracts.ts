@@ -56,6 +56,17 @@ export function sameContract(left: WorkContract, right: WorkContract): boolean {
   );
 }
 
+/**
+ * A short name of a contract, which says what a payload was checked against: the first 31 bits of
+ * its hash, and never 0. Tags are only compared between versions of one contract that understand
+ * each other. If two collide (1 in 2 billion), a check is skipped, and the worker's decoder fails.
+ */
+export function contractTagOf({ contractHash: hash }: Pick<WorkContract, "contractHash">): number {
+  let bits = 0;
+  for (let index = 0; index < 4; index++) bits = (bits << 8) | (hash[index] ?? 0);
+  return bits >>> 1 || 1;
+}
+
 function compatibility(difference: string | undefined): Compatibility {
   return difference === undefined ? { kind: "fits" } : { kind: "differs", reason: difference };
 }

@@ -11,13 +11,13 @@ import type { DemandEffect, DemandInput, WorkPeer } from "./demand-events.ts";
 /** What pods ask each other about copies of queues. */
 export type CopyRequest = Extract<
   ToQueue["kind"],
-  { readonly case: "offer" | "records" | "give" | "forget" | "claim" }
+  { readonly case: "offer" | "records" | "give" | "forget" | "claim" | "findReceipts" }
 >;
 
 /** What they answer. */
 export type CopyAnswer = Extract<
   FromQueue["kind"],
-  { readonly case: "offered" | "kept" | "taken" | "claimed" | "refused" }
+  { readonly case: "offered" | "kept" | "taken" | "claimed" | "receipts" | "refused" }
 >;
 
 /** Asks another pod. @returns the number that its answer will have. */

@@ -14,6 +14,7 @@ import { HeldTurns } from "./held-turns.ts";
 import type { AskPod, CopyAnswer, LastingEffect, LastingInput } from "./lasting-events.ts";
 import { OtherQueues } from "./other-queues.ts";
 import type { QueueCopy } from "./queue-copy.ts";
+import { type KnownPods, RepeatLookups } from "./repeat-lookups.ts";
 import { type CopyState, SecondPlace } from "./second-place.ts";
 
 /** The pod that was told to go on is asked again after this, ms. */
@@ -35,6 +36,7 @@ export class LastingQueue {
   readonly #disk: DiskChanges;
   readonly #place: SecondPlace;
   readonly #others: OtherQueues;
+  readonly #lookups: RepeatLookups;
   #isStopping = false;
   /** Since when the program is over. */
   #overAtMs = Infinity;
@@ -69,10 +71,13 @@ export class LastingQueue {
     {
       self,
       random,
+      pods,
       isStateKept = false,
     }: {
       readonly self: WorkPeer;
       readonly random: Random;
+      /** Read only while a repeated add is looked up. */
+      readonly pods: () => KnownPods;
       /** Its next start finds what is on the disk, also after a planned stop. @default false */
       readonly isStateKept?: boolean;
     },
@@ -82,6 +87,13 @@ export class LastingQueue {
     this.#disk = new DiskChanges(queue);
     this.#place = new SecondPlace(queue, random, this.#ask);
     this.#others = new OtherQueues(queue, self, this.#ask);
+    this.#lookups = new RepeatLookups({
+      queue,
+      ask: this.#ask,
+      pods,
+      inReplicas: (producerId) => this.#others.replicatedReceipts(producerId),
+      release: (input, nowMs) => this.#takeOwn(input, nowMs),
+    });
   }
 
   /** Whether another pod has the items now, or is about to. */
@@ -207,12 +219,16 @@ export class LastingQueue {
         this.#podAsked(input, nowMs);
         return;
       default:
-        if (this.#isStill) this.#refuse(input);
-        else this.#takeOwn(input, nowMs);
+        if (input.type === "addCancelled") this.#lookups.abandon(input.call);
+        if (input.type !== "add" || !this.#lookups.hold(input, nowMs)) this.#takeOwn(input, nowMs);
     }
   }
 
   #takeOwn(input: DemandInput, nowMs: number): void {
+    if (this.#isStill) {
+      this.#answerWhileStill(input);
+      return;
+    }
     if (input.type === "close" && input.code === "SHUTDOWN") {
       // Who goes on does so with what there was: what this one ends with its process is not over.
       const last = this.#disk.leave(nowMs);
@@ -225,6 +241,7 @@ export class LastingQueue {
 
   finish(nowMs: number): readonly LastingEffect[] {
     this.#finishedMs = nowMs;
+    this.#lookups.advance(nowMs);
     if (!this.#isStill) this.#settleLosses(nowMs);
     const said = this.#finishTurn(nowMs);
     const isAlone = !this.#isStopping && !this.queue.isCopied && this.#place.pods.length === 0;
@@ -255,6 +272,7 @@ export class LastingQueue {
       this.#isStill ? Infinity : this.#disk.nextDeadlineMs(),
       this.#isStill ? Infinity : this.#others.nextDeadlineMs(),
       this.#taken?.claim.nextDeadlineMs() ?? Infinity,
+      this.#lookups.nextDeadlineMs(),
     );
     if (this.#isHandedOver) return own;
     const again = this.#given?.call === undefined ? this.#given?.askAtMs : undefined;
@@ -301,6 +319,7 @@ export class LastingQueue {
       return;
     }
     if (this.#taken?.claim.answered(call, answer, nowMs) === true) return;
+    if (this.#lookups.answered(call, answer, nowMs)) return;
     if (this.#others.answered(call, answer, nowMs)) return;
     const { isLost, takenBy } = this.#place.answered(call, answer, nowMs);
     if (takenBy !== undefined && !this.isGiven) this.#askWhoHas(takenBy, [takenBy], nowMs);
@@ -421,10 +440,21 @@ export class LastingQueue {
   }
 
   /** Nobody can add to a queue that goes to another pod. Its items are asked for there. */
-  #refuse(input: DemandInput): void {
+  #answerWhileStill(input: DemandInput): void {
     if (!("call" in input) || input.type === "addCancelled") return;
+    const add = input.type === "add" ? input : undefined;
+    const reply = add?.options.origin && this.queue.findAdd(add.options.origin);
+    if (reply !== undefined) {
+      // The reply to the first add may still wait for its commit.
+      (this.#held.isEmpty ? this.#out : this.#said).push({
+        type: "reply",
+        call: input.call,
+        reply,
+      });
+      return;
+    }
     const detail = "The pod is shutting down, and another one continues its queue. Ask that one.";
-    const refusal = { code: "DRAINING", detail } as const;
+    const refusal = add?.refusal ?? ({ code: "DRAINING", detail } as const);
     this.#out.push({ type: "reply", call: input.call, reply: { kind: "refused", refusal } });
   }
 }

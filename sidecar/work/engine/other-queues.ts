@@ -6,8 +6,10 @@ import { create } from "@bufbuild/protobuf";
 import {
   ClaimedSchema,
   type Claim as ClaimMessage,
+  type FindReceipts,
   type Give,
   type MovedLease,
+  type Receipts,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { MemoryLevel, NodeId } from "../../../runtime/pure/ports.ts";
 import type { GivenItem } from "./adoption.ts";
@@ -16,6 +18,7 @@ import type { WorkPeer } from "./demand-events.ts";
 import type { DemandQueue } from "./demand-queue.ts";
 import { type KeptQueue, KeptQueues, keyOf } from "./kept-queues.ts";
 import type { AskPod, CopyAnswer, CopyRequest, LastingEffect, OtherPod } from "./lasting-events.ts";
+import { type AddedTicket, addedTicketOf, isReceipt, receiptLimits } from "./receipts.ts";
 
 /** Queues that went on here, and may be asked for again. */
 const remembered = 100;
@@ -182,8 +185,9 @@ export class OtherQueues {
     this.#arriving.shift();
     Object.assign(taken, { calls: [], items: [], here: 0 });
     if (calls.length === 0) {
-      this.#queue.countRescued(items.filter(({ record }) => record.outcome === undefined).length);
-      return [{ type: "tookOver", from: owner.nodeId, items: items.length }];
+      const real = items.filter(({ record }) => !isReceipt(record));
+      this.#queue.countRescued(real.filter(({ record }) => record.outcome === undefined).length);
+      return [{ type: "tookOver", from: owner.nodeId, items: real.length }];
     }
     return calls.map((call) => ({ type: "answerPod", call, answer: this.#answerOf(taken) }));
   }
@@ -227,7 +231,31 @@ export class OtherQueues {
         // It asks again. An answer now could leave an item with both pods, or with neither.
         if (this.#arriving.length > 0 || isDropping) return refused;
         return { case: "claimed", value: this.#claimed(request.value) };
+      case "findReceipts":
+        return { case: "receipts", value: this.#receipts(request.value) };
     }
+  }
+
+  /** Receipts of a producer in replicas that can be taken over, or are. Cost: a walk of them. */
+  replicatedReceipts(producerId: string): AddedTicket[] {
+    const replicas = [...this.#kept.whole(), ...this.#arriving];
+    return replicas.flatMap(({ items }) =>
+      [...items.values()]
+        .filter(({ record }) => record.producerId === producerId)
+        .map(({ record }) => addedTicketOf(record)),
+    );
+  }
+
+  #receipts({ producerId, confirmedThrough }: FindReceipts): Receipts {
+    const all = [...this.#queue.receiptsOf(producerId), ...this.replicatedReceipts(producerId)];
+    const tickets = new Map(all.map(({ number, ticket }) => [number, ticket]));
+    const $typeName = "spillway.queues.v1.Receipt";
+    const receipts = [...tickets]
+      .filter(([number]) => number > confirmedThrough)
+      .sort(([one], [other]) => one - other)
+      .slice(-receiptLimits.perProducer)
+      .map(([number, ticket]) => ({ $typeName, number, ticket }) as const);
+    return { $typeName: "spillway.queues.v1.Receipts", receipts };
   }
 
   /** Begins to go on with queues of pods that have ended. */
@@ -285,8 +313,10 @@ export class OtherQueues {
     if (this.#taken.size > remembered) this.#taken.delete(oldest);
   }
 
+  /** Detached receipts have a limit of their own, however small the queue is. */
   #isFull(owner: WorkPeer): boolean {
-    const { items } = this.#kept.get(owner) ?? {};
-    return this.#queue.size + (items?.size ?? 0) > mostQueues * this.#queue.mostItems;
+    const { items, hasReceipts = false } = this.#kept.get(owner) ?? {};
+    const most = mostQueues * this.#queue.mostItems + (hasReceipts ? receiptLimits.perQueue : 0);
+    return this.#queue.itemCount + (items?.size ?? 0) > most;
   }
 }

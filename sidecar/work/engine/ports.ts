@@ -3,10 +3,10 @@ import type { Incarnation, NodeId, Random } from "../../../runtime/pure/ports.ts
 import type { ContractVerdict, WorkContract } from "../../contract/work-contract.ts";
 import type { Tickets } from "./ticket.ts";
 
-/** Judges results before they are recorded. */
-export interface ResultCheck {
-  /** @returns undefined when it is a valid response message, else one sentence naming the error. */
-  check(result: Uint8Array): string | undefined;
+/** Checks a payload against the engine's current contract. */
+export interface PayloadCheck {
+  /** @returns undefined when it is valid, else one sentence naming the error. */
+  check(payload: Uint8Array): string | undefined;
 }
 
 /** Judges a capability's contract beside the demand's own. */
@@ -20,8 +20,8 @@ export interface DemandComponents {
   readonly random: Random;
   /** Tells copies from conflicts of one idempotency key: nobody can find two texts for one. */
   readonly digestOf: (request: Uint8Array) => string;
-  /** Absent: every result is taken. */
-  readonly results?: ResultCheck;
+  /** For results that were checked against another contract. Absent: every result is taken. */
+  readonly results?: PayloadCheck;
   /** Not asked when both hashes are the same. */
   readonly judgeContracts: ContractJudge;
 }
@@ -30,4 +30,6 @@ export interface DemandComponents {
 export interface CapabilityComponents {
   readonly self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
   readonly random: Random;
+  /** For requests that were checked against another contract. Absent: every request is taken. */
+  readonly requests?: PayloadCheck;
 }

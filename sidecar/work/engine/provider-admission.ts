@@ -7,6 +7,7 @@ import type { WorkPeer } from "./demand-events.ts";
 import { type DemandLink, maxLinks } from "./demand-links.ts";
 import type { DemandState } from "./demand-state.ts";
 import type { DemandProvider, Item } from "./item.ts";
+import { contractTagOf } from "./known-contracts.ts";
 import { providersOf, toProvider } from "./messages.ts";
 
 /** Leases that one Hello may name. */
@@ -38,6 +39,7 @@ export function takeHello(state: DemandState, link: DemandLink, hello: Hello, no
   const kept = keepHeld(state, provider, hello, nowMs);
   if (detachEarlier(state, provider, link)) state.providersChanged = true;
   state.links.attach(link, provider);
+  link.contractTag = contractTagOf(hello);
   provider.slots = hello.capacity;
   provider.obstacle = undefined;
   const compared = state.knownContracts.compare(state.contract, hello);

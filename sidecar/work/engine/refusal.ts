@@ -13,6 +13,8 @@ export type WorkRefusalCode =
   | "PAYLOAD_TOO_LARGE"
   | "INVALID_PAYLOAD"
   | "QUEUE_FULL"
+  | "QUEUE_AWAY"
+  | "STORAGE_FULL"
   | "TOO_MANY_WAITERS"
   | "DRAINING";
 

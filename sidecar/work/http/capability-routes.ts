@@ -343,11 +343,6 @@ async function sendPulled(
   }
   const [item] = items;
   if (item === undefined) return reply.code(204).send();
-  const failure = contract.request.check(item.request);
-  if (failure !== undefined) {
-    rejectPayload(context, item, failure);
-    return reply.code(204).send();
-  }
   const { deadlineMs, traceparent } = item;
   return reply
     .headers({
@@ -362,7 +357,7 @@ async function sendPulled(
     .send(item.request);
 }
 
-/** Rejects an item that was accepted under an earlier contract, or that has no JSON form. */
+/** Rejects an item that has no JSON form. */
 function rejectPayload(context: WorkContext, item: PulledItem, failure: PayloadFailure): void {
   const refusal = invalidPayload(failure);
   const message = withoutQuotation(refusal);

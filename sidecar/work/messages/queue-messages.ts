@@ -5,6 +5,7 @@ import {
   type FromQueue,
   FromQueueSchema,
   type Item,
+  type Receipt,
   type Record as QueueRecord,
   type Refused,
   type RunningLease,
@@ -68,6 +69,10 @@ function isSaneLease({ nodeId, incarnation, capability, runningMs = 0 }: Running
   return isShort && isSafe(incarnation) && isTime(runningMs);
 }
 
+function isSaneReceipt({ number, ticket }: Receipt): boolean {
+  return Number.isSafeInteger(number) && isTicket(ticket);
+}
+
 function isSaneRecord({ sequence, item }: QueueRecord): boolean {
   return isSafe(sequence) && (item === undefined || isSaneItem(item));
 }
@@ -78,12 +83,13 @@ function isSaneRecord({ sequence, item }: QueueRecord): boolean {
  */
 function canBeTold(item: Item): boolean {
   const { ticket, state, digest, traceparent, submitter, orderingKey, idempotencyKey } = item;
-  const texts = [state, digest, traceparent];
+  const texts = [state, digest, traceparent, item.producerId];
   const keys = [submitter, orderingKey, idempotencyKey];
   const { kind } = item.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
     isTicket(ticket) &&
+    (item.receiptFor === "" || isTicket(item.receiptFor)) &&
     texts.every((text = "") => text.length <= maxTextLength) &&
     // A character may be a surrogate pair.
     keys.every((key = "") => key.length <= 2 * maxKeyLength) &&
@@ -101,7 +107,8 @@ function isSaneItem(item: Item): boolean {
   const areNumbersSane =
     times.every(isTime) &&
     counts.every((it) => it < mostCounted) &&
-    Number.isSafeInteger(item.position);
+    Number.isSafeInteger(item.position) &&
+    Number.isSafeInteger(item.addNumber);
   return areNumbersSane && canBeTold(item);
 }
 
@@ -112,6 +119,7 @@ export function answerOfBytes(bytes: Uint8Array): FromQueue | undefined {
   const isSane =
     (kind?.case !== "item" || isSaneItem(kind.value)) &&
     (kind?.case !== "page" || kind.value.items.every(isSaneItem)) &&
+    (kind?.case !== "receipts" || kind.value.receipts.every(isSaneReceipt)) &&
     (kind?.case !== "offered" || isTime(kind.value.runningMs)) &&
     (kind?.case !== "taken" || kind.value.leases.every(({ toSequence }) => isSafe(toSequence)));
   return isSane ? message : undefined;

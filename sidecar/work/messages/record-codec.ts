@@ -44,6 +44,10 @@ const itemTag = {
   readyMsAgo: 0xb1,
   position: 0xb9,
   interrupted: 0xc0,
+  producerId: 0xca,
+  addNumber: 0xd1,
+  receiptFor: 0xda,
+  contractTag: 0xe0,
 } as const;
 
 type Fields = Omit<FieldWriter, "bytes">;
@@ -157,6 +161,10 @@ function writeItem(to: Fields, item: Item): void {
   to.double(itemTag.readyMsAgo, item.readyMsAgo);
   to.double(itemTag.position, item.position);
   to.number(itemTag.interrupted, item.interrupted);
+  to.ascii(itemTag.producerId, item.producerId);
+  to.double(itemTag.addNumber, item.addNumber);
+  to.ascii(itemTag.receiptFor, item.receiptFor);
+  to.number(itemTag.contractTag, item.contractTag);
 }
 
 function writeResult(to: Fields, run: number, result: Uint8Array): void {
@@ -233,6 +241,10 @@ function readItem(reader: FieldReader): Item {
     readyMsAgo: reader.double(itemTag.readyMsAgo),
     position: reader.double(itemTag.position),
     interrupted: reader.number(itemTag.interrupted),
+    producerId: reader.ascii(itemTag.producerId),
+    addNumber: reader.double(itemTag.addNumber),
+    receiptFor: reader.ascii(itemTag.receiptFor),
+    contractTag: reader.number(itemTag.contractTag),
   };
 }
 

@@ -90,10 +90,11 @@ function readDelivery(reader: FieldReader): Delivery | undefined {
   const hasDeadline = reader.next === tag.deadlineMs;
   const deadlineMs = hasDeadline ? reader.number(tag.deadlineMs, 0) : 0;
   const traceparent = reader.ascii(tag.traceparent);
+  const contractTag = reader.number(tag.contractTag);
   const $typeName = "spillway.work.v1.Delivery";
   return hasDeadline
-    ? { $typeName, lease, ticket, request, attempt, deadlineMs, traceparent }
-    : { $typeName, lease, ticket, request, attempt, traceparent };
+    ? { $typeName, lease, ticket, request, attempt, deadlineMs, traceparent, contractTag }
+    : { $typeName, lease, ticket, request, attempt, traceparent, contractTag };
 }
 
 /** Those that follow one another, as many as one message may have. */

@@ -33,6 +33,7 @@ export const workTag = {
     attempt: 0x20,
     deadlineMs: 0x28,
     traceparent: 0x32,
+    contractTag: 0x38,
   },
   settled: { leases: 0x0a, status: 0x10, state: 0x1a },
 } as const;
@@ -128,9 +129,10 @@ function encodeDeliver({ items, $unknown }: Deliver): Uint8Array | undefined {
 
 /** @returns bytes of an item without its head; undefined when it is out of the ordinary. */
 function deliverySize(item: Delivery): number | undefined {
-  const { lease, ticket, request, attempt, deadlineMs = 0, traceparent } = item;
+  const { lease, ticket, request, attempt, deadlineMs = 0, traceparent, contractTag } = item;
   const odd = item.$unknown !== undefined || !isPlainLease(lease) || !isUint32(attempt);
   if (odd || !isUint32(deadlineMs) || !isAscii(ticket) || !isAscii(traceparent)) return undefined;
+  if (!isUint32(contractTag)) return undefined;
   const deadlineSize = item.deadlineMs === undefined ? 0 : 1 + varintSize(deadlineMs);
   return (
     2 +
@@ -139,7 +141,8 @@ function deliverySize(item: Delivery): number | undefined {
     chunkFieldSize(request.length) +
     numberFieldSize(attempt) +
     deadlineSize +
-    chunkFieldSize(traceparent.length)
+    chunkFieldSize(traceparent.length) +
+    numberFieldSize(contractTag)
   );
 }
 
@@ -151,6 +154,7 @@ function writeDelivery(writer: FieldWriter, item: Delivery): void {
   // The only field with presence: a zero is written too.
   if (item.deadlineMs !== undefined) writer.head(workTag.delivery.deadlineMs, item.deadlineMs);
   writer.ascii(workTag.delivery.traceparent, item.traceparent);
+  writer.number(workTag.delivery.contractTag, item.contractTag);
 }
 
 /** Begins a message that has nothing but its kind. */

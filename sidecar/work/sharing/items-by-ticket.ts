@@ -28,7 +28,7 @@ import type { ExplanationView, ItemView, ProducerService } from "../work-service
 import { longestWaitMs } from "./queue-answers.ts";
 import { awayAt, doubtOf, inOtherProject, inTransit } from "./queue-away.ts";
 import type { Answered, QueueCalls } from "./queue-calls.ts";
-import type { OtherQueue, QueueDirectory } from "./queue-directory.ts";
+import { hearsOfOthersMs, type OtherQueue, type QueueDirectory } from "./queue-directory.ts";
 
 /** What it works with. */
 export interface ItemsByTicketComponents {
@@ -56,9 +56,6 @@ interface Misses {
 }
 
 type ByTicket = Pick<ProducerService, "item" | "explain" | "waitForItem" | "cancel" | "redrive">;
-
-/** Who has just started may hear of others only when they announce themselves the next time, ms. */
-const hearsOfOthersMs = 7_000;
 
 /** Who waits for an item that cannot be found looks again after this, ms. */
 const lookAgainMs = 500;

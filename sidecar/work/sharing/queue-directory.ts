@@ -39,6 +39,9 @@ export interface QueuesOfDemand {
   readonly hasRoster: boolean;
 }
 
+/** A pod that has just started may hear of others only at their next announcement, ms. */
+export const hearsOfOthersMs = 7_000;
+
 /** Sizes of what is remembered. Beyond them the oldest entry is forgotten. */
 const remembered = { departed: 10_000, issuers: 32, terminated: 10_000 } as const;
 
@@ -91,6 +94,12 @@ export class QueueDirectory {
     }
     const absent = roster.nodes.filter((it) => it !== this.#self && !present.includes(it));
     return { present, missing: [...new Set([...absent, ...roster.stranded])], hasRoster: true };
+  }
+
+  /** Whether a missing node is only a disk that no sidecar reads. */
+  isStranded(demand: string, nodeId: NodeId): boolean {
+    const roster = this.#rosters.get(demand);
+    return roster?.stranded.includes(nodeId) === true && !roster.nodes.includes(nodeId);
   }
 
   /**

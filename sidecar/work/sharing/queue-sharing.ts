@@ -4,13 +4,13 @@ import type { LinkId, LinkOwner, LinkPeer } from "../../peers/links.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
 import { NamedLinks } from "../../peers/named-links.ts";
 import type { Demands } from "../demands.ts";
-import type { CopyAnswer, CopyRequest, OtherPod } from "../engine/index.ts";
+import type { CopyAnswer, CopyRequest, KnownPods, OtherPod } from "../engine/index.ts";
 import type { HostComponents } from "../host-components.ts";
 import { QueueAnswers } from "./queue-answers.ts";
 import { bytesOfAnswer, type QueueAnswer } from "../messages/queue-messages.ts";
 import { AllQueues } from "./all-queues.ts";
 import { ItemsByTicket } from "./items-by-ticket.ts";
-import { type OtherQueue, QueueDirectory } from "./queue-directory.ts";
+import { hearsOfOthersMs, type OtherQueue, QueueDirectory } from "./queue-directory.ts";
 import { type Answered, QueueCalls, queuesService } from "./queue-calls.ts";
 
 /** What it works with. */
@@ -48,12 +48,14 @@ export class QueueSharing {
   readonly #leaving = new Map<OtherQueue, () => void>();
   /** Other pods, by Demand, as they were told last. */
   readonly #pods = new Map<string, readonly OtherPod[]>();
+  readonly #startedMs: number;
   #cancelLook: (() => void) | undefined;
   readonly #stopSamples: (() => void) | undefined;
 
   constructor(demands: Demands, components: QueueSharingComponents) {
     this.#demands = demands;
     this.#components = components;
+    this.#startedMs = components.clock.nowMs();
     this.#stopSamples = components.memory?.listen(({ level, excessBytes }) => {
       if (level === "critical" && excessBytes > 0) this.#dropCopies();
     });
@@ -83,6 +85,19 @@ export class QueueSharing {
     }
   }
 
+  /**
+   * The pods that may have the item of a repeated add.
+   * @param expectsPods whether discovery may still find some.
+   */
+  knownPods(demand: string, expectsPods: boolean): KnownPods {
+    const { present, missing, hasRoster } = this.directory.queuesOf(demand);
+    const isNew = this.#components.clock.nowMs() < this.#startedMs + hearsOfOthersMs;
+    const isEarly = isNew && expectsPods && !hasRoster;
+    // A stranded disk is from an earlier run of `spillway up`, whose producers have ended.
+    const isSilent = missing.some((nodeId) => !this.directory.isStranded(demand, nodeId));
+    return { present, isComplete: !isEarly && !isSilent };
+  }
+
   /** See `DemandHostEvents`. */
   async askPod(queue: OtherQueue, request: CopyRequest): Promise<CopyAnswer | undefined> {
     const answer = await this.#asked(queue, request);
@@ -91,6 +106,7 @@ export class QueueSharing {
       case "kept":
       case "taken":
       case "claimed":
+      case "receipts":
       case "refused":
         return answer;
       default:

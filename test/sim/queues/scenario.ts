@@ -74,16 +74,21 @@ export function runQueuesSimulation(seed: number): SimResult<QueuesFacts> {
     }
     if (fate !== "cut off") checkPlaces(cluster);
   } catch (error) {
-    const checker = error instanceof Violation ? error.checker : "no-throw";
-    const message =
-      error instanceof Violation || !(error instanceof Error)
-        ? String(error)
-        : (error.stack ?? error.message);
-    violation = { checker, message, history: world.history() };
+    violation = violationOf(error, world);
   }
   const { stops, cuts, crashes } = rollout;
   const facts = { stops, cuts, crashes, items: tickets.count };
   return { seed, events: world.eventCount, facts, violation };
+}
+
+/** What a run has thrown, as its result. */
+export function violationOf(error: unknown, world: World): SimResult["violation"] {
+  const checker = error instanceof Violation ? error.checker : "no-throw";
+  const message =
+    error instanceof Violation || !(error instanceof Error)
+      ? String(error)
+      : (error.stack ?? error.message);
+  return { checker, message, history: world.history() };
 }
 
 /** In the end each item is in one queue. */
@@ -265,7 +270,8 @@ function producerPlace(nodeId: string, fate: Fate): Place {
   };
 }
 
-function workerPlace(nodeId: string, random: SeededRandom): Place {
+/** A pod with one worker. */
+export function workerPlace(nodeId: string, random: SeededRandom): Place {
   const concurrency = random.integer(2, 6);
   const options = poolOptions({ concurrency, maxDemands: 20, verbTimeoutMs: 10_000 });
   const habits = { presence: true, maxPull: 4, waitMs: 1_000, parallel: concurrency };

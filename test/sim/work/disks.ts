@@ -51,7 +51,7 @@ export class Disks {
     const { pump, observed } = node.demands.get(demand) ?? {};
     if (items.length > 0) pump?.handle({ type: "restored", items });
     const names = items.map(({ record: { ticket } }) => {
-      const name = `${demand} ${String(observed?.queue.adoptedAs(ticket))}`;
+      const name = `${demand} ${String(observed?.queue.recordAdoptedAs(ticket))}`;
       return [name, ticket] as const;
     });
     this.#names.set(node, new Map(names));

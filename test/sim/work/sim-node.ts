@@ -11,6 +11,7 @@ import {
   CapabilityPool,
   type CapabilityReply,
   type ContractJudge,
+  type KnownPods,
   type LastingEffect,
   type LastingInput,
   type DemandOptions,
@@ -90,6 +91,8 @@ export class SimNode {
   readonly #demandChannels = new Map<number, Channel & { readonly demand: string }>();
   readonly #demandLinks = new Map<string, { readonly link: number; readonly demand: string }>();
   readonly #sessionIds = new Map<SimSession, number>();
+  /** By demand, as it was told last. */
+  readonly #pods = new Map<string, KnownPods>();
   #lastLink = 0;
   #lastChannel = 0;
 
@@ -122,7 +125,11 @@ export class SimNode {
           digestOf: (it) => it.join(),
         },
       );
-      const lasting = new LastingQueue(queue, { self, random: components.random.fork() });
+      const lasting = new LastingQueue(queue, {
+        self,
+        random: components.random.fork(),
+        pods: () => this.#pods.get(name) ?? { present: [], isComplete: false },
+      });
       const id = `${self.nodeId}#${String(self.incarnation)}/${name}`;
       const observed: ObservedDemand = { node: self, queue, lasting, options, id };
       this.demands.set(name, { observed, pump: this.#demandPump(observed, name) });
@@ -258,6 +265,9 @@ export class SimNode {
       name: observed.id,
       gathered: ["add", "message", "podAsked", "podAnswered"],
       beforeTake: (input) => {
+        if (input.type === "pods") {
+          this.#pods.set(name, { present: input.pods.map((it) => it.nodeId), isComplete: true });
+        }
         for (const watcher of watchers) watcher.beforeTake?.(observed, input);
       },
       afterTake: (input) => {

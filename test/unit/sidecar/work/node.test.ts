@@ -294,22 +294,6 @@ describe("a node", () => {
     expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
   });
 
-  it("refuses a result that is no response message", async () => {
-    const { cluster, producer, provider } = await pair();
-    const ticket = await cluster.add(producer, "echo");
-    const item = await cluster.pull(provider, "echo");
-    const settled = await cluster.after(
-      provider.node.capabilities.settle(item.lease, {
-        verb: "complete",
-        result: new Uint8Array([0xff, 0xff]),
-      }),
-      1_000,
-    );
-    expect(!settled.ok && settled.refusal.code).toBe("INVALID_PAYLOAD");
-    const view = producer.node.demands.item(ticket);
-    expect(view.ok && view.value.state).not.toBe("done");
-  });
-
   it("leaves no timer behind when it ends", async () => {
     const { cluster, producer, provider } = await pair();
     await cluster.time.elapse(1_000);

@@ -15,7 +15,7 @@ import type { JsonObject, Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/queues.proto.
  */
 export const file_spillway_queues_v1_queues: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcXVldWVzLnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEilAMKB1RvUXVldWUSDAoEY2FsbBgBIAEoBBIsCgRpdGVtGAIgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1DYWxsSAASKgoFb2ZmZXIYAyABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuT2ZmZXJIABIuCgdyZWNvcmRzGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlY29yZHNIABIoCgRnaXZlGAUgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkdpdmVIABIsCgZmb3JnZXQYBiABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuRm9yZ2V0SAASKgoFY2xhaW0YByABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQ2xhaW1IABIsCgRsaXN0GAggASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxpc3RDYWxsSAASNwoKZGVhZF9pdGVtcxgJIAEoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5EZWFkSXRlbXNDYWxsSABCBgoEa2luZCL7AwoJRnJvbVF1ZXVlEgwKBGNhbGwYASABKAQSKAoEaXRlbRgCIAEoCzIYLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtSAASLgoHcmVmdXNlZBgDIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWZ1c2VkSAASMgoJZXhwbGFpbmVkGAQgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkV4cGxhaW5lZEgAEi4KB29mZmVyZWQYBSABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuT2ZmZXJlZEgAEigKBGtlcHQYBiABKAsyGC5zcGlsbHdheS5xdWV1ZXMudjEuS2VwdEgAEioKBXRha2VuGAcgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlRha2VuSAASLAoGZW5kaW5nGAggASgLMhouc3BpbGx3YXkucXVldWVzLnYxLkVuZGluZ0gAEi4KB2NsYWltZWQYCSABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuQ2xhaW1lZEgAEigKBHBhZ2UYCiABKAsyGC5zcGlsbHdheS5xdWV1ZXMudjEuUGFnZUgAEjwKD2RlYWRfaXRlbXNfZG9uZRgLIAEoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5EZWFkSXRlbXNEb25lSABCBgoEa2luZCIHCgVPZmZlciJECgdPZmZlcmVkEhIKCmlzX3dpbGxpbmcYASABKAgSEgoKcnVubmluZ19tcxgCIAEoARIRCglpc19lbmRpbmcYAyABKAgiVgoHUmVjb3JkcxIMCgRjb3B5GAEgASgNEisKB3JlY29yZHMYAiADKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkEhAKCGlzX3dob2xlGAMgASgIIkIKBlJlY29yZBIQCghzZXF1ZW5jZRgBIAEoBBImCgRpdGVtGAIgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkl0ZW0iBgoES2VwdCJGCgRHaXZlEgwKBGNvcHkYASABKA0SMAoGbGVhc2VzGAIgAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLlJ1bm5pbmdMZWFzZSKUAQoMUnVubmluZ0xlYXNlEhAKCHNlcXVlbmNlGAEgASgEEhAKCGRlbGl2ZXJ5GAIgASgNEg8KB25vZGVfaWQYAyABKAkSEwoLaW5jYXJuYXRpb24YBCABKAQSEgoKY2FwYWJpbGl0eRgFIAEoCRIXCgpydW5uaW5nX21zGAYgASgBSACIAQFCDQoLX3J1bm5pbmdfbXMiTAoFVGFrZW4SEwoLaW5jYXJuYXRpb24YASABKAQSLgoGbGVhc2VzGAIgAygLMh4uc3BpbGx3YXkucXVldWVzLnYxLk1vdmVkTGVhc2UiZAoKTW92ZWRMZWFzZRIVCg1mcm9tX3NlcXVlbmNlGAEgASgEEhUKDWZyb21fZGVsaXZlcnkYAiABKA0SEwoLdG9fc2VxdWVuY2UYAyABKAQSEwoLdG9fZGVsaXZlcnkYBCABKA0iFgoGRm9yZ2V0EgwKBGNvcHkYASABKA0iCAoGRW5kaW5nIkwKBUNsYWltEg8KB25vZGVfaWQYASABKAkSEwoLaW5jYXJuYXRpb24YAiABKAQSDAoEY29weRgDIAEoDRIPCgd0aWNrZXRzGAQgAygJIiwKB0NsYWltZWQSEAoIaXNfb2xkZXIYASABKAgSDwoHdGlja2V0cxgCIAMoCSJVCghMaXN0Q2FsbBINCgVsaW1pdBgBIAEoDRISCgVzdGF0ZRgCIAEoCUgAiAEBEhIKBWFmdGVyGAMgASgJSAGIAQFCCAoGX3N0YXRlQggKBl9hZnRlciI9CgRQYWdlEicKBWl0ZW1zGAEgAygLMhguc3BpbGx3YXkucXVldWVzLnYxLkl0ZW0SDAoEbW9yZRgCIAEoCCJzCg1EZWFkSXRlbXNDYWxsEg8KB2Rpc2NhcmQYASABKAgSDQoFbGltaXQYAiABKA0SDwoHdGlja2V0cxgDIAMoCRIRCgRjb2RlGAQgASgJSACIAQESFQoNb2xkZXJfdGhhbl9tcxgFIAEoAUIHCgVfY29kZSIrCg1EZWFkSXRlbXNEb25lEgwKBGRvbmUYASABKA0SDAoEbGVmdBgCIAEoDSJXCghJdGVtQ2FsbBIOCgZ0aWNrZXQYASABKAkSKgoEdmVyYhgCIAEoDjIcLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtVmVyYhIPCgd3YWl0X21zGAMgASgNIlcKB1JlZnVzZWQSDAoEY29kZRgBIAEoCRIOCgZkZXRhaWwYAiABKAkSGwoOcmV0cnlfYWZ0ZXJfbXMYAyABKA1IAIgBAUIRCg9fcmV0cnlfYWZ0ZXJfbXMiRwoJRXhwbGFpbmVkEg0KBXN0YXRlGAEgASgJEisKB3JlYXNvbnMYAiADKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuUmVhc29uIk8KBlJlYXNvbhIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSJgoFZmFjdHMYAyABKAsyFy5nb29nbGUucHJvdG9idWYuU3RydWN0IqoFCgRJdGVtEg4KBnRpY2tldBgBIAEoCRINCgVzdGF0ZRgCIAEoCRIQCghwcmlvcml0eRgDIAEoDRIWCg5jcmVhdGVkX21zX2FnbxgEIAEoARIQCghhY3F1aXJlZBgFIAEoDRIOCgZmYWlsZWQYBiABKA0SCwoDcnVuGAcgASgNEhMKC3JlYWR5X2luX21zGAggASgBEhYKCXN1Ym1pdHRlchgJIAEoCUgAiAEBEhUKCHByb3ZpZGVyGAogASgJSAGIAQESLgoIcHJvZ3Jlc3MYCyABKAsyHC5zcGlsbHdheS5xdWV1ZXMudjEuUHJvZ3Jlc3MSLAoHb3V0Y29tZRgMIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5PdXRjb21lEg8KB3JlcXVlc3QYDSABKAwSMAoGZXJyb3JzGA4gAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLkF0dGVtcHRFcnJvchIQCghkZWxpdmVyeRgPIAEoDRIbCg5kZWFkbGluZV9pbl9tcxgQIAEoAUgCiAEBEhgKC2xpZmV0aW1lX21zGBEgASgBSAOIAQESGQoMb3JkZXJpbmdfa2V5GBIgASgJSASIAQESHAoPaWRlbXBvdGVuY3lfa2V5GBMgASgJSAWIAQESDgoGZGlnZXN0GBQgASgJEhMKC3RyYWNlcGFyZW50GBUgASgJEhQKDHJlYWR5X21zX2FnbxgWIAEoARIQCghwb3NpdGlvbhgXIAEoARITCgtpbnRlcnJ1cHRlZBgYIAEoDUIMCgpfc3VibWl0dGVyQgsKCV9wcm92aWRlckIRCg9fZGVhZGxpbmVfaW5fbXNCDgoMX2xpZmV0aW1lX21zQg8KDV9vcmRlcmluZ19rZXlCEgoQX2lkZW1wb3RlbmN5X2tleSItCghQcm9ncmVzcxIMCgR0ZXh0GAEgASgJEhMKC3NhaWRfbXNfYWdvGAIgASgBIpoBCgdPdXRjb21lEgsKA3J1bhgBIAEoDRIQCgZyZXN1bHQYAiABKAxIABI1CgVlcnJvchgDIAEoCzIkLnNwaWxsd2F5LnF1ZXVlcy52MS5BcHBsaWNhdGlvbkVycm9ySAASMQoGc3lzdGVtGAQgASgLMh8uc3BpbGx3YXkucXVldWVzLnYxLlN5c3RlbUVycm9ySABCBgoEa2luZCJVChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCSIsCgtTeXN0ZW1FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkiOwoMQXR0ZW1wdEVycm9yEhEKBGNvZGUYASABKAlIAIgBARIPCgdtZXNzYWdlGAIgASgJQgcKBV9jb2RlKn0KCEl0ZW1WZXJiEhkKFUlURU1fVkVSQl9VTlNQRUNJRklFRBAAEhIKDklURU1fVkVSQl9MT09LEAESFQoRSVRFTV9WRVJCX0VYUExBSU4QAhIUChBJVEVNX1ZFUkJfQ0FOQ0VMEAMSFQoRSVRFTV9WRVJCX1JFRFJJVkUQBGIGcHJvdG8z", [file_google_protobuf_struct]);
+  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcXVldWVzLnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEizwMKB1RvUXVldWUSDAoEY2FsbBgBIAEoBBIsCgRpdGVtGAIgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1DYWxsSAASKgoFb2ZmZXIYAyABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuT2ZmZXJIABIuCgdyZWNvcmRzGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlY29yZHNIABIoCgRnaXZlGAUgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkdpdmVIABIsCgZmb3JnZXQYBiABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuRm9yZ2V0SAASKgoFY2xhaW0YByABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQ2xhaW1IABIsCgRsaXN0GAggASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxpc3RDYWxsSAASNwoKZGVhZF9pdGVtcxgJIAEoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5EZWFkSXRlbXNDYWxsSAASOQoNZmluZF9yZWNlaXB0cxgKIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5GaW5kUmVjZWlwdHNIAEIGCgRraW5kIq0ECglGcm9tUXVldWUSDAoEY2FsbBgBIAEoBBIoCgRpdGVtGAIgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1IABIuCgdyZWZ1c2VkGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlZnVzZWRIABIyCglleHBsYWluZWQYBCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuRXhwbGFpbmVkSAASLgoHb2ZmZXJlZBgFIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5PZmZlcmVkSAASKAoEa2VwdBgGIAEoCzIYLnNwaWxsd2F5LnF1ZXVlcy52MS5LZXB0SAASKgoFdGFrZW4YByABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuVGFrZW5IABIsCgZlbmRpbmcYCCABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuRW5kaW5nSAASLgoHY2xhaW1lZBgJIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DbGFpbWVkSAASKAoEcGFnZRgKIAEoCzIYLnNwaWxsd2F5LnF1ZXVlcy52MS5QYWdlSAASPAoPZGVhZF9pdGVtc19kb25lGAsgASgLMiEuc3BpbGx3YXkucXVldWVzLnYxLkRlYWRJdGVtc0RvbmVIABIwCghyZWNlaXB0cxgMIAEoCzIcLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlaXB0c0gAQgYKBGtpbmQiBwoFT2ZmZXIiRAoHT2ZmZXJlZBISCgppc193aWxsaW5nGAEgASgIEhIKCnJ1bm5pbmdfbXMYAiABKAESEQoJaXNfZW5kaW5nGAMgASgIIlYKB1JlY29yZHMSDAoEY29weRgBIAEoDRIrCgdyZWNvcmRzGAIgAygLMhouc3BpbGx3YXkucXVldWVzLnYxLlJlY29yZBIQCghpc193aG9sZRgDIAEoCCJCCgZSZWNvcmQSEAoIc2VxdWVuY2UYASABKAQSJgoEaXRlbRgCIAEoCzIYLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtIgYKBEtlcHQiRgoER2l2ZRIMCgRjb3B5GAEgASgNEjAKBmxlYXNlcxgCIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5SdW5uaW5nTGVhc2UilAEKDFJ1bm5pbmdMZWFzZRIQCghzZXF1ZW5jZRgBIAEoBBIQCghkZWxpdmVyeRgCIAEoDRIPCgdub2RlX2lkGAMgASgJEhMKC2luY2FybmF0aW9uGAQgASgEEhIKCmNhcGFiaWxpdHkYBSABKAkSFwoKcnVubmluZ19tcxgGIAEoAUgAiAEBQg0KC19ydW5uaW5nX21zIkwKBVRha2VuEhMKC2luY2FybmF0aW9uGAEgASgEEi4KBmxlYXNlcxgCIAMoCzIeLnNwaWxsd2F5LnF1ZXVlcy52MS5Nb3ZlZExlYXNlImQKCk1vdmVkTGVhc2USFQoNZnJvbV9zZXF1ZW5jZRgBIAEoBBIVCg1mcm9tX2RlbGl2ZXJ5GAIgASgNEhMKC3RvX3NlcXVlbmNlGAMgASgEEhMKC3RvX2RlbGl2ZXJ5GAQgASgNIhYKBkZvcmdldBIMCgRjb3B5GAEgASgNIggKBkVuZGluZyJMCgVDbGFpbRIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgEEgwKBGNvcHkYAyABKA0SDwoHdGlja2V0cxgEIAMoCSIsCgdDbGFpbWVkEhAKCGlzX29sZGVyGAEgASgIEg8KB3RpY2tldHMYAiADKAkiPgoMRmluZFJlY2VpcHRzEhMKC3Byb2R1Y2VyX2lkGAEgASgJEhkKEWNvbmZpcm1lZF90aHJvdWdoGAIgASgBIjkKCFJlY2VpcHRzEi0KCHJlY2VpcHRzGAEgAygLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlY2VpcHQiKQoHUmVjZWlwdBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJIlUKCExpc3RDYWxsEg0KBWxpbWl0GAEgASgNEhIKBXN0YXRlGAIgASgJSACIAQESEgoFYWZ0ZXIYAyABKAlIAYgBAUIICgZfc3RhdGVCCAoGX2FmdGVyIj0KBFBhZ2USJwoFaXRlbXMYASADKAsyGC5zcGlsbHdheS5xdWV1ZXMudjEuSXRlbRIMCgRtb3JlGAIgASgIInMKDURlYWRJdGVtc0NhbGwSDwoHZGlzY2FyZBgBIAEoCBINCgVsaW1pdBgCIAEoDRIPCgd0aWNrZXRzGAMgAygJEhEKBGNvZGUYBCABKAlIAIgBARIVCg1vbGRlcl90aGFuX21zGAUgASgBQgcKBV9jb2RlIisKDURlYWRJdGVtc0RvbmUSDAoEZG9uZRgBIAEoDRIMCgRsZWZ0GAIgASgNIlcKCEl0ZW1DYWxsEg4KBnRpY2tldBgBIAEoCRIqCgR2ZXJiGAIgASgOMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1WZXJiEg8KB3dhaXRfbXMYAyABKA0iVwoHUmVmdXNlZBIMCgRjb2RlGAEgASgJEg4KBmRldGFpbBgCIAEoCRIbCg5yZXRyeV9hZnRlcl9tcxgDIAEoDUgAiAEBQhEKD19yZXRyeV9hZnRlcl9tcyJHCglFeHBsYWluZWQSDQoFc3RhdGUYASABKAkSKwoHcmVhc29ucxgCIAMoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWFzb24iTwoGUmVhc29uEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRImCgVmYWN0cxgDIAEoCzIXLmdvb2dsZS5wcm90b2J1Zi5TdHJ1Y3Qi/gUKBEl0ZW0SDgoGdGlja2V0GAEgASgJEg0KBXN0YXRlGAIgASgJEhAKCHByaW9yaXR5GAMgASgNEhYKDmNyZWF0ZWRfbXNfYWdvGAQgASgBEhAKCGFjcXVpcmVkGAUgASgNEg4KBmZhaWxlZBgGIAEoDRILCgNydW4YByABKA0SEwoLcmVhZHlfaW5fbXMYCCABKAESFgoJc3VibWl0dGVyGAkgASgJSACIAQESFQoIcHJvdmlkZXIYCiABKAlIAYgBARIuCghwcm9ncmVzcxgLIAEoCzIcLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm9ncmVzcxIsCgdvdXRjb21lGAwgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLk91dGNvbWUSDwoHcmVxdWVzdBgNIAEoDBIwCgZlcnJvcnMYDiADKAsyIC5zcGlsbHdheS5xdWV1ZXMudjEuQXR0ZW1wdEVycm9yEhAKCGRlbGl2ZXJ5GA8gASgNEhsKDmRlYWRsaW5lX2luX21zGBAgASgBSAKIAQESGAoLbGlmZXRpbWVfbXMYESABKAFIA4gBARIZCgxvcmRlcmluZ19rZXkYEiABKAlIBIgBARIcCg9pZGVtcG90ZW5jeV9rZXkYEyABKAlIBYgBARIOCgZkaWdlc3QYFCABKAkSEwoLdHJhY2VwYXJlbnQYFSABKAkSFAoMcmVhZHlfbXNfYWdvGBYgASgBEhAKCHBvc2l0aW9uGBcgASgBEhMKC2ludGVycnVwdGVkGBggASgNEhMKC3Byb2R1Y2VyX2lkGBkgASgJEhIKCmFkZF9udW1iZXIYGiABKAESEwoLcmVjZWlwdF9mb3IYGyABKAkSFAoMY29udHJhY3RfdGFnGBwgASgNQgwKCl9zdWJtaXR0ZXJCCwoJX3Byb3ZpZGVyQhEKD19kZWFkbGluZV9pbl9tc0IOCgxfbGlmZXRpbWVfbXNCDwoNX29yZGVyaW5nX2tleUISChBfaWRlbXBvdGVuY3lfa2V5Ii0KCFByb2dyZXNzEgwKBHRleHQYASABKAkSEwoLc2FpZF9tc19hZ28YAiABKAEimgEKB091dGNvbWUSCwoDcnVuGAEgASgNEhAKBnJlc3VsdBgCIAEoDEgAEjUKBWVycm9yGAMgASgLMiQuc3BpbGx3YXkucXVldWVzLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIxCgZzeXN0ZW0YBCABKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuU3lzdGVtRXJyb3JIAEIGCgRraW5kIlUKEEFwcGxpY2F0aW9uRXJyb3ISDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhEKCXJldHJ5YWJsZRgDIAEoCBIPCgdkZXRhaWxzGAQgASgJIiwKC1N5c3RlbUVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCSI7CgxBdHRlbXB0RXJyb3ISEQoEY29kZRgBIAEoCUgAiAEBEg8KB21lc3NhZ2UYAiABKAlCBwoFX2NvZGUqfQoISXRlbVZlcmISGQoVSVRFTV9WRVJCX1VOU1BFQ0lGSUVEEAASEgoOSVRFTV9WRVJCX0xPT0sQARIVChFJVEVNX1ZFUkJfRVhQTEFJThACEhQKEElURU1fVkVSQl9DQU5DRUwQAxIVChFJVEVNX1ZFUkJfUkVEUklWRRAEYgZwcm90bzM", [file_google_protobuf_struct]);
 
 /**
  * A request.
@@ -97,6 +97,14 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
      */
     value: DeadItemsCall;
     case: "deadItems";
+  } | {
+    /**
+     * Which adds of a producer have a ticket here, in the queue or in a complete replica?
+     *
+     * @generated from field: spillway.queues.v1.FindReceipts find_receipts = 10;
+     */
+    value: FindReceipts;
+    case: "findReceipts";
   } | { case: undefined; value?: undefined };
 };
 
@@ -199,6 +207,14 @@ export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
      */
     value: DeadItemsDone;
     case: "deadItemsDone";
+  } | {
+    /**
+     * Response to ToQueue.find_receipts.
+     *
+     * @generated from field: spillway.queues.v1.Receipts receipts = 12;
+     */
+    value: Receipts;
+    case: "receipts";
   } | { case: undefined; value?: undefined };
 };
 
@@ -594,6 +610,83 @@ export const ClaimedSchema: GenMessage<Claimed> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 14);
 
 /**
+ * See ToQueue.find_receipts.
+ *
+ * @generated from message spillway.queues.v1.FindReceipts
+ */
+export type FindReceipts = Message<"spillway.queues.v1.FindReceipts"> & {
+  /**
+   * At most 64 characters.
+   *
+   * @generated from field: string producer_id = 1;
+   */
+  producerId: string;
+
+  /**
+   * Adds up to this number are left out. A whole number.
+   *
+   * @generated from field: double confirmed_through = 2;
+   */
+  confirmedThrough: number;
+};
+
+/**
+ * Describes the message spillway.queues.v1.FindReceipts.
+ * Use `create(FindReceiptsSchema)` to create a new message.
+ */
+export const FindReceiptsSchema: GenMessage<FindReceipts> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_queues, 15);
+
+/**
+ * See FromQueue.receipts.
+ *
+ * @generated from message spillway.queues.v1.Receipts
+ */
+export type Receipts = Message<"spillway.queues.v1.Receipts"> & {
+  /**
+   * At most 10,000, those with the highest numbers.
+   *
+   * @generated from field: repeated spillway.queues.v1.Receipt receipts = 1;
+   */
+  receipts: Receipt[];
+};
+
+/**
+ * Describes the message spillway.queues.v1.Receipts.
+ * Use `create(ReceiptsSchema)` to create a new message.
+ */
+export const ReceiptsSchema: GenMessage<Receipts> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_queues, 16);
+
+/**
+ * The ticket that an add got.
+ *
+ * @generated from message spillway.queues.v1.Receipt
+ */
+export type Receipt = Message<"spillway.queues.v1.Receipt"> & {
+  /**
+   * The producer's number of the add. A whole number.
+   *
+   * @generated from field: double number = 1;
+   */
+  number: number;
+
+  /**
+   * Of its item.
+   *
+   * @generated from field: string ticket = 2;
+   */
+  ticket: string;
+};
+
+/**
+ * Describes the message spillway.queues.v1.Receipt.
+ * Use `create(ReceiptSchema)` to create a new message.
+ */
+export const ReceiptSchema: GenMessage<Receipt> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_queues, 17);
+
+/**
  * See ToQueue.list.
  *
  * @generated from message spillway.queues.v1.ListCall
@@ -626,7 +719,7 @@ export type ListCall = Message<"spillway.queues.v1.ListCall"> & {
  * Use `create(ListCallSchema)` to create a new message.
  */
 export const ListCallSchema: GenMessage<ListCall> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 15);
+  messageDesc(file_spillway_queues_v1_queues, 18);
 
 /**
  * See FromQueue.page.
@@ -654,7 +747,7 @@ export type Page = Message<"spillway.queues.v1.Page"> & {
  * Use `create(PageSchema)` to create a new message.
  */
 export const PageSchema: GenMessage<Page> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 16);
+  messageDesc(file_spillway_queues_v1_queues, 19);
 
 /**
  * See ToQueue.dead_items. An item is selected if all filters match.
@@ -703,7 +796,7 @@ export type DeadItemsCall = Message<"spillway.queues.v1.DeadItemsCall"> & {
  * Use `create(DeadItemsCallSchema)` to create a new message.
  */
 export const DeadItemsCallSchema: GenMessage<DeadItemsCall> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 17);
+  messageDesc(file_spillway_queues_v1_queues, 20);
 
 /**
  * See FromQueue.dead_items_done.
@@ -731,7 +824,7 @@ export type DeadItemsDone = Message<"spillway.queues.v1.DeadItemsDone"> & {
  * Use `create(DeadItemsDoneSchema)` to create a new message.
  */
 export const DeadItemsDoneSchema: GenMessage<DeadItemsDone> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 18);
+  messageDesc(file_spillway_queues_v1_queues, 21);
 
 /**
  * What is wanted of an item.
@@ -764,7 +857,7 @@ export type ItemCall = Message<"spillway.queues.v1.ItemCall"> & {
  * Use `create(ItemCallSchema)` to create a new message.
  */
 export const ItemCallSchema: GenMessage<ItemCall> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 19);
+  messageDesc(file_spillway_queues_v1_queues, 22);
 
 /**
  * Why nothing was done.
@@ -799,7 +892,7 @@ export type Refused = Message<"spillway.queues.v1.Refused"> & {
  * Use `create(RefusedSchema)` to create a new message.
  */
 export const RefusedSchema: GenMessage<Refused> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 20);
+  messageDesc(file_spillway_queues_v1_queues, 23);
 
 /**
  * Why an item is where it is.
@@ -827,7 +920,7 @@ export type Explained = Message<"spillway.queues.v1.Explained"> & {
  * Use `create(ExplainedSchema)` to create a new message.
  */
 export const ExplainedSchema: GenMessage<Explained> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 21);
+  messageDesc(file_spillway_queues_v1_queues, 24);
 
 /**
  * One reason.
@@ -862,7 +955,7 @@ export type Reason = Message<"spillway.queues.v1.Reason"> & {
  * Use `create(ReasonSchema)` to create a new message.
  */
 export const ReasonSchema: GenMessage<Reason> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 22);
+  messageDesc(file_spillway_queues_v1_queues, 25);
 
 /**
  * An item as it is.
@@ -878,7 +971,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   ticket: string;
 
   /**
-   * Name of its state.
+   * Name of its state. `receipt`: the record is not an item, and only says which ticket an add got.
    *
    * @generated from field: string state = 2;
    */
@@ -1038,6 +1131,34 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
    * @generated from field: uint32 interrupted = 24;
    */
   interrupted: number;
+
+  /**
+   * The producer of the add. Empty: the add cannot be repeated, or no longer.
+   *
+   * @generated from field: string producer_id = 25;
+   */
+  producerId: string;
+
+  /**
+   * The producer's number of the add. A whole number.
+   *
+   * @generated from field: double add_number = 26;
+   */
+  addNumber: number;
+
+  /**
+   * Of a receipt: the ticket that the add got. Empty: `ticket`.
+   *
+   * @generated from field: string receipt_for = 27;
+   */
+  receiptFor: string;
+
+  /**
+   * See spillway.work.v1.Delivery.contract_tag.
+   *
+   * @generated from field: uint32 contract_tag = 28;
+   */
+  contractTag: number;
 };
 
 /**
@@ -1045,7 +1166,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
  * Use `create(ItemSchema)` to create a new message.
  */
 export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 23);
+  messageDesc(file_spillway_queues_v1_queues, 26);
 
 /**
  * How far an application says that it is.
@@ -1073,7 +1194,7 @@ export type Progress = Message<"spillway.queues.v1.Progress"> & {
  * Use `create(ProgressSchema)` to create a new message.
  */
 export const ProgressSchema: GenMessage<Progress> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 24);
+  messageDesc(file_spillway_queues_v1_queues, 27);
 
 /**
  * What a run came to.
@@ -1123,7 +1244,7 @@ export type Outcome = Message<"spillway.queues.v1.Outcome"> & {
  * Use `create(OutcomeSchema)` to create a new message.
  */
 export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 25);
+  messageDesc(file_spillway_queues_v1_queues, 28);
 
 /**
  * An error that the application raised.
@@ -1165,7 +1286,7 @@ export type ApplicationError = Message<"spillway.queues.v1.ApplicationError"> & 
  * Use `create(ApplicationErrorSchema)` to create a new message.
  */
 export const ApplicationErrorSchema: GenMessage<ApplicationError> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 26);
+  messageDesc(file_spillway_queues_v1_queues, 29);
 
 /**
  * Why the queue ended the item.
@@ -1193,7 +1314,7 @@ export type SystemError = Message<"spillway.queues.v1.SystemError"> & {
  * Use `create(SystemErrorSchema)` to create a new message.
  */
 export const SystemErrorSchema: GenMessage<SystemError> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 27);
+  messageDesc(file_spillway_queues_v1_queues, 30);
 
 /**
  * Why an attempt failed.
@@ -1221,7 +1342,7 @@ export type AttemptError = Message<"spillway.queues.v1.AttemptError"> & {
  * Use `create(AttemptErrorSchema)` to create a new message.
  */
 export const AttemptErrorSchema: GenMessage<AttemptError> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 28);
+  messageDesc(file_spillway_queues_v1_queues, 31);
 
 /**
  * What is to be done.

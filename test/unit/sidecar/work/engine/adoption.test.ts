@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { RecordsSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { KeptQueues } from "../../../../../sidecar/work/engine/kept-queues.ts";
 import { LastingQueue } from "../../../../../sidecar/work/engine/index.ts";
-import { DemandRig } from "../../../../support/demand-rig.ts";
+import { DemandRig, noPods } from "../../../../support/demand-rig.ts";
 
 /** The records of all items, in the opposite order: neither a log nor a replica sorts them. */
 function recordsOf({ queue, nowMs }: DemandRig) {
@@ -29,7 +29,7 @@ function restartWith(records: ReturnType<typeof recordsOf>): DemandRig {
   const to = new DemandRig({ queue: { durability: "disk" } });
   const self = { nodeId: "web-0", incarnation: 7 };
   const items = records.map(({ item }) => ({ record: item, toldAtMs: to.nowMs, lease: undefined }));
-  const lasting = new LastingQueue(to.queue, { self, random: { next: () => 0.5 } });
+  const lasting = new LastingQueue(to.queue, { self, random: { next: () => 0.5 }, pods: noPods });
   lasting.take({ type: "restored", items }, to.nowMs);
   return to;
 }

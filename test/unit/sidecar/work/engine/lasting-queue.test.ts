@@ -22,7 +22,7 @@ import {
   wordsOf,
 } from "../../../../../sidecar/work/engine/index.ts";
 import { bytesOfCall, callOfBytes } from "../../../../../sidecar/work/messages/queue-messages.ts";
-import { DemandRig } from "../../../../support/demand-rig.ts";
+import { DemandRig, noPods } from "../../../../support/demand-rig.ts";
 import type { PartialDemandOptions } from "../../../../support/engine-options.ts";
 
 /** A queue with what lasts of it, a turn for each input. */
@@ -34,7 +34,12 @@ function lasting(
   const rig = new DemandRig({ ...options, queue: { ...bounds, durability } });
   const { queue } = rig;
   const self = { nodeId: "web-0", incarnation: 7 };
-  const whole = new LastingQueue(queue, { self, isStateKept, random: { next: () => 0.5 } });
+  const whole = new LastingQueue(queue, {
+    self,
+    isStateKept,
+    random: { next: () => 0.5 },
+    pods: noPods,
+  });
   const turn = (nowMs: number, ...inputs: readonly LastingInput[]): readonly LastingEffect[] => {
     whole.begin(nowMs);
     for (const input of inputs) whole.take(input, nowMs);

@@ -1,7 +1,7 @@
 /** The lease, the four verbs, the table "how a lease ends". */
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { DemandRig, rigLease, sentTo } from "../../../../support/demand-rig.ts";
+import { DemandRig, rigContract, rigLease, sentTo } from "../../../../support/demand-rig.ts";
 
 const { ACCEPTED, STALE_LEASE, INVALID_RESULT, LEASE_LOST } = SettledStatus;
 
@@ -242,8 +242,12 @@ describe("each verb is idempotent", () => {
 
 describe("results", () => {
   test("an invalid result is a failed attempt and says so", () => {
-    const rig = new DemandRig({}, { results: { check: () => "field width is missing" } });
-    const worker = rig.provider("worker-0", 1);
+    const results = { check: () => "field width is missing" };
+    const judgeContracts = () => ({ difference: undefined, isProved: true });
+    const rig = new DemandRig({}, { results, judgeContracts });
+    const worker = rig.open("worker-0");
+    worker.hello({ contract: { ...rigContract, contractHash: new Uint8Array(32).fill(2) } });
+    worker.credit(1);
     const sequence = rig.add();
     worker.started();
     expect(worker.complete()).toEqual({ status: INVALID_RESULT, state: "delayed" });

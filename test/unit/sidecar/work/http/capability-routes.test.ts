@@ -132,18 +132,6 @@ describe("pull", () => {
     ]);
   });
 
-  test("an item that no longer fits the contract is not handed out as protobuf either", async () => {
-    const fixture = await apiFixture();
-    // A number, where the contract now has a string.
-    await fixture.node.add("pictures", new Uint8Array([0x08, 0]), {});
-    const answer = await pull(fixture, {}, { accept: "application/protobuf" });
-    expect(answer.statusCode).toBe(204);
-    const error = { code: "INVALID_PAYLOAD", message: expect.stringContaining("another type") };
-    expect(fixture.node.settled).toMatchObject([
-      { lease: "t1-1", verb: { verb: "reject", error } },
-    ]);
-  });
-
   test("ends at the node when its client goes away while it waits", async () => {
     const { socketPath, node } = await listening();
     const path = "/v1/capabilities/resizer/pull";

@@ -23,6 +23,7 @@ const ordinary = {
   ...{ submitter: text, orderingKey: text, idempotencyKey: text },
   ...{ priority: count, acquired: count, failed: count, run: count, delivery: count },
   ...{ createdMsAgo: time, readyInMs: time, readyMsAgo: time, position: time, interrupted: count },
+  ...{ producerId: text, addNumber: time, receiptFor: text, contractTag: count },
   ...{ request: bytes, outcome: fc.record({ run: count, kind: result }) },
 };
 const ordinaryItem = fc.record(ordinary, { requiredKeys: ["ticket"] });

@@ -41,7 +41,15 @@ const text = fc.oneof(
 );
 const leases = fc.array(lease, { maxLength: 5 });
 const delivery = fc.record(
-  { lease, ticket: text, request: bytes, attempt: uint32, deadlineMs: uint32, traceparent: text },
+  {
+    lease,
+    ticket: text,
+    request: bytes,
+    attempt: uint32,
+    deadlineMs: uint32,
+    traceparent: text,
+    contractTag: uint32,
+  },
   { requiredKeys: [] },
 );
 

@@ -1,0 +1,212 @@
+/**
+ * Receipts make an add safe to repeat. A program whose stream ended cannot know whether its pending
+ * adds arrived, so it sends them again. Each add carries the producer's random id and a number, and
+ * the queue stores a receipt for it: (id, number) → ticket. An add that has a receipt gets that
+ * ticket and creates nothing. This is Kafka's idempotent producer, with the acknowledgements of
+ * RIFL (C. Lee et al., "Implementing Linearizability at Large Scale and Low Latency", SOSP 2015).
+ *
+ * A receipt is in one of two states:
+ * - **Attached**: it is two fields of its item's record. So it is committed atomically with the
+ *   item, costs no write of its own, and moves wherever the item moves.
+ * - **Detached**: it is a small record of its own. When retention drops an item, the receipt
+ *   replaces the item's record under the same sequence, so that no crash can lose both. A receipt
+ *   is detached from the start if its add created no item here: an idempotency key matched, or
+ *   another pod has the item (repeat-lookups.ts).
+ *
+ * A receipt ends when the producer confirms its number, after 10 minutes, or at a limit. Ending an
+ * attached one rewrites no record. A queue that adopts such a record revives the receipt, which is
+ * harmless. Every adopted receipt gets 10 minutes again, so sequences and expiry have one order.
+ */
+import { create } from "@bufbuild/protobuf";
+import {
+  type Item as ItemRecord,
+  ItemSchema,
+} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
+
+/**
+ * A producer's oldest receipts go beyond `perProducer`. That loses nothing as long as fewer adds may
+ * be pending on a stream. Beyond `perQueue`, the oldest of all producers go.
+ */
+export const receiptLimits = {
+  lifetimeMs: 600_000,
+  perProducer: 10_000,
+  perQueue: 50_000,
+} as const;
+
+/** Receipts that the queue's limit evicts at once: finding the oldest one is not free. */
+const evictedAtOnce = 500;
+
+/** Expired receipts are removed at most this often, ms. */
+const sweepPeriodMs = 1_000;
+
+/** Names one add. */
+export interface AddId {
+  readonly producerId: string;
+  readonly number: number;
+}
+
+/** The ticket that an add got. */
+export interface AddedTicket {
+  readonly number: number;
+  readonly ticket: string;
+}
+
+/** Where a receipt is stored. */
+export interface ReceiptSlot {
+  /** Of its item, or its own. */
+  readonly sequence: number;
+  /** Of a detached one: the ticket that names its record, on the disk too. */
+  key: string | undefined;
+}
+
+/** A receipt that the queue holds. */
+export interface Receipt extends AddId, AddedTicket, ReceiptSlot {
+  readonly expiresAtMs: number;
+}
+
+const blankRecord = create(ItemSchema, { state: "receipt" });
+
+/** Whether a record is a detached receipt, and not an item. */
+export function isReceipt(record: ItemRecord): boolean {
+  return record.state === blankRecord.state;
+}
+
+/** The ticket that the add of a record got. */
+export function addedTicketOf({ addNumber, receiptFor, ticket }: ItemRecord): AddedTicket {
+  return { number: addNumber, ticket: receiptFor || ticket };
+}
+
+/** The receipts of one queue. Cost of an ordinary add: three lookups of its producer. */
+export class Receipts {
+  /** Each list is sorted by number, and never empty. */
+  readonly #byProducer = new Map<string, Receipt[]>();
+  readonly #bySequence = new SequenceMap<Receipt>();
+  readonly #detached = new Map<string, Receipt>();
+  readonly #onChange: (sequence: number) => void;
+  #sweepAtMs = Infinity;
+
+  /** @param onChange the record of a detached receipt is to be written or deleted. */
+  constructor(onChange: (sequence: number) => void) {
+    this.#onChange = onChange;
+  }
+
+  /** Those that are records of their own, by their keys. */
+  get detached(): ReadonlyMap<string, Receipt> {
+    return this.#detached;
+  }
+
+  /** When `expire` has something to do. */
+  get nextDeadlineMs(): number {
+    return this.#sweepAtMs;
+  }
+
+  find({ producerId, number }: AddId): Receipt | undefined {
+    const list = this.#byProducer.get(producerId);
+    const receipt = list?.[countBelow(list, number)];
+    return receipt?.number === number ? receipt : undefined;
+  }
+
+  /** The receipt of an item. */
+  at(sequence: number): Receipt | undefined {
+    return this.#bySequence.get(sequence);
+  }
+
+  /** All receipts of a producer. */
+  of(producerId: string): readonly AddedTicket[] {
+    return this.#byProducer.get(producerId) ?? [];
+  }
+
+  /**
+   * Stores a receipt, unless the add has one.
+   * @param slot its sequence is higher than all before.
+   */
+  add({ producerId, number }: AddId, ticket: string, slot: ReceiptSlot, nowMs: number): void {
+    const list = this.#byProducer.get(producerId) ?? [];
+    const index = countBelow(list, number);
+    if (list[index]?.number === number) return;
+    const { sequence, key } = slot;
+    const expiresAtMs = nowMs + receiptLimits.lifetimeMs;
+    const receipt: Receipt = { producerId, number, ticket, sequence, key, expiresAtMs };
+    if (list.length === 0) this.#byProducer.set(producerId, list);
+    if (index === list.length) list.push(receipt);
+    else list.splice(index, 0, receipt);
+    this.#bySequence.set(sequence, receipt);
+    this.#sweepAtMs = Math.min(this.#sweepAtMs, expiresAtMs);
+    if (key !== undefined) this.#detach(receipt, key);
+    if (list.length > receiptLimits.perProducer) this.#removeRange(list, 0, 1);
+    if (this.#bySequence.size <= receiptLimits.perQueue) return;
+    this.#removeOldest(() => this.#bySequence.size > receiptLimits.perQueue - evictedAtOnce);
+  }
+
+  /** The queue no longer has this item. */
+  itemDropped(sequence: number): void {
+    const receipt = this.#bySequence.get(sequence);
+    if (receipt !== undefined) this.#detach(receipt, receipt.ticket);
+  }
+
+  /** The producer will repeat no add up to this number. */
+  confirm(producerId: string, through: number): void {
+    const list = this.#byProducer.get(producerId);
+    if (list === undefined || !((list[0]?.number ?? Infinity) <= through)) return;
+    this.#removeRange(list, 0, countBelow(list, through + 1));
+  }
+
+  remove({ producerId, number }: Receipt): void {
+    const list = this.#byProducer.get(producerId) ?? [];
+    this.#removeRange(list, countBelow(list, number), 1);
+  }
+
+  expire(nowMs: number): void {
+    if (nowMs < this.#sweepAtMs) return;
+    const oldest = this.#removeOldest(({ expiresAtMs }) => expiresAtMs <= nowMs);
+    this.#sweepAtMs = Math.max(oldest?.expiresAtMs ?? Infinity, nowMs + sweepPeriodMs);
+  }
+
+  /** The record of a detached receipt. */
+  record(sequence: number): ItemRecord | undefined {
+    const receipt = this.#bySequence.get(sequence);
+    if (receipt?.key === undefined) return undefined;
+    const { key, ticket, producerId, number } = receipt;
+    const receiptFor = ticket === key ? "" : ticket;
+    return { ...blankRecord, ticket: key, producerId, addNumber: number, receiptFor };
+  }
+
+  #detach(receipt: Receipt, key: string): void {
+    receipt.key = key;
+    this.#detached.set(key, receipt);
+    this.#onChange(receipt.sequence);
+  }
+
+  /** @returns the oldest one that stays. */
+  #removeOldest(goes: (receipt: Receipt) => boolean): Receipt | undefined {
+    for (const receipt of this.#bySequence.values()) {
+      if (!goes(receipt)) return receipt;
+      this.remove(receipt);
+    }
+    return undefined;
+  }
+
+  #removeRange(list: Receipt[], first: number, count: number): void {
+    for (const { producerId, sequence, key } of list.splice(first, count)) {
+      this.#bySequence.delete(sequence);
+      if (list.length === 0) this.#byProducer.delete(producerId);
+      if (key === undefined) continue;
+      this.#detached.delete(key);
+      this.#onChange(sequence);
+    }
+  }
+}
+
+/** How many receipts of a sorted list have a lower number. A new add is above all of them. */
+function countBelow(list: readonly Receipt[], number: number): number {
+  let low = 0;
+  let high = list.length;
+  if ((list[high - 1]?.number ?? 0) < number) return high;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((list[middle]?.number ?? 0) < number) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,100 @@
+/** Repeated adds between real nodes: TLS on loopback, real time, a real write-ahead log. */
+import { create } from "@bufbuild/protobuf";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { NodeConfigSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
+import { demandSettings } from "../../resources/settings/index.ts";
+import { createLogger, createMetrics, Health } from "../../runtime/index.ts";
+import { type RunningNode, startNode } from "../../sidecar/node/index.ts";
+import { createTestCluster } from "../support/certificates.ts";
+import { settingsOf } from "../support/engine-options.ts";
+import { echoDescriptorSet } from "../support/node-cluster.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+
+/** @returns what starts a node. A second start under one name is a restart. */
+async function starter(durability: "copy" | "disk", nodes: readonly string[]) {
+  const cluster = await createTestCluster();
+  const folder = temporaryFolder();
+  const demand = {
+    name: "echo",
+    contract: { request: "echo.v1.Ask", response: "echo.v1.Answer", descriptorSet: "echo" },
+    settings: settingsOf(demandSettings, { queue: { durability }, retention: { maxItems: 1 } }),
+    roster: { nodes, stranded: [] },
+  };
+  const descriptorSets = [{ hash: "echo", content: echoDescriptorSet() }];
+  return async (nodeId: string, backup?: RunningNode): Promise<RunningNode> => {
+    const leaf = await cluster.leaf(nodeId);
+    const host = "127.0.0.1";
+    const staticPeers = backup ? [{ nodeId: "b", host, port: backup.peerAddress.port }] : [];
+    const config = create(NodeConfigSchema, {
+      clusterId: cluster.clusterId,
+      namespace: "test",
+      nodeId,
+      stateFolder: `${folder}/${nodeId}`,
+      listeners: { peer: { host, port: 0 } },
+      discovery: { staticPeers },
+    });
+    const credentials = {
+      certificate: { pem: leaf.certificatePem },
+      privateKey: { pem: leaf.privateKeyPem },
+      authorities: [{ pem: cluster.authority.certificatePem }],
+    };
+    const node = await startNode(
+      config,
+      { demands: [demand], capabilities: [], descriptorSets, tiers: [] },
+      {
+        logger: createLogger({ level: "error" }),
+        metrics: createMetrics(),
+        health: new Health(),
+        credentials,
+      },
+    );
+    onTestFinished(() => node.close("the test is over"));
+    return node;
+  };
+}
+
+/** Makes the adds 1 to `count` at once. @returns their tickets. */
+function addAll({ service }: RunningNode, count: number, isRepeat: boolean): Promise<string[]> {
+  const adds = Array.from({ length: count }, async (_, index) => {
+    const origin = { producerId: "program", number: index + 1, confirmedThrough: 0, isRepeat };
+    const added = await service.work.add("echo", new Uint8Array(), { origin });
+    if (!added.ok) throw new Error(added.refusal.detail);
+    return added.value.ticket;
+  });
+  return Promise.all(adds);
+}
+
+function readyAt({ service }: RunningNode): number | undefined {
+  return service.work.demands()[0]?.counts.ready;
+}
+
+test("after a failover, repeats get their first tickets, and those that never arrived are added", async () => {
+  const start = await starter("copy", ["a", "b"]);
+  const backup = await start("b");
+  const first = await start("a", backup);
+  const hasBackup = () => expect(first.service.work.demands()[0]?.copy?.isWhole).toBe(true);
+  await vi.waitFor(hasBackup, 20_000);
+  const tickets = await addAll(first, 1_000, false);
+  // Without a drain nothing is handed over, as after a crash.
+  await first.close("it crashes");
+  const second = await start("a", backup);
+  const repeated = await addAll(second, 1_010, true);
+  expect(repeated.slice(0, 1_000)).toEqual(tickets);
+  expect(readyAt(second)).toBe(10);
+  await vi.waitFor(() => expect(readyAt(backup)).toBe(1_000), 20_000);
+}, 60_000);
+
+test("after restarts from the disk, a repeat gets the ticket of an item that was dropped", async () => {
+  const start = await starter("disk", ["a"]);
+  let node = await start("a");
+  const tickets = await addAll(node, 5, false);
+  for (const ticket of tickets.slice(0, 4)) await node.service.work.cancel(ticket);
+  for (let restarts = 0; restarts < 2; restarts++) {
+    await node.close("it restarts");
+    node = await start("a");
+    expect(await addAll(node, 5, true)).toEqual(tickets);
+    expect(readyAt(node)).toBe(1);
+  }
+  const dropped = await node.service.work.item(tickets[0] ?? "");
+  expect(dropped).toMatchObject({ refusal: { code: "OUTCOME_DROPPED" } });
+}, 60_000);

@@ -1,0 +1,117 @@
+/**
+ * One run of the simulation of repeated adds. Sidecars restart while their programs go on, and their
+ * queues continue from the disk, at the pod that they were handed to, or at their backup.
+ */
+import type { DemandOptions } from "../../../sidecar/work/engine/index.ts";
+import { queueOptions } from "../../support/engine-options.ts";
+import { SeededRandom } from "../../support/seeded-random.ts";
+import type { SimResult } from "../result.ts";
+import { Cluster, type Place } from "../work/cluster.ts";
+import { Violation } from "../work/observed.ts";
+import { World } from "../world.ts";
+import { OneItem } from "./one-item.ts";
+import { RepeatingProducers } from "./repeating-producers.ts";
+import { violationOf, workerPlace } from "./scenario.ts";
+
+/** What a run was like. */
+interface RepeatsFacts {
+  readonly durability: DemandOptions["queue"]["durability"];
+  readonly restarts: number;
+  readonly adds: number;
+  /** Repeats that got the ticket of their first add. */
+  readonly found: number;
+}
+
+/** Sidecars restart for so long. */
+const faultsMs = 25_000;
+/** After that, something must get done in any such time. */
+const quietMs = 20_000;
+/** A lost connection is noticed after this at the latest. */
+const maxNoticeMs = 3_000;
+
+/** Runs one seed. */
+export function runRepeatsSimulation(seed: number): SimResult<RepeatsFacts> {
+  const random = new SeededRandom(seed);
+  const world = new World();
+  const checker = new OneItem();
+  const nodeOf = (nodeId: string) => cluster.nodes().find(({ self }) => self.nodeId === nodeId);
+  const producers = new RepeatingProducers({ world, random: random.fork(), checker, nodeOf });
+  const cluster: Cluster = new Cluster({
+    world,
+    random: random.fork(),
+    log: checker,
+    watchers: [producers],
+    turns: { gatherMs: random.pick([0, 3, 20]), asDriven: random.chance(0.5) },
+    weather: { minDelayMs: 0.2, maxDelayMs: random.pick([2, 10, 60]), maxNoticeMs },
+  });
+  const options = optionsOf(random);
+  const { durability } = options.queue;
+  const spec = { demands: [{ name: "thumbs", options }], capability: undefined };
+  const places = Array.from({ length: random.integer(2, 3) }, (_, index): Place => {
+    return { nodeId: `web-${index}`, workers: [], spec };
+  });
+  const untilMs = world.nowMs + faultsMs;
+  let restarts = 0;
+
+  /** One sidecar at a time, and only in a way that its durability survives. */
+  const restartOne = (): void => {
+    if (world.nowMs >= untilMs) return;
+    if (durability === "copy" && !cluster.isRedundant()) {
+      world.after(200, restartOne);
+      return;
+    }
+    const place = random.pick(places);
+    const isPlanned = durability === "memory" || random.chance(0.2);
+    if (isPlanned)
+      cluster.stop(place.nodeId, { programMs: random.integer(0, 500), graceMs: 20_000 });
+    else cluster.kill(place.nodeId);
+    const startAgain = (): void => {
+      if (nodeOf(place.nodeId) !== undefined) {
+        world.after(100, startAgain);
+        return;
+      }
+      restarts += 1;
+      cluster.start(place);
+      world.after(maxNoticeMs + random.integer(0, 2_000), restartOne);
+    };
+    // After the longer pause, its backup has already taken over.
+    world.after(random.integer(50, random.pick([500, 6_000])), startAgain);
+  };
+
+  let violation: SimResult["violation"];
+  try {
+    for (const place of places) cluster.start(place);
+    for (const name of ["worker-1", "worker-2"]) cluster.start(workerPlace(name, random));
+    for (const { nodeId } of [...places, random.pick(places)]) producers.start(nodeId, untilMs);
+    world.after(random.integer(1_000, 4_000), restartOne);
+    world.run(untilMs + quietMs, () => false);
+    awaitEnd(world, () => producers.pending + checker.open().length);
+  } catch (error) {
+    violation = violationOf(error, world);
+  }
+  const facts = { durability, restarts, adds: checker.adds, found: checker.found };
+  return { seed, events: world.eventCount, facts, violation };
+}
+
+function awaitEnd(world: World, countOpen: () => number): void {
+  let open = countOpen();
+  for (let before = Infinity; open > 0; before = open, open = countOpen()) {
+    if (open >= before) throw new Violation("liveness", `${open} adds are never answered or done`);
+    world.run(world.nowMs + quietMs, () => false);
+  }
+}
+
+/** Some queues are often full, and some drop an outcome almost at once. */
+function optionsOf(random: SeededRandom): DemandOptions {
+  return queueOptions({
+    desiredProviders: 2,
+    maxProviders: 2,
+    lease: { durationMs: 5_000, maxRuntimeMs: 60_000 },
+    retention: { maxItems: random.pick([1, 10_000]) },
+    queue: {
+      maxItems: random.pick([3, 200]),
+      overflow: random.pick(["refuse", "wait"]),
+      durability: random.pick(["memory", "disk", "copy", "copy"]),
+    },
+  });
+}
