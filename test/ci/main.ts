@@ -13,6 +13,7 @@ const isFull = process.env["CI_FULL"] === "1";
 const steps = [
   "node_modules/.bin/node test/pods/programs.ts",
   "npm test",
+  "npm run test:python",
   "npm run sim -- sessions --seeds 300",
   "npm run test:cluster",
   // What the chart renders needs no API server.

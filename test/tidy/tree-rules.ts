@@ -19,14 +19,15 @@ const fixedNames = new Set([
 const dumpNames = /^(util|utils|helper|helpers|common|misc|types|shared|lib|enums|constants)$/;
 
 /**
- * Every part of a path is kebab-case; `.proto` and generated files follow buf's lower_snake_case.
+ * Every part of a path is kebab-case; `.proto`, generated and Python files are in snake_case.
  */
 export function nameFindings(path: string): Finding[] {
   const findings: Finding[] = [];
   const parts = path.split("/");
   const file = parts.at(-1) ?? "";
   const isBufs = /\.proto$|(^|\/)gen\/.*_pb\.ts$/.test(path);
-  if (fixedNames.has(file) || isBufs) parts.pop();
+  const isPythons = /^[a-z0-9_]+\.pyi?$/.test(file);
+  if (fixedNames.has(file) || isBufs || isPythons) parts.pop();
   for (const part of parts) {
     const stem = part === file ? part.split(".").filter((piece) => piece !== "") : [part];
     for (const piece of stem) {

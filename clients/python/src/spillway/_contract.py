@@ -1,0 +1,92 @@
+"""How requests and results become bytes."""
+
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, Generic
+
+from google.protobuf import descriptor_pb2
+from google.protobuf.message import Message
+from typing_extensions import TypeVar
+
+from spillway.app.v1 import work_pb2 as pb
+
+Request = TypeVar("Request", default=Any)
+Result = TypeVar("Result", default=Any)
+RequestMessage = TypeVar("RequestMessage", bound=Message)
+ResultMessage = TypeVar("ResultMessage", bound=Message)
+
+_encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+
+
+def encode_json(value: object) -> bytes:
+    """Returns JSON text in UTF-8."""
+    # Half a surrogate pair has no UTF-8. Its Python escape is also its JSON escape.
+    return _encoder.encode(value).encode(errors="backslashreplace")
+
+
+@dataclass(frozen=True)
+class Contract(Generic[Request, Result]):
+    """The types of requests and results. Use `JsonContract` or `ProtobufContract`."""
+
+    description: pb.Contract
+    encode_request: Callable[[Request], bytes]
+    decode_request: Callable[[bytes], Request]
+    encode_result: Callable[[Result], bytes]
+    decode_result: Callable[[bytes], Result]
+
+
+class JsonContract(Contract[Request, Result]):
+    """Requests and results are JSON values. For type checks, write `JsonContract[Mail, Sent]`.
+
+    Args:
+        name: The name in `contract: { json: NAME }` of the manifests.
+    """
+
+    def __init__(self, name: str) -> None:
+        super().__init__(pb.Contract(json=name), encode_json, json.loads, encode_json, json.loads)
+
+
+class ProtobufContract(Contract[RequestMessage, ResultMessage]):
+    """Requests and results are protobuf messages. The sidecar compares them with the manifest.
+
+    Args:
+        request: The generated class of `contract.request`.
+        response: The generated class of `contract.response`.
+    """
+
+    def __init__(self, request: type[RequestMessage], response: type[ResultMessage]) -> None:
+        files: dict[str, descriptor_pb2.FileDescriptorProto] = {}
+
+        def collect(file: Any) -> None:
+            if file.name not in files:
+                for imported in file.dependencies:
+                    collect(imported)
+                files[file.name] = descriptor_pb2.FileDescriptorProto.FromString(file.serialized_pb)
+
+        collect(request.DESCRIPTOR.file)
+        collect(response.DESCRIPTOR.file)
+        description = pb.Contract(
+            request=request.DESCRIPTOR.full_name,
+            response=response.DESCRIPTOR.full_name,
+            descriptor_set=descriptor_pb2.FileDescriptorSet(
+                file=files.values()
+            ).SerializeToString(),
+        )
+        super().__init__(
+            description,
+            _encoder_of(request),
+            request.FromString,
+            _encoder_of(response),
+            response.FromString,
+        )
+
+
+def _encoder_of(expected: type[Message]) -> Callable[[Message], bytes]:
+    def encode(message: Message) -> bytes:
+        # The bytes of another message type would often pass as this one.
+        if not isinstance(message, expected):
+            raise TypeError(f"expected {expected.__name__}, got {type(message).__name__}")
+        return message.SerializeToString()
+
+    return encode

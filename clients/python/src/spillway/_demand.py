@@ -1,0 +1,291 @@
+"""What a producer uses: Demands, tickets and outcomes."""
+
+import asyncio
+import atexit
+import inspect
+import os
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Generic, Self, TypedDict, Unpack, cast
+
+from spillway._contract import Contract, Request, Result
+from spillway._errors import SpillwayError, decode_error, to_ms
+from spillway._producer import Entry, Producer, closed_error
+from spillway._stream import MAX_COMMAND_BYTES, socket_path
+from spillway._tracing import span
+from spillway.app.v1 import work_pb2 as pb
+
+
+class AddOptions(TypedDict, total=False):
+    """The keyword arguments of `add`. None is the same as leaving one out."""
+
+    idempotency_key: str | None
+    """Adds with the same key and request are one item. At most 256 characters."""
+    ordering_key: str | None
+    """Items with the same key run one at a time, in order. At most 256 characters."""
+    priority: int | None
+    """From 0 to 9, and 9 is the most urgent. Default: 4."""
+    delay_seconds: float | None
+    """The item does not start before this time has passed. At most 7 days."""
+    deadline_seconds: float | None
+    """The item ends with `DEADLINE_EXCEEDED` if it has no result by then. At most 7 days."""
+    traceparent: str | None
+    """W3C trace context for the worker. Default: that of the current OpenTelemetry span."""
+
+
+@dataclass(frozen=True)
+class Outcome(Generic[Result]):
+    """How an item ended.
+
+    Attributes:
+        ticket: The id of the item.
+        run: 1, and one more each time that a dead item was tried again.
+        provider: The pod or program that did the work, if it is known.
+        error: Why there is no result. It is a `WorkerError` if it comes from the worker.
+    """
+
+    ticket: str
+    run: int
+    provider: str | None
+    error: SpillwayError | None
+    _value: Result | None = field(default=None, repr=False)
+
+    def result(self) -> Result:
+        """Returns the result, or raises `error`."""
+        if self.error is not None:
+            raise self.error
+        return cast(Result, self._value)
+
+
+def _read_outcome(sent: pb.Outcome, decode: Callable[[bytes], Result]) -> Outcome[Result]:
+    value: Result | None = None
+    error: SpillwayError | None = None
+    match sent.WhichOneof("kind"):
+        case "result":
+            try:
+                value = decode(sent.result)
+            except Exception as cause:
+                error = SpillwayError("INVALID_RESULT", f"The result cannot be read: {cause}.")
+        case "error":
+            error = decode_error(sent.error)
+        case _:
+            error = SpillwayError(sent.system.code, sent.system.message)
+    return Outcome(sent.ticket, sent.run, sent.provider or None, error, value)
+
+
+class _Ticket(Generic[Result]):
+    def __init__(self, producer: Producer, entry: Entry, decode: Callable[[bytes], Result]) -> None:
+        self._producer, self._entry, self._decode = producer, entry, decode
+
+    @property
+    def id(self) -> str:
+        """Names the item, also in the HTTP interface and in `spillway explain`."""
+        return self._entry.ticket
+
+    def done(self) -> bool:
+        """Returns whether the outcome has arrived."""
+        return self._entry.has_ended()
+
+    def cancel(self) -> None:
+        """Cancels the item, without waiting. If that came in time, it ends with `CANCELLED`."""
+        self._producer.cancel(self._entry)
+
+    def _outcome(self) -> Outcome[Result]:
+        end = self._entry.end
+        if isinstance(end, pb.Outcome):
+            return _read_outcome(end, self._decode)
+        return Outcome(self.id, 0, None, end)
+
+
+class Ticket(_Ticket[Result]):
+    """An item that the queue has accepted. You need not wait for it."""
+
+    def result(self, timeout: float | None = None) -> Result:
+        """Waits for the result, for at most `timeout` seconds.
+
+        By default, failed attempts are retried for about two hours.
+
+        Raises:
+            WorkerError: The worker rejected the item, or its last attempt failed.
+            SpillwayError: For example `CANCELLED`, `DEADLINE_EXCEEDED` or `QUEUE_LOST`.
+            TimeoutError: The item continues, and you can wait again.
+        """
+        return self.outcome(timeout).result()
+
+    def outcome(self, timeout: float | None = None) -> Outcome[Result]:
+        """Waits like `result`, but raises only `TimeoutError`."""
+        if not self._producer.wait(self._entry, self.done, timeout):
+            raise TimeoutError(
+                f"No outcome after {timeout} s. `spillway explain {self.id}` says why."
+            )
+        return self._outcome()
+
+
+class AsyncTicket(_Ticket[Result]):
+    """A `Ticket` for asyncio. Limit a wait with `asyncio.timeout`, which leaves the item alone."""
+
+    async def result(self) -> Result:
+        """Waits for the result. It raises what `Ticket.result` raises."""
+        return (await self.outcome()).result()
+
+    async def outcome(self) -> Outcome[Result]:
+        """Waits for the end of the item, and does not raise its error."""
+        await self._producer.wait_async(self._entry, self.done)
+        return self._outcome()
+
+
+class _Demand(Generic[Request, Result]):
+    def __init__(
+        self,
+        name: str,
+        contract: Contract[Request, Result],
+        *,
+        socket: str | None = None,
+        on_outcome: Callable[[Outcome[Result]], object] | None = None,
+        producer_name: str | None = None,
+    ) -> None:
+        """Connects at the first add, or at once if it has a `producer_name`.
+
+        Args:
+            name: The name of the Demand's manifest.
+            contract: The same contract as in the manifest.
+            socket: The path of the sidecar's socket. Default: `SPILLWAY_SOCKET`.
+            on_outcome: A plain function that gets each outcome, one at a time, in a thread.
+            producer_name: With it, `on_outcome` also gets the outcomes for which it has not
+                returned in an earlier process with this name. It may get one twice. Only one
+                process at a time can use a name.
+        """
+        if producer_name and on_outcome is None:
+            raise TypeError("producer_name needs on_outcome, which gets the outcomes")
+        if inspect.iscoroutinefunction(on_outcome):
+            raise TypeError("on_outcome must be a plain function, because it runs in a thread")
+        self.name = name
+        self._contract, self._socket, self._on_outcome = contract, socket, on_outcome
+        self._opening = pb.OpenProducer(
+            demand=name, contract=contract.description, name=producer_name
+        )
+        self._lock = threading.Lock()
+        # By process id, because the threads of a producer do not survive a fork.
+        self._producers: dict[int, Producer] = {}
+        self._is_closed = False
+        if producer_name:
+            self._producer()
+
+    def _producer(self) -> Producer:
+        pid = os.getpid()
+        with self._lock:
+            if self._is_closed:
+                raise closed_error()
+            if pid not in self._producers:
+                handler = None if self._on_outcome is None else self._handle
+                self._producers[pid] = Producer(socket_path(self._socket), self._opening, handler)
+                atexit.register(self._close, 0)
+            return self._producers[pid]
+
+    def _handle(self, sent: pb.Outcome) -> None:
+        if self._on_outcome is not None:
+            self._on_outcome(_read_outcome(sent, self._contract.decode_result))
+
+    def _close(self, grace_seconds: float) -> None:
+        with self._lock:
+            self._is_closed = True
+            producer = self._producers.pop(os.getpid(), None)
+        atexit.unregister(self._close)
+        if producer is not None:
+            producer.close(grace_seconds)
+
+    @contextmanager
+    def _adding(self, request: Request, options: AddOptions) -> Iterator[tuple[Producer, Entry]]:
+        """Sends an add. The block waits for its response."""
+        with span("send", self.name, options.pop("traceparent", None)) as traced:
+            entry = self._entry(request, options, traced.traceparent)
+            producer = self._producer()
+            producer.add(entry)
+            try:
+                yield producer, entry
+            except BaseException:
+                # The caller was interrupted, and will never have the ticket.
+                producer.cancel(entry)
+                raise
+            if not entry.ticket:
+                raise cast(SpillwayError, entry.end)
+            traced.ticket = entry.ticket
+
+    def _entry(self, request: Request, options: AddOptions, traceparent: str | None) -> Entry:
+        if unknown := options.keys() - AddOptions.__optional_keys__:
+            raise TypeError(f"add() got an unexpected keyword argument {unknown.pop()!r}")
+        try:
+            payload = self._contract.encode_request(request)
+        except Exception as cause:
+            raise SpillwayError("INVALID_PAYLOAD", f"The item is not valid: {cause}.") from cause
+        try:
+            delay, deadline = options.get("delay_seconds"), options.get("deadline_seconds")
+            add = pb.Add(
+                request=payload,
+                idempotency_key=options.get("idempotency_key"),
+                ordering_key=options.get("ordering_key"),
+                priority=options.get("priority"),
+                delay_ms=None if delay is None else to_ms("delay_seconds", delay),
+                deadline_ms=None if deadline is None else to_ms("deadline_seconds", deadline),
+                traceparent=traceparent,
+            )
+        except (TypeError, ValueError) as cause:
+            raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from cause
+        if (size_bytes := add.ByteSize()) > MAX_COMMAND_BYTES:
+            raise SpillwayError(
+                "PAYLOAD_TOO_LARGE",
+                f"The item has {size_bytes} bytes, but no Demand takes more than "
+                f"{MAX_COMMAND_BYTES}. Send less, for example a link to the data.",
+            )
+        return Entry(add, len(payload))
+
+
+class Demand(_Demand[Request, Result]):
+    """Adds items from plain code. Create one for each Demand, and share it between threads."""
+
+    def add(self, request: Request, **options: Unpack[AddOptions]) -> Ticket[Result]:
+        """Adds an item, and returns when the queue has it, as durably as its Demand asks.
+
+        Raises:
+            SpillwayError: For example `QUEUE_FULL`, `INVALID_PAYLOAD` or `CONTRACT_MISMATCH`, or
+                `SIDECAR_UNREACHABLE` after 60 s without a sidecar.
+        """
+        with self._adding(request, options) as (producer, entry):
+            producer.wait(entry, entry.is_answered, None)
+        return Ticket(producer, entry, self._contract.decode_result)
+
+    def close(self, grace_seconds: float = 0) -> None:
+        """Waits up to `grace_seconds` for open outcomes, and disconnects.
+
+        Unfinished items continue, but their tickets end with `DEMAND_CLOSED`. A program that
+        exits need not call this.
+        """
+        self._close(grace_seconds)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class AsyncDemand(_Demand[Request, Result]):
+    """Adds items from asyncio. It is not bound to one event loop."""
+
+    async def add(self, request: Request, **options: Unpack[AddOptions]) -> AsyncTicket[Result]:
+        """Adds an item like `Demand.add`. If this call is cancelled, so is the item."""
+        with self._adding(request, options) as (producer, entry):
+            await producer.wait_async(entry, entry.is_answered)
+        return AsyncTicket(producer, entry, self._contract.decode_result)
+
+    async def close(self, grace_seconds: float = 0) -> None:
+        """Disconnects like `Demand.close`."""
+        await asyncio.to_thread(self._close, grace_seconds)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()

@@ -1,0 +1,122 @@
+"""The errors that a producer gets, and those that a worker raises."""
+
+import json
+from typing import Any
+
+from spillway._contract import encode_json
+from spillway.app.v1 import work_pb2 as pb
+
+_MAX_DETAILS_BYTES = 16_384
+
+
+class _CodedError(Exception):
+    def __init__(self, code: str, message: str) -> None:
+        super().__init__(code, message)
+        self.code = code
+        self.message = message
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.message}"
+
+
+class SpillwayError(_CodedError):
+    """An item was refused, or ended without a result.
+
+    Attributes:
+        code: A code of docs/errors.md, such as `QUEUE_FULL` or `CANCELLED`. Compare this.
+        message: What has happened and what to do, for a person.
+        retry_after_seconds: How long to wait before adding again, if the sidecar can say.
+    """
+
+    retry_after_seconds: float | None = None
+
+
+class WorkerError(SpillwayError):
+    """The worker rejected the item, or its last attempt failed. `code` is the worker's own.
+
+    Attributes:
+        retryable: False if the worker rejected the item.
+        details: The JSON value that the worker attached, or None.
+    """
+
+    retryable: bool = False
+    details: Any = None
+
+
+class RejectError(_CodedError):
+    """Raise this in a worker if the work can never succeed. The item is given up at once.
+
+    Args:
+        code: Your own code, at most 64 characters, for example `NOT_AN_IMAGE`.
+        message: A sentence for the producer, at most 4,096 characters.
+        details: Any JSON value of at most 16 KiB.
+    """
+
+    def __init__(self, code: str, message: str, *, details: Any = None) -> None:
+        super().__init__(code, message)
+        self.details = details
+
+
+class RetryableError(_CodedError):
+    """Raise this in a worker if the work may succeed later. It takes what `RejectError` takes.
+
+    Args:
+        delay_seconds: The time until the next attempt. Default: `retry.backoff` of the Demand.
+    """
+
+    def __init__(
+        self, code: str, message: str, *, details: Any = None, delay_seconds: float | None = None
+    ) -> None:
+        super().__init__(code, message)
+        self.details = details
+        self.delay_ms = None if delay_seconds is None else to_ms("delay_seconds", delay_seconds)
+
+
+def to_ms(name: str, seconds: float) -> int:
+    """Converts a duration for the wire. The sidecar checks the limit of each option."""
+    if not 0 <= seconds * 1000 < 2**32 - 1:
+        raise ValueError(f"{name} is {seconds}. It must be from 0 to 7 days, in seconds")
+    return round(seconds * 1000)
+
+
+def cut(value: object, max_length: int) -> str:
+    """Returns valid Unicode within a limit, which the sidecar counts in UTF-16 code units."""
+    try:
+        units = str(value)[:max_length].encode("utf-16-le", "replace")
+    except Exception:
+        return "(no text)"
+    return units[: 2 * max_length].decode("utf-16-le", "ignore")
+
+
+def encode_error(error: BaseException) -> pb.ApplicationError:
+    """Converts what a worker raised. The traceback is not sent."""
+    code, message, details, note = type(error).__name__, cut(error, 4096), b"", ""
+    if isinstance(error, _CodedError):
+        code, message = error.code, error.message
+    if isinstance(error, RejectError | RetryableError) and error.details is not None:
+        try:
+            details = encode_json(error.details)
+        except (TypeError, ValueError, RecursionError):
+            note = " (The details were left out: they are not valid JSON.)"
+        if len(details) > _MAX_DETAILS_BYTES:
+            note = (
+                f" (The details were left out: they have {len(details)} bytes, but at most "
+                f"{_MAX_DETAILS_BYTES} are allowed.)"
+            )
+    return pb.ApplicationError(
+        code=cut(code, 64),
+        message=cut(message, 4096 - len(note)) + note,
+        retryable=not isinstance(error, RejectError),
+        details="" if note else details.decode(),
+    )
+
+
+def decode_error(sent: pb.ApplicationError) -> WorkerError:
+    """Converts a worker's error for the producer."""
+    error = WorkerError(sent.code, sent.message)
+    error.retryable = sent.retryable
+    try:
+        error.details = json.loads(sent.details or "null")
+    except (ValueError, RecursionError):
+        error.details = sent.details
+    return error

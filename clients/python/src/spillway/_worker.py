@@ -1,0 +1,357 @@
+"""Workers, and the stream `Work`.
+
+Each running function and each unit of credit takes one slot of the concurrency. A function keeps
+its slot until it returns, also if its item was cancelled or its stream has ended, because a thread
+cannot be stopped. To shut down, a stream sends `drain`, and half-closes when `drained` has arrived
+and every item is settled. After the grace, it releases the items that are left.
+"""
+
+import asyncio
+import inspect
+import signal
+import threading
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from functools import partial
+from queue import SimpleQueue
+from typing import Any, Protocol, TypeVar, overload
+
+from spillway._contract import Contract, Request, Result
+from spillway._errors import RejectError, RetryableError, SpillwayError, cut, encode_error
+from spillway._stream import MAX_COMMAND_BYTES, Stream, log, socket_path
+from spillway._tracing import span
+from spillway.app.v1 import work_pb2 as pb
+
+_SHUTTING_DOWN = "The worker is shutting down."
+_FLUSH_SECONDS = 4
+"""How long the queues get to store the last results. With the default grace it is below 30 s."""
+
+_current: ContextVar["Attempt"] = ContextVar("spillway.attempt")
+
+
+class Attempt:
+    """One attempt at an item. `current_attempt()` returns it.
+
+    Attributes:
+        ticket: The id of the item, the same in every attempt.
+        number: From 1.
+        deadline_seconds: The time that the item had left when it arrived, if it has a deadline.
+        traceparent: The W3C trace context of the add.
+        cancelled: Set when the work is of no use any more, because the producer has cancelled
+            the item, its lease has ended, or the grace of a shutdown is over. A plain function
+            should then raise any exception. An `async` function gets `CancelledError`.
+    """
+
+    def __init__(self, stream: "_WorkStream", item: pb.Item) -> None:
+        self.ticket = item.ticket
+        self.number = item.attempt
+        self.deadline_seconds = item.deadline_ms / 1000 if item.HasField("deadline_ms") else None
+        self.traceparent = item.traceparent or None
+        self.cancelled = threading.Event()
+        self._stream, self._item = stream, item
+        self._interrupt: Callable[[], object] | None = None
+
+    def progress(self, text: str) -> None:
+        """Reports one line of at most 256 characters, which `spillway explain` shows."""
+        self._stream.report(self, cut(" ".join(text.splitlines()), 256))
+
+    def _cancel(self) -> None:
+        if not self.cancelled.is_set():
+            self.cancelled.set()
+            if self._interrupt is not None:
+                with suppress(RuntimeError):  # The event loop is closed.
+                    self._interrupt()
+
+
+def current_attempt() -> Attempt:
+    """Returns the attempt that the calling function works on. Elsewhere it raises `LookupError`."""
+    return _current.get()
+
+
+class _WorkStream(Stream):
+    def __init__(
+        self,
+        socket: str,
+        name: str,
+        contract: Contract,
+        function: Callable[[Any], Any],
+        concurrency: int | None,
+    ) -> None:
+        opening = pb.OpenWorker(capability=name, contract=contract.description)
+        request = pb.WorkRequest(commands=[pb.WorkCommand(open=opening)]).SerializeToString()
+        super().__init__(f"Capability {name}", socket, "Work", pb.WorkResponse, request)
+        self._name, self._contract, self._function = name, contract, function
+        self._concurrency = concurrency
+        self._slots = self._credit = self._running = self._thread_count = 0
+        # The attempts of the open stream that are not settled, by delivery.
+        self._unsettled: dict[int, Attempt] = {}
+        self._is_drained = self._is_grace_over = False
+        self._idle = threading.Condition(self.lock)
+        self._queue: SimpleQueue[Attempt | None] = SimpleQueue()
+        self._loop = asyncio.get_running_loop()
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
+        self._thread.start()
+
+    def report(self, attempt: Attempt, progress: str) -> None:
+        delivery = attempt._item.delivery
+        with self.lock:
+            if self._unsettled.get(delivery) is attempt:
+                heartbeat = pb.Heartbeat(delivery=delivery, progress=progress)
+                self._send(pb.WorkRequest(commands=[{"heartbeat": heartbeat}]))
+
+    def drain(self) -> None:
+        with self.lock:
+            self._stopping.set()
+            self._send(pb.WorkRequest(commands=[{"drain": {}}]))
+            is_open = self._is_open
+        if not is_open:
+            self._abort()
+
+    def finish(self, deadline: float) -> None:
+        """Waits for the items until `deadline`, and releases the rest."""
+        self._thread.join(max(0, deadline - time.monotonic()))
+        with self.lock:
+            self._idle.wait_for(lambda: not self._running, deadline - time.monotonic())
+            self._is_grace_over = True
+            for attempt in list(self._unsettled.values()):
+                attempt._cancel()
+                self._settle(attempt, pb.Settle(release=_SHUTTING_DOWN))
+
+    def close(self, deadline: float) -> None:
+        self._thread.join(max(0, deadline - time.monotonic()))
+        if self._thread.is_alive():
+            log.warning("The last results of the %s are not confirmed yet.", self.title)
+        self._abort()
+        for _ in range(self._thread_count):
+            self._queue.put(None)
+
+    def _fill(self) -> bool:
+        if self._stopping.is_set():
+            return not self._is_drained or bool(self._unsettled)
+        if (free := self._slots - self._running - self._credit) > 0:
+            self._credit += free
+            self._send(pb.WorkRequest(commands=[{"credit": free}]))
+        return True
+
+    def _receive(self, events: list[pb.WorkEvent]) -> None:
+        attempts = []
+        for event in events:
+            match event.WhichOneof("kind"):
+                case "opened":
+                    self._is_open = True
+                    self._slots = self._concurrency or event.opened.concurrency
+                case "item":
+                    self._credit -= 1
+                    attempt = self._unsettled[event.item.delivery] = Attempt(self, event.item)
+                    if self._is_grace_over:
+                        self._settle(attempt, pb.Settle(release=_SHUTTING_DOWN))
+                    else:
+                        attempts.append(attempt)
+                case "cancellation":
+                    if cancelled := self._unsettled.get(event.cancellation.delivery):
+                        cancelled._cancel()
+                case "refused":
+                    ticket, refusal = event.refused.ticket, event.refused.refusal
+                    message = "The outcome of item %s was refused. %s: %s"
+                    log.warning(message, ticket, refusal.code, refusal.message)
+                case "suspended":
+                    message = "The %s gets no items for now. %s: %s"
+                    log.warning(message, self.title, event.suspended.code, event.suspended.message)
+                case "drained":
+                    self._is_drained = True
+        self._running += len(attempts)
+        if not self._is_async:
+            self._start_threads(attempts)
+        elif attempts:
+            self._loop.call_soon_threadsafe(self._start_tasks, attempts)
+
+    def _ended(self, error: SpillwayError, is_refusal: bool) -> None:
+        for attempt in self._unsettled.values():
+            attempt._cancel()
+        self._unsettled.clear()
+        self._credit = 0
+
+    def _start_threads(self, attempts: list[Attempt]) -> None:
+        # A ThreadPoolExecutor would keep the process alive after the grace: it joins its threads.
+        while self._thread_count < self._running:
+            self._thread_count += 1
+            threading.Thread(target=self._work, name=f"spillway {self._name}", daemon=True).start()
+        for attempt in attempts:
+            self._queue.put(attempt)
+
+    def _start_tasks(self, attempts: list[Attempt]) -> None:
+        for attempt in attempts:
+            task = self._loop.create_task(self._work_async(attempt))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+
+    def _work(self) -> None:
+        while attempt := self._queue.get():
+            with self._attempting(attempt) as settle:
+                self._complete(settle, self._function(self._request(attempt)))
+
+    async def _work_async(self, attempt: Attempt) -> None:
+        if task := asyncio.current_task():
+            attempt._interrupt = partial(self._loop.call_soon_threadsafe, task.cancel)
+        with self._attempting(attempt) as settle:
+            self._complete(settle, await self._function(self._request(attempt)))
+        attempt._interrupt = None
+
+    def _request(self, attempt: Attempt) -> Any:
+        if attempt.cancelled.is_set():
+            raise asyncio.CancelledError
+        try:
+            return self._contract.decode_request(attempt._item.request)
+        except Exception as cause:
+            # The sidecar has checked the item, so another worker may be able to read it.
+            message = f"A worker of the {self.title} cannot read the item: {cause}."
+            raise SpillwayError("CONTRACT_MISMATCH", message) from cause
+
+    def _complete(self, settle: pb.Settle, result: Any) -> None:
+        payload = self._contract.encode_result(result)
+        if len(payload) > MAX_COMMAND_BYTES:
+            raise RejectError(
+                "PAYLOAD_TOO_LARGE",
+                f"The result has {len(payload)} bytes, but no Demand takes more than "
+                f"{MAX_COMMAND_BYTES}. Return less, for example a link to the data.",
+            )
+        settle.complete = payload
+
+    @contextmanager
+    def _attempting(self, attempt: Attempt) -> Iterator[pb.Settle]:
+        """Settles the attempt exactly once, whatever the block raises."""
+        settle = pb.Settle()
+        _current.set(attempt)
+        try:
+            with span("process", self._name, attempt.traceparent) as traced:
+                traced.ticket = attempt.ticket
+                yield settle
+        except BaseException as error:
+            if attempt.cancelled.is_set():
+                settle = pb.Settle(release="The work on the item was stopped.")
+            elif isinstance(error, RejectError):
+                settle = pb.Settle(reject=encode_error(error))
+            elif isinstance(error, RetryableError):
+                settle = pb.Settle(fail=pb.Fail(error=encode_error(error), delay_ms=error.delay_ms))
+            else:
+                message = "Attempt %d at item %s of the %s failed."
+                log.exception(message, attempt.number, attempt.ticket, self.title)
+                settle = pb.Settle(fail=pb.Fail(error=encode_error(error)))
+        with self.lock:
+            self._running -= 1
+            self._settle(attempt, settle)
+            self._sendable.notify()
+            self._idle.notify()
+
+    def _settle(self, attempt: Attempt, settle: pb.Settle) -> None:
+        settle.delivery = attempt._item.delivery
+        # A later stream uses the same numbers for other attempts.
+        if self._unsettled.get(settle.delivery) is attempt:
+            del self._unsettled[settle.delivery]
+            self._send(pb.WorkRequest(commands=[pb.WorkCommand(settle=settle)]))
+
+
+_In = TypeVar("_In")
+_Out = TypeVar("_Out")
+
+
+class _Decorator(Protocol[_In, _Out]):
+    """Checks the types of a function against the contract, and returns it unchanged."""
+
+    @overload
+    def __call__(
+        self, function: Callable[[_In], Awaitable[_Out]], /
+    ) -> Callable[[_In], Awaitable[_Out]]: ...
+    @overload
+    def __call__(self, function: Callable[[_In], _Out], /) -> Callable[[_In], _Out]: ...
+
+
+class Worker:
+    """Runs a function for each item of one or more Capabilities.
+
+    Args:
+        socket: The path of the sidecar's socket. Default: `SPILLWAY_SOCKET`.
+        grace_seconds: How long running functions may take at a shutdown. Their items then go to
+            other workers, which does not count as an attempt.
+    """
+
+    def __init__(self, *, socket: str | None = None, grace_seconds: float = 25) -> None:
+        self._socket, self._grace_seconds = socket, grace_seconds
+        self._capabilities: dict[str, tuple[Contract, Callable[[Any], Any], int | None]] = {}
+
+    def capability(
+        self, name: str, contract: Contract[Request, Result], *, concurrency: int | None = None
+    ) -> _Decorator[Request, Result]:
+        """Registers the decorated function, which takes a request and returns the result.
+
+        A plain function runs in threads, and an `async` one in tasks. If it raises `RejectError`,
+        the item is given up. After any other exception the item is tried again.
+
+        Args:
+            name: The name of the Capability's manifest.
+            contract: The same contract as in the manifest.
+            concurrency: How many items this process works on at once. Default: the manifest's
+                `concurrency`, which also limits all processes of a pod together.
+        """
+        if concurrency is not None and not (isinstance(concurrency, int) and concurrency >= 1):
+            raise ValueError(f"concurrency is {concurrency!r}. It must be a whole number from 1.")
+
+        def register(function: Any) -> Any:
+            if name in self._capabilities:
+                raise ValueError(f"The Capability {name} already has a function.")
+            self._capabilities[name] = (contract, function, concurrency)
+            return function
+
+        return register
+
+    def run(self) -> None:
+        """Works until SIGTERM or SIGINT, finishes its items, and returns.
+
+        A second signal ends the process at once. Call this in the main thread.
+        """
+
+        async def main() -> None:
+            loop, serving = asyncio.get_running_loop(), asyncio.create_task(self.serve())
+            signals = (signal.SIGTERM, signal.SIGINT)
+
+            def stop() -> None:
+                serving.cancel()
+                for number in signals:
+                    signal.signal(number, signal.SIG_DFL)
+
+            for number in signals:
+                loop.add_signal_handler(number, stop)
+            with suppress(asyncio.CancelledError):
+                await serving
+
+        asyncio.run(main())
+
+    async def serve(self) -> None:
+        """Works in the running event loop until it is cancelled, and then finishes its items."""
+        if not self._capabilities:
+            raise RuntimeError("The worker has no function. Decorate one with `capability`.")
+        socket = socket_path(self._socket)
+        streams = [_WorkStream(socket, name, *rest) for name, rest in self._capabilities.items()]
+        try:
+            await asyncio.Event().wait()
+        finally:
+            deadline = time.monotonic() + self._grace_seconds
+            for stream in streams:
+                stream.drain()
+            # The default executor may be full of the functions' own calls.
+            executor = ThreadPoolExecutor(1)
+            finished = executor.submit(_finish, streams, deadline)
+            executor.shutdown(wait=False)
+            await asyncio.shield(asyncio.wrap_future(finished))
+
+
+def _finish(streams: list[_WorkStream], deadline: float) -> None:
+    for stream in streams:
+        stream.finish(deadline)
+    deadline = time.monotonic() + _FLUSH_SECONDS
+    for stream in streams:
+        stream.close(deadline)

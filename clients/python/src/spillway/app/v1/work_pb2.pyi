@@ -1,0 +1,282 @@
+from spillway.app.v1 import refusal_pb2 as _refusal_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class Contract(_message.Message):
+    __slots__ = ("request", "response", "descriptor_set", "json")
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    RESPONSE_FIELD_NUMBER: _ClassVar[int]
+    DESCRIPTOR_SET_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    request: str
+    response: str
+    descriptor_set: bytes
+    json: str
+    def __init__(self, request: _Optional[str] = ..., response: _Optional[str] = ..., descriptor_set: _Optional[bytes] = ..., json: _Optional[str] = ...) -> None: ...
+
+class ApplicationError(_message.Message):
+    __slots__ = ("code", "message", "retryable", "details")
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    RETRYABLE_FIELD_NUMBER: _ClassVar[int]
+    DETAILS_FIELD_NUMBER: _ClassVar[int]
+    code: str
+    message: str
+    retryable: bool
+    details: str
+    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., retryable: bool = ..., details: _Optional[str] = ...) -> None: ...
+
+class ProduceRequest(_message.Message):
+    __slots__ = ("commands",)
+    COMMANDS_FIELD_NUMBER: _ClassVar[int]
+    commands: _containers.RepeatedCompositeFieldContainer[ProduceCommand]
+    def __init__(self, commands: _Optional[_Iterable[_Union[ProduceCommand, _Mapping]]] = ...) -> None: ...
+
+class ProduceCommand(_message.Message):
+    __slots__ = ("open", "add", "watch", "cancel", "acknowledge")
+    OPEN_FIELD_NUMBER: _ClassVar[int]
+    ADD_FIELD_NUMBER: _ClassVar[int]
+    WATCH_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_FIELD_NUMBER: _ClassVar[int]
+    ACKNOWLEDGE_FIELD_NUMBER: _ClassVar[int]
+    open: OpenProducer
+    add: Add
+    watch: Watch
+    cancel: str
+    acknowledge: str
+    def __init__(self, open: _Optional[_Union[OpenProducer, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., cancel: _Optional[str] = ..., acknowledge: _Optional[str] = ...) -> None: ...
+
+class OpenProducer(_message.Message):
+    __slots__ = ("demand", "contract", "producer_id", "name")
+    DEMAND_FIELD_NUMBER: _ClassVar[int]
+    CONTRACT_FIELD_NUMBER: _ClassVar[int]
+    PRODUCER_ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    demand: str
+    contract: Contract
+    producer_id: str
+    name: str
+    def __init__(self, demand: _Optional[str] = ..., contract: _Optional[_Union[Contract, _Mapping]] = ..., producer_id: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
+
+class Add(_message.Message):
+    __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    REPEAT_FIELD_NUMBER: _ClassVar[int]
+    CONFIRMED_THROUGH_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    ORDERING_KEY_FIELD_NUMBER: _ClassVar[int]
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    DELAY_MS_FIELD_NUMBER: _ClassVar[int]
+    DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
+    TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    request: bytes
+    repeat: bool
+    confirmed_through: int
+    idempotency_key: str
+    ordering_key: str
+    priority: int
+    delay_ms: int
+    deadline_ms: int
+    traceparent: str
+    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
+
+class Watch(_message.Message):
+    __slots__ = ("number", "ticket")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    ticket: str
+    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ...) -> None: ...
+
+class ProduceResponse(_message.Message):
+    __slots__ = ("events",)
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    events: _containers.RepeatedCompositeFieldContainer[ProduceEvent]
+    def __init__(self, events: _Optional[_Iterable[_Union[ProduceEvent, _Mapping]]] = ...) -> None: ...
+
+class ProduceEvent(_message.Message):
+    __slots__ = ("opened", "added", "refused", "outcome")
+    OPENED_FIELD_NUMBER: _ClassVar[int]
+    ADDED_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    opened: ProducerOpened
+    added: Added
+    refused: AddRefused
+    outcome: Outcome
+    def __init__(self, opened: _Optional[_Union[ProducerOpened, _Mapping]] = ..., added: _Optional[_Union[Added, _Mapping]] = ..., refused: _Optional[_Union[AddRefused, _Mapping]] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ...) -> None: ...
+
+class ProducerOpened(_message.Message):
+    __slots__ = ("window_commands", "window_bytes")
+    WINDOW_COMMANDS_FIELD_NUMBER: _ClassVar[int]
+    WINDOW_BYTES_FIELD_NUMBER: _ClassVar[int]
+    window_commands: int
+    window_bytes: int
+    def __init__(self, window_commands: _Optional[int] = ..., window_bytes: _Optional[int] = ...) -> None: ...
+
+class Added(_message.Message):
+    __slots__ = ("number", "ticket")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    ticket: str
+    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ...) -> None: ...
+
+class AddRefused(_message.Message):
+    __slots__ = ("number", "refusal")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    refusal: _refusal_pb2.Refusal
+    def __init__(self, number: _Optional[int] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
+
+class Outcome(_message.Message):
+    __slots__ = ("number", "ticket", "run", "provider", "result", "error", "system")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    PROVIDER_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    SYSTEM_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    ticket: str
+    run: int
+    provider: str
+    result: bytes
+    error: ApplicationError
+    system: _refusal_pb2.Refusal
+    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ..., run: _Optional[int] = ..., provider: _Optional[str] = ..., result: _Optional[bytes] = ..., error: _Optional[_Union[ApplicationError, _Mapping]] = ..., system: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
+
+class WorkRequest(_message.Message):
+    __slots__ = ("commands",)
+    COMMANDS_FIELD_NUMBER: _ClassVar[int]
+    commands: _containers.RepeatedCompositeFieldContainer[WorkCommand]
+    def __init__(self, commands: _Optional[_Iterable[_Union[WorkCommand, _Mapping]]] = ...) -> None: ...
+
+class WorkCommand(_message.Message):
+    __slots__ = ("open", "credit", "settle", "heartbeat", "drain")
+    OPEN_FIELD_NUMBER: _ClassVar[int]
+    CREDIT_FIELD_NUMBER: _ClassVar[int]
+    SETTLE_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
+    DRAIN_FIELD_NUMBER: _ClassVar[int]
+    open: OpenWorker
+    credit: int
+    settle: Settle
+    heartbeat: Heartbeat
+    drain: Drain
+    def __init__(self, open: _Optional[_Union[OpenWorker, _Mapping]] = ..., credit: _Optional[int] = ..., settle: _Optional[_Union[Settle, _Mapping]] = ..., heartbeat: _Optional[_Union[Heartbeat, _Mapping]] = ..., drain: _Optional[_Union[Drain, _Mapping]] = ...) -> None: ...
+
+class OpenWorker(_message.Message):
+    __slots__ = ("capability", "contract")
+    CAPABILITY_FIELD_NUMBER: _ClassVar[int]
+    CONTRACT_FIELD_NUMBER: _ClassVar[int]
+    capability: str
+    contract: Contract
+    def __init__(self, capability: _Optional[str] = ..., contract: _Optional[_Union[Contract, _Mapping]] = ...) -> None: ...
+
+class Settle(_message.Message):
+    __slots__ = ("delivery", "complete", "fail", "reject", "release")
+    DELIVERY_FIELD_NUMBER: _ClassVar[int]
+    COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    FAIL_FIELD_NUMBER: _ClassVar[int]
+    REJECT_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
+    delivery: int
+    complete: bytes
+    fail: Fail
+    reject: ApplicationError
+    release: str
+    def __init__(self, delivery: _Optional[int] = ..., complete: _Optional[bytes] = ..., fail: _Optional[_Union[Fail, _Mapping]] = ..., reject: _Optional[_Union[ApplicationError, _Mapping]] = ..., release: _Optional[str] = ...) -> None: ...
+
+class Fail(_message.Message):
+    __slots__ = ("error", "delay_ms")
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    DELAY_MS_FIELD_NUMBER: _ClassVar[int]
+    error: ApplicationError
+    delay_ms: int
+    def __init__(self, error: _Optional[_Union[ApplicationError, _Mapping]] = ..., delay_ms: _Optional[int] = ...) -> None: ...
+
+class Heartbeat(_message.Message):
+    __slots__ = ("delivery", "progress")
+    DELIVERY_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    delivery: int
+    progress: str
+    def __init__(self, delivery: _Optional[int] = ..., progress: _Optional[str] = ...) -> None: ...
+
+class Drain(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class WorkResponse(_message.Message):
+    __slots__ = ("events",)
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    events: _containers.RepeatedCompositeFieldContainer[WorkEvent]
+    def __init__(self, events: _Optional[_Iterable[_Union[WorkEvent, _Mapping]]] = ...) -> None: ...
+
+class WorkEvent(_message.Message):
+    __slots__ = ("opened", "item", "cancellation", "refused", "suspended", "drained")
+    OPENED_FIELD_NUMBER: _ClassVar[int]
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    CANCELLATION_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_FIELD_NUMBER: _ClassVar[int]
+    SUSPENDED_FIELD_NUMBER: _ClassVar[int]
+    DRAINED_FIELD_NUMBER: _ClassVar[int]
+    opened: WorkerOpened
+    item: Item
+    cancellation: Cancellation
+    refused: SettleRefused
+    suspended: _refusal_pb2.Refusal
+    drained: Drained
+    def __init__(self, opened: _Optional[_Union[WorkerOpened, _Mapping]] = ..., item: _Optional[_Union[Item, _Mapping]] = ..., cancellation: _Optional[_Union[Cancellation, _Mapping]] = ..., refused: _Optional[_Union[SettleRefused, _Mapping]] = ..., suspended: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., drained: _Optional[_Union[Drained, _Mapping]] = ...) -> None: ...
+
+class WorkerOpened(_message.Message):
+    __slots__ = ("concurrency",)
+    CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
+    concurrency: int
+    def __init__(self, concurrency: _Optional[int] = ...) -> None: ...
+
+class Item(_message.Message):
+    __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent")
+    DELIVERY_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
+    TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    delivery: int
+    ticket: str
+    attempt: int
+    request: bytes
+    deadline_ms: int
+    traceparent: str
+    def __init__(self, delivery: _Optional[int] = ..., ticket: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
+
+class Cancellation(_message.Message):
+    __slots__ = ("delivery", "reason")
+    DELIVERY_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    delivery: int
+    reason: str
+    def __init__(self, delivery: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class SettleRefused(_message.Message):
+    __slots__ = ("ticket", "refusal")
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    ticket: str
+    refusal: _refusal_pb2.Refusal
+    def __init__(self, ticket: _Optional[str] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
+
+class Drained(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...

@@ -1,0 +1,32 @@
+import json
+import runpy
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+
+import pytest
+from rig import REPOSITORY
+
+CLIENT = REPOSITORY / "clients/python"
+
+
+@pytest.mark.parametrize("tool", ["mypy", "ruff check", "ruff format --check"])
+def test_a_checker_finds_nothing(tool: str) -> None:
+    command = [sys.executable, "-m", *tool.split()]
+    run = subprocess.run(command, cwd=CLIENT, capture_output=True, text=True)
+    assert run.returncode == 0, run.stdout + run.stderr
+
+
+def test_the_generated_code_is_fresh(tmp_path: Path) -> None:
+    def contents(folder: Path) -> dict[Path, str]:
+        files = [*folder.glob("spillway/app/**/*.py"), *folder.glob("spillway/app/**/*.pyi")]
+        return {file.relative_to(folder): file.read_text() for file in files}
+
+    runpy.run_path(str(CLIENT / "generate.py"))["generate"](tmp_path)
+    assert contents(CLIENT / "src") == contents(tmp_path), "run npm run proto"
+
+
+def test_the_version_is_that_of_the_npm_package() -> None:
+    project = tomllib.loads((CLIENT / "pyproject.toml").read_text())["project"]
+    assert project["version"] == json.loads((REPOSITORY / "package.json").read_text())["version"]

@@ -1,0 +1,216 @@
+import asyncio
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from queue import SimpleQueue
+from typing import Any
+
+import pytest
+from google.protobuf.wrappers_pb2 import BytesValue, Int32Value, StringValue
+from rig import Rig, eventually, next_line
+
+import spillway
+from spillway import SpillwayError, _producer
+
+
+def echo(request: Any) -> Any:
+    return request
+
+
+def test_threads_share_a_demand_and_any_json_value_comes_back(rig: Rig) -> None:
+    rig.work(echo)
+    demand = rig.demand()
+    values = [None, 0, "", "naïve 🐍", [1.5, True], {"big": 2**70}]
+    with ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(lambda value: demand.add(value).result(), values)) == values
+
+
+def test_asyncio_adds_more_than_the_window_from_one_loop_after_another(rig: Rig) -> None:
+    rig.work(echo)
+    demand = rig.async_demand()
+
+    async def call(number: int) -> Any:
+        return await (await demand.add(number)).result()
+
+    async def call_all(count: int) -> list[Any]:
+        return await asyncio.gather(*map(call, range(count)))
+
+    assert asyncio.run(call_all(1)) == [0]
+    count = demand._producer()._window.window_commands + 100
+    assert asyncio.run(call_all(count)) == list(range(count))
+    asyncio.run(demand.close())
+
+
+@pytest.mark.demand(
+    contract={
+        "request": "google.protobuf.BytesValue",
+        "response": "google.protobuf.StringValue",
+        "schema": {"configMapRef": {"name": "wrappers", "key": "wrappers.binpb"}},
+    }
+)
+def test_protobuf_messages_are_carried_and_other_types_are_refused(rig: Rig) -> None:
+    contract = spillway.ProtobufContract(BytesValue, StringValue)
+    rig.work(lambda request: StringValue(value=request.value.hex()), contract)
+    demand = rig.demand(contract)
+    assert demand.add(BytesValue(value=b"\x00\xff")).result() == StringValue(value="00ff")
+    with pytest.raises(SpillwayError, match=r"^INVALID_PAYLOAD"):
+        demand.add(StringValue(value="the same bytes"))
+    with pytest.raises(SpillwayError, match=r"^CONTRACT_MISMATCH"):
+        rig.demand(spillway.ProtobufContract(BytesValue, Int32Value)).add(BytesValue())
+
+
+@pytest.mark.demand(payload={"maxBytes": "8Mi"})
+def test_payloads_pass_the_limit_of_grpcio_and_batches_stay_below_the_sidecars(rig: Rig) -> None:
+    rig.work(echo)
+    demand, text = rig.demand(), "x" * 6 * 2**20
+    with ThreadPoolExecutor(3) as pool:
+        assert all(pool.map(lambda _: demand.add(text).result() == text, range(3)))
+
+
+def test_a_bad_add_is_refused_and_the_next_one_works(rig: Rig) -> None:
+    rig.work(echo)
+    demand = rig.demand()
+    cases: list[tuple[str, Any, dict[str, Any]]] = [
+        ("INVALID_PAYLOAD", float("nan"), {}),
+        ("INVALID_PAYLOAD", {1, 2}, {}),
+        ("PAYLOAD_TOO_LARGE", "x" * 17 * 2**20, {}),
+        ("INVALID_ARGUMENT", 1, {"priority": 10}),
+        ("INVALID_ARGUMENT", 1, {"priority": -1}),
+        ("INVALID_ARGUMENT", 1, {"delay_seconds": float("inf")}),
+        ("INVALID_ARGUMENT", 1, {"ordering_key": "k" * 257}),
+    ]
+    for code, request, options in cases:
+        with pytest.raises(SpillwayError, match=f"^{code}"):
+            demand.add(request, **options)
+    with pytest.raises(TypeError):
+        demand.add(1, delay=5)  # type: ignore[call-arg]
+    assert demand.add(1).result() == 1
+    unknown = spillway.Demand("other", spillway.JsonContract("other"), socket=rig.producer_socket)
+    with unknown, pytest.raises(SpillwayError, match=r"^UNKNOWN_DEMAND"):
+        unknown.add(1)
+
+
+def test_every_option_reaches_the_queue(rig: Rig) -> None:
+    demand = rig.demand()
+    delayed = demand.add("delayed", delay_seconds=3600, priority=9)
+    expired = demand.add("expired", delay_seconds=0.05, deadline_seconds=0.1)
+    with pytest.raises(SpillwayError, match=r"^DEADLINE_EXCEEDED"):
+        expired.result()
+    tickets = [
+        demand.add("first of key", ordering_key="k", priority=1),
+        demand.add("second of key", ordering_key="k", priority=9),
+        demand.add("urgent", priority=8, idempotency_key="once"),
+        demand.add("urgent", priority=8, idempotency_key="once"),
+    ]
+    seen: list[str] = []
+    rig.work(seen.append, concurrency=1)
+    for ticket in tickets:
+        ticket.result()
+    assert seen == ["urgent", "first of key", "second of key"]
+    with pytest.raises(TimeoutError):
+        delayed.result(timeout=0)
+    delayed.cancel()
+    with pytest.raises(SpillwayError, match=r"^CANCELLED"):
+        delayed.result()
+
+
+@pytest.mark.demand(queue={"maxItems": 1, "overflow": "Wait"})
+def test_an_add_to_a_full_queue_says_that_it_waits_and_ends_with_its_task(
+    rig: Rig, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_producer, "_PATIENCE_SECONDS", 0)
+
+    async def main() -> None:
+        async with rig.async_demand() as demand:
+            first = await demand.add(1)
+            waiting = asyncio.create_task(demand.add(2))
+            await asyncio.to_thread(eventually, lambda: "overflow: Wait" in caplog.text)
+            waiting.cancel()
+            await asyncio.wait([waiting])
+            first.cancel()
+            # No worker runs, so there is space only if both items were cancelled.
+            await demand.add(3)
+
+    asyncio.run(main())
+
+
+def test_an_add_whose_response_was_lost_is_not_doubled_and_tickets_survive(rig: Rig) -> None:
+    proxy = rig.proxy(rig.producer_socket)
+    demand = rig.demand(socket=proxy.path)
+    earlier, cancelled = demand.add("earlier"), demand.add("cancelled", delay_seconds=3600)
+    proxy.drops_responses = True
+    seen: list[str] = []
+    rig.work(seen.append, concurrency=1)
+    with ThreadPoolExecutor(1) as pool:
+        unanswered = pool.submit(demand.add, "unanswered")
+        eventually(lambda: "unanswered" in seen)
+        proxy.refuses = True
+        proxy.cut()
+        cancelled.cancel()
+        proxy.refuses = False
+        unanswered.result().result()
+    earlier.result()
+    demand.add("last").result()
+    assert seen == ["earlier", "unanswered", "last"]
+    with pytest.raises(SpillwayError, match=r"^CANCELLED"):
+        cancelled.result()
+
+
+def test_an_add_without_a_sidecar_logs_why_and_is_given_up(
+    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_producer, "UNREACHABLE_LIMIT_SECONDS", 0.2)
+    with spillway.Demand("work", spillway.JsonContract("work"), socket="/no/such.sock") as demand:
+        with pytest.raises(SpillwayError, match=r"^SIDECAR_UNREACHABLE.*was not added"):
+            demand.add(1)
+        eventually(lambda: "/no/such.sock" in caplog.text)
+
+
+def test_close_wakes_who_waits_and_refuses_later_adds(rig: Rig) -> None:
+    demand = rig.demand()
+    ticket = demand.add(1)
+    threading.Thread(target=demand.close).start()
+    for call in (ticket.result, lambda: demand.add(2)):
+        with pytest.raises(SpillwayError, match=r"^DEMAND_CLOSED"):
+            call()
+
+
+def test_a_named_producer_gets_what_its_predecessor_has_not_handled(rig: Rig) -> None:
+    rig.work(echo)
+    handled: SimpleQueue[str] = SimpleQueue()
+
+    def handle_some(outcome: spillway.Outcome[str]) -> None:
+        handled.put(outcome.result())
+        assert outcome.result() != "failed"
+
+    first = rig.demand(producer_name="mailer", on_outcome=handle_some)
+    for text in ("handled", "failed"):
+        first.add(text)
+        assert handled.get() == text
+    rival = rig.demand(producer_name="mailer", on_outcome=print)
+    with rival, pytest.raises(SpillwayError, match=r"^NAME_IN_USE"):
+        rival.add("refused")
+    first.close()
+    second = rig.demand(producer_name="mailer", on_outcome=lambda it: handled.put(it.result()))
+    assert handled.get() == "failed"
+    second.add("new")
+    assert handled.get() == "new"
+
+
+def test_forked_processes_use_the_demand_of_their_parent(rig: Rig) -> None:
+    rig.work(echo)
+    program = rig.program(
+        rig.producer_socket,
+        """
+        import os
+        demand = spillway.Demand(NAME, CONTRACT)
+        for name in ("before the first add", "after it"):
+            if os.fork() == 0:
+                print(demand.add(name).result())
+                raise SystemExit
+            os.wait()
+            print(demand.add("parent").result())
+        """,
+    )
+    lines = [next_line(program) for _ in range(4)]
+    assert lines == ["before the first add", "parent", "after it", "parent"]
+    assert program.wait() == 0

@@ -1,0 +1,168 @@
+import asyncio
+import signal
+import threading
+from queue import SimpleQueue
+from typing import Any
+
+import pytest
+from rig import WAIT_SECONDS, Rig, eventually, next_line
+
+from spillway import Attempt, RejectError, RetryableError, WorkerError, current_attempt
+
+
+def test_what_a_function_raises_reaches_the_producer(rig: Rig) -> None:
+    raised = {
+        "reject": RejectError("NO", "never", details={"line": 3}),
+        "retry": RetryableError("LATER", "not now"),
+        "bug": KeyError("oops"),
+        "exit": SystemExit(1),
+        "long": RejectError("🐍" * 100, "\ud800" + "🐍" * 5000, details={1, 2}),
+    }
+    attempts: list[str] = []
+
+    def work(name: str) -> object:
+        attempts.append(name)
+        if name in raised:
+            raise raised[name]
+        return {"huge": "x" * 17 * 2**20, "no JSON": {1}}[name]
+
+    rig.work(work)
+    demand = rig.demand()
+    ends = {}
+    for name, ticket in [(name, demand.add(name)) for name in [*raised, "huge", "no JSON"]]:
+        error = ticket.outcome().error
+        assert isinstance(error, WorkerError)
+        ends[name] = (error.code, error.retryable, error.details, attempts.count(name))
+    assert ends == {
+        "reject": ("NO", False, {"line": 3}, 1),
+        "retry": ("LATER", True, None, 2),
+        "bug": ("KeyError", True, None, 2),
+        "exit": ("SystemExit", True, None, 2),
+        "long": ("🐍" * 32, False, None, 1),
+        "huge": ("PAYLOAD_TOO_LARGE", False, None, 1),
+        "no JSON": ("TypeError", True, None, 2),
+    }
+
+
+@pytest.mark.demand(retry={"backoff": {"initial": "10m"}})
+def test_a_retry_comes_after_its_own_delay(rig: Rig) -> None:
+    async def work(_: None) -> list[Any]:
+        attempt = current_attempt()
+        if attempt.number == 1:
+            raise RetryableError("LATER", "not now", delay_seconds=0.01)
+        return [attempt.ticket, attempt.number, attempt.deadline_seconds]
+
+    rig.work(work)
+    ticket = rig.demand().add(None, deadline_seconds=100)
+    assert ticket.result(WAIT_SECONDS) == [ticket.id, 2, pytest.approx(70, abs=30)]
+
+
+def test_the_manifest_sets_how_many_items_run_at_once(rig: Rig) -> None:
+    together = threading.Barrier(8, timeout=WAIT_SECONDS)
+    rig.work(lambda _: together.wait())
+    demand = rig.demand()
+    tickets = [demand.add(None) for _ in range(8)]
+    assert sorted(ticket.result() for ticket in tickets) == list(range(8))
+
+
+def test_a_plain_function_reports_progress_and_sees_a_cancellation(rig: Rig) -> None:
+    running: SimpleQueue[Attempt] = SimpleQueue()
+
+    def work(waits: bool) -> None:
+        attempt = current_attempt()
+        if waits:
+            attempt.progress("page 3\nof 7")
+            running.put(attempt)
+            attempt.cancelled.wait()
+            raise InterruptedError
+
+    rig.work(work, concurrency=1)
+    demand = rig.demand()
+    ticket = demand.add(True)
+    running.get()
+    eventually(lambda: "page 3 of 7" in rig.explain(ticket.id))
+    ticket.cancel()
+    demand.add(False).result()
+
+
+def test_a_cancellation_cancels_an_async_function(rig: Rig) -> None:
+    started = threading.Event()
+
+    async def work(seconds: float) -> None:
+        started.set()
+        await asyncio.sleep(seconds)
+
+    rig.work(work, concurrency=1)
+    demand = rig.demand()
+    ticket = demand.add(3600)
+    started.wait()
+    ticket.cancel()
+    demand.add(0).result()
+
+
+def test_a_function_of_a_lost_stream_keeps_its_slot_and_settles_nothing(rig: Rig) -> None:
+    running: SimpleQueue[Attempt] = SimpleQueue()
+    may_return = threading.Event()
+
+    def work(_: None) -> list[int]:
+        attempt = current_attempt()
+        running.put(attempt)
+        if attempt.number == 1:
+            may_return.wait()
+        return [attempt.number, may_return.is_set()]
+
+    proxy = rig.proxy(rig.worker_socket)
+    rig.work(work, socket=proxy.path, concurrency=1)
+    ticket = rig.demand().add(None)
+    first = running.get()
+    proxy.cut()
+    first.cancelled.wait()
+    eventually(lambda: " is ready" in rig.explain(ticket.id) and first._stream._is_open)
+    may_return.set()
+    assert ticket.result() == [2, True]
+
+
+@pytest.mark.demand(retry={"maxAttempts": 1})
+def test_sigterm_finishes_items_and_releases_those_that_outlast_the_grace(rig: Rig) -> None:
+    program = rig.program(
+        rig.worker_socket,
+        """
+        import signal, time
+        worker = spillway.Worker(grace_seconds=2)
+
+        @worker.capability(NAME, CONTRACT, concurrency=2)
+        def work(name):
+            print(name)
+            while name == "endless" or signal.getsignal(signal.SIGTERM) != signal.SIG_DFL:
+                time.sleep(0.01)
+            return "first worker"
+
+        worker.run()
+        """,
+    )
+    demand = rig.demand()
+    tickets = []
+    for name in ("short", "endless"):
+        tickets.append(demand.add(name))
+        assert next_line(program) == name
+    tickets.append(demand.add("waiting"))
+    program.send_signal(signal.SIGTERM)
+    assert program.wait() == 0
+    rig.work(lambda _: "second worker")
+    assert [it.result() for it in tickets] == ["first worker", "second worker", "second worker"]
+
+
+def test_sigterm_ends_a_worker_that_has_no_sidecar(rig: Rig) -> None:
+    program = rig.program(
+        "/no/such.sock",
+        """
+        import logging, sys
+        logging.basicConfig(stream=sys.stdout)
+        worker = spillway.Worker(grace_seconds=3600)
+        worker.capability(NAME, CONTRACT)(print)
+        worker.run()
+        """,
+    )
+    assert "SIDECAR_UNREACHABLE" in next_line(program)
+    program.send_signal(signal.SIGTERM)
+    assert program.wait() == 0
