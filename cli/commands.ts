@@ -58,6 +58,9 @@ function contractCommand(program: Command, { surroundings, onDone }: CommandCont
         for (const warning of loaded.contractWarnings) {
           process.stderr.write(`spillway: warning: ${printable(warning)}\n`);
         }
+        if (loaded.configMaps.length === 0) {
+          process.stderr.write("spillway: no contract of this folder needs a ConfigMap.\n");
+        }
         process.stdout.write(configMapYaml(loaded.configMaps));
         return exitCode.done;
       });

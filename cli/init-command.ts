@@ -65,12 +65,11 @@ function nextSteps(
   { ownCommand, tutorial }: { readonly ownCommand: string; readonly tutorial: string },
 ): string {
   const from = createRequire(join(resolve(folder), "worker.ts"));
-  const missing = ["spillway", "@bufbuild/protobuf"].filter((name) => !isInstalled(name, from));
   return [
     `${folder} has a first Demand, with a producer and two workers.`,
-    ...(missing.length === 0
+    ...(isInstalled("spillway", from)
       ? []
-      : [`worker.ts needs ${missing.join(" and ")}: install them there with npm first.`]),
+      : ["worker.ts needs spillway: install it there with npm first."]),
     "Start them:",
     "",
     `  ${ownCommand} up ${folder}`,

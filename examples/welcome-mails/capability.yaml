@@ -6,10 +6,7 @@ metadata:
   name: welcome-mails
 spec:
   contract:
-    request: mails.v1.WelcomeMail
-    response: mails.v1.Sent
-    schema:
-      configMapRef: { name: mails, key: mails.binpb }
+    json: welcome-mail
   # Every program of apps.yaml with this label is a worker.
   selector:
     matchLabels: { app: worker }

@@ -4,13 +4,9 @@ kind: Demand
 metadata:
   name: welcome-mails
 spec:
+  # What the items are. Workers with the same contract find this queue.
   contract:
-    # Messages of mail.proto.
-    request: mails.v1.WelcomeMail
-    response: mails.v1.Sent
-    # For a cluster, which has no .proto files: `spillway contract` prints this ConfigMap.
-    schema:
-      configMapRef: { name: mails, key: mails.binpb }
+    json: welcome-mail
   # Every program of apps.yaml with this label is a producer and gets a queue.
   selector:
     matchLabels: { app: producer }

@@ -10,7 +10,7 @@ call() {
 
 # Prints a field of the mail. This is enough for short texts; `jq` reads any JSON.
 field() {
-  printf '%s\n' "$mail" | sed -n "s/.*\"$1\":\"\([^\"]*\)\".*/\1/p"
+  printf '%s\n' "$mail" | sed -n "s/.*\"$1\": *\"\([^\"]*\)\".*/\1/p"
 }
 
 while true; do

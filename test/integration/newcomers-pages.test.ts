@@ -79,7 +79,9 @@ class Reader {
       if (shown !== undefined) await this.see(shown);
       return;
     }
-    const command = commands.replaceAll("TICKET", this.#ticket);
+    const typed = commands.replaceAll("TICKET", this.#ticket);
+    const isRefused = shown?.startsWith("spillway: ") === true;
+    const command = isRefused ? `! ${typed.trim()} 2>&1` : typed;
     // Asking again harms nobody, and the workers may need another moment.
     const isQuestion = /^(cat|tail|npx spillway (status|explain)) /.test(command);
     const look = async (): Promise<true> => {
@@ -150,7 +152,7 @@ function nameOf(page: string, { line }: { readonly line: number }): string | und
     .split("\n")
     .slice(0, line - 1)
     .findLast((text) => text !== "");
-  return /`([\w-]+\.(?:proto|ts))`[^`]*:$/.exec(before ?? "")?.[1];
+  return /`([\w/-]+\.(?:proto|ts))`[^`]*:$/.exec(before ?? "")?.[1];
 }
 
 test.each(["docs/tutorial.md", "docs/sdk.md"])(

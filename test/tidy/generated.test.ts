@@ -55,8 +55,7 @@ describe("generated code", () => {
     .map((path) => dirname(path));
 
   test("is looked for wherever a buf.gen.yaml stands", () => {
-    const examples = ["examples/thumbnails", "examples/welcome-mails"];
-    const known = [...examples, "proto", "test/support/seed-programs"];
+    const known = ["examples/thumbnails", "proto", "test/support/seed-programs"];
     expect(folders).toEqual(expect.arrayContaining(known));
   });
 

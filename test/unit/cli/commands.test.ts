@@ -89,7 +89,7 @@ describe("init", () => {
     const { code, stdout } = await run("init", folder);
     expect([code, stdout]).toEqual([0, expect.stringContaining(`spillway up ${folder}\n`)]);
     // The package cannot be found from there.
-    expect(stdout).toMatch(facts("worker.ts", "spillway", "@bufbuild/protobuf", "install"));
+    expect(stdout).toMatch(facts("worker.ts", "spillway", "install"));
     expect(JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))).toMatchObject({
       type: "module",
     });
