@@ -25,7 +25,7 @@ import {
 import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
 
 /**
- * A producer's oldest receipts go beyond `perProducer`. That loses nothing as long as fewer adds may
+ * A producer's oldest receipts go beyond `perProducer`. That loses nothing as long as far fewer adds may
  * be pending on a stream. Beyond `perQueue`, the oldest of all producers go.
  */
 export const receiptLimits = {
@@ -34,7 +34,7 @@ export const receiptLimits = {
   perQueue: 50_000,
 } as const;
 
-/** Receipts that the queue's limit evicts at once: finding the oldest one is not free. */
+/** Receipts that a limit evicts at once. One at a time, each add would copy a whole list. */
 const evictedAtOnce = 500;
 
 /** Expired receipts are removed at most this often, ms. */
@@ -134,7 +134,7 @@ export class Receipts {
     this.#bySequence.set(sequence, receipt);
     this.#sweepAtMs = Math.min(this.#sweepAtMs, expiresAtMs);
     if (key !== undefined) this.#detach(receipt, key);
-    if (list.length > receiptLimits.perProducer) this.#removeRange(list, 0, 1);
+    if (list.length > receiptLimits.perProducer) this.#removeRange(list, 0, evictedAtOnce);
     if (this.#bySequence.size <= receiptLimits.perQueue) return;
     this.#removeOldest(() => this.#bySequence.size > receiptLimits.perQueue - evictedAtOnce);
   }
