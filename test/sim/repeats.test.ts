@@ -14,3 +14,10 @@ test("no add is doubled or lost across restarts, hand-overs and failovers, in 12
   }
   expect(new Set(results.map(({ facts }) => facts.durability)).size).toBe(3);
 });
+
+test.each([
+  [67, "the only other pod was ending, and its sidecar has restarted since"],
+  [213, "a hand-over begins while changes wait for the disk"],
+])("seed %i, in which %s, has no violation", (seed) => {
+  expect(runRepeatsSimulation(seed).violation).toBeUndefined();
+});

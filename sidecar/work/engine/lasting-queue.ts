@@ -259,8 +259,9 @@ export class LastingQueue {
       else if (!this.#isStopping) this.#place.leaveAll();
       this.#place.tell(nowMs);
     }
-    if (this.#isStopping) this.#handOver(nowMs);
+    // First, because the hand-over waits until nothing is held, and no further turn may come.
     this.#release();
+    if (this.#isStopping) this.#handOver(nowMs);
     const out = this.#out;
     this.#out = [];
     return out;
@@ -297,7 +298,12 @@ export class LastingQueue {
   };
 
   #finishTurn(nowMs: number): readonly LastingEffect[] {
-    if (this.#isStill) return [];
+    if (this.#isStill) {
+      // The hand-over waits for the held replies, and they wait for these changes.
+      const rest = this.isGiven ? undefined : this.#disk.next([], nowMs);
+      if (rest !== undefined) this.#out.push(rest);
+      return [];
+    }
     const effects = this.queue.finish(nowMs);
     const changes = this.queue.takeChanges();
     const toDisk = this.#disk.next(changes, nowMs);

@@ -122,9 +122,14 @@ export class SecondPlace {
   usePods(pods: readonly OtherPod[]): void {
     const nodeIds = new Set(pods.map(({ nodeId }) => nodeId));
     if (pods.length > this.#pods.length) this.#offerAtMs = 0;
+    // A sidecar that was ending can restart in the same pod, without ever leaving the list.
+    const startOf = (list: readonly OtherPod[], nodeId: NodeId) =>
+      list.find((pod) => pod.nodeId === nodeId)?.incarnation;
+    for (const nodeId of this.#endingPods) {
+      const hasRestarted = (startOf(pods, nodeId) ?? 0) > (startOf(this.#pods, nodeId) ?? Infinity);
+      if (hasRestarted || !nodeIds.has(nodeId)) this.#endingPods.delete(nodeId);
+    }
     this.#pods = pods;
-    for (const nodeId of this.#endingPods)
-      if (!nodeIds.has(nodeId)) this.#endingPods.delete(nodeId);
     this.#over = this.#over.filter(({ nodeId }) => nodeIds.has(nodeId));
   }
 
