@@ -25,8 +25,8 @@ import {
 import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
 
 /**
- * A producer's oldest receipts go beyond `perProducer`. That loses nothing as long as far fewer adds may
- * be pending on a stream. Beyond `perQueue`, the oldest of all producers go.
+ * A producer's oldest receipts go beyond `perProducer`. That loses nothing as long as far fewer
+ * adds may be pending on a stream. Beyond `perQueue`, the oldest of all producers go.
  */
 export const receiptLimits = {
   lifetimeMs: 600_000,

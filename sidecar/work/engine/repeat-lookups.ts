@@ -9,10 +9,10 @@
  * lower number. Numbers only grow, so the first add can only have come here.
  *
  * Otherwise the repeat is held, and so is every later add of its producer, to preserve their order.
- * All other pods are asked for the producer's unconfirmed receipts. They respond at once, from their
- * queue and from their complete replicas, which will be taken over. The receipts are stored here.
- * Only earlier starts can have made them, so the set is final: one lookup serves all repeats of the
- * producer, and usually costs one request to each pod.
+ * All other pods are asked for the producer's unconfirmed receipts. They respond at once, from
+ * their queue and from their complete replicas, which will be taken over. The receipts are stored
+ * here. Only earlier starts can have made them, so the set is final: one lookup serves all repeats
+ * of the producer, and usually costs one request to each pod.
  *
  * Held adds leave in order. A repeat leaves in one of three ways:
  * 1. Its receipt has arrived. It gets the first ticket.

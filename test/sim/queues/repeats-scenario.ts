@@ -1,6 +1,6 @@
 /**
- * One run of the simulation of repeated adds. Sidecars restart while their programs go on, and their
- * queues continue from the disk, at the pod that they were handed to, or at their backup.
+ * One run of the simulation of repeated adds. Sidecars restart while their programs go on, and
+ * their queues continue from the disk, at the pod that they were handed to, or at their backup.
  */
 import type { DemandOptions } from "../../../sidecar/work/engine/index.ts";
 import { queueOptions } from "../../support/engine-options.ts";
