@@ -19,7 +19,7 @@ import { apiLimits } from "./limits.ts";
 const makeRoomEveryMs = 1_000;
 
 /** For each connection, what stops its calls that wait for another program. */
-const longPolls = new WeakMap<Socket, Set<() => void>>();
+const longPolls = new WeakMap<Socket, (() => void)[]>();
 
 /**
  * Runs a wait for another program, during which the connection may be parked.
@@ -30,12 +30,13 @@ export async function longPoll<T>(
   wait: Promise<T>,
   stop: () => void = () => undefined,
 ): Promise<T> {
-  const stops = longPolls.get(socket) ?? new Set();
-  longPolls.set(socket, stops.add(stop));
+  const stops = longPolls.get(socket) ?? [];
+  stops.push(stop);
+  longPolls.set(socket, stops);
   try {
     return await wait;
   } finally {
-    stops.delete(stop);
+    stops.splice(stops.indexOf(stop), 1);
   }
 }
 

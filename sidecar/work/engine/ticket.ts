@@ -14,6 +14,7 @@ import {
   isBase64Url,
   pushVarint,
   pushWord,
+  varintAt,
 } from "./token-bytes.ts";
 
 /** Longest text that is looked at: a node id and a Demand's name have at most 63 bytes each. */
@@ -175,6 +176,7 @@ function tailOf(delivery: number, incarnation: Incarnation): string {
 export function parseTicket(text: string): TicketParts | undefined {
   const bytes = tokenBytes(text);
   if (bytes === undefined) return undefined;
+  if (isAsWritten(bytes)) return partsAsWritten(bytes);
   try {
     return ticketParts(readMessage(TicketSchema, bytes));
   } catch {
@@ -192,6 +194,24 @@ function isAsWritten(bytes: Uint8Array): boolean {
   const idEnd = endOfAscii(bytes, endOfAscii(bytes, 0, 0x2a), 0x0a);
   const markAt = endOfNumber(bytes, endOfNumber(bytes, idEnd, 0x10), 0x18);
   return bytes[markAt] === 0x21 && bytes.length === markAt + 9;
+}
+
+/** Every wait for an outcome reads a ticket, and the generated codec takes microseconds for it. */
+function partsAsWritten(bytes: Uint8Array): TicketParts {
+  const demandEnd = endOfAscii(bytes, 0, 0x2a);
+  const idEnd = endOfAscii(bytes, demandEnd, 0x0a);
+  return {
+    demand: asciiOf(bytes, 2, demandEnd),
+    nodeId: asciiOf(bytes, demandEnd + 2, idEnd),
+    incarnation: varintAt(bytes, idEnd + 1),
+    sequence: varintAt(bytes, endOfNumber(bytes, idEnd, 0x10) + 1),
+  };
+}
+
+function asciiOf(bytes: Uint8Array, from: number, to: number): string {
+  let text = "";
+  for (let at = from; at < to; at++) text += String.fromCharCode(bytes[at] ?? 0);
+  return text;
 }
 
 /** @returns NaN unless a short ASCII string with this tag begins at `from`. */

@@ -33,6 +33,12 @@ export function endOfNumber(bytes: Uint8Array, from: number, tag: number): numbe
   return last - from <= 7 && at(bytes, last) > 0 ? last + 1 : NaN;
 }
 
+/** Reads a varint that `endOfNumber` has accepted. */
+export function varintAt(bytes: Uint8Array, from: number): number {
+  const byte = at(bytes, from);
+  return byte < 0x80 ? byte : byte - 0x80 + 0x80 * varintAt(bytes, from + 1);
+}
+
 /** Appends a word of 32 bits, its lowest byte first. */
 export function pushWord(bytes: number[], word: number): void {
   bytes.push(word & 0xff, (word >>> 8) & 0xff, (word >>> 16) & 0xff, word >>> 24);

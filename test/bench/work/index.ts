@@ -4,10 +4,12 @@
  * for it: NATS JetStream with memory storage, and BullMQ over Redis?
  * Method: a producer's and a worker's process for each system, 128-byte requests and results, 1, 64
  * and 256 items in flight, up to 256 at once at the worker. The rows "SDK" and "HTTP" are programs
- * with real sidecars, as in a pod. The rows "embedded" are the engine alone. Every system is warmed
- * up. Rounds visit the systems in turn, so that a slow moment of the machine meets all of them, and
- * the medians are reported. CPU time is that of all processes of a system: programs, and sidecars
- * or the server. All of this runs once wherever the scheduler puts it, and once on one core.
+ * with real sidecars, as in a pod. In the row "HTTP" the producer makes one request for each item,
+ * and the worker completes its items with its next pull.
+ * The rows "embedded" are the engine alone. Every system is warmed up. Rounds visit the systems in
+ * turn, so that a slow moment of the machine meets all of them, and the medians are reported. CPU
+ * time is that of all processes of a system: programs, and sidecars or the server. All of this runs
+ * once wherever the scheduler puts it, and once on one core.
  * Then: how much slower are items that outlive their process, at the highest rate that each system
  * reaches, beside JetStream with files? In the real size also: how long does a sidecar take to hand
  * its queue over and end, and what do 100,000 waiting items cost?

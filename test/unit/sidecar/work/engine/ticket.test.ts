@@ -141,4 +141,13 @@ test("the quick check agrees with the parser, whichever byte of a ticket is chan
   ]);
   const texts = changed.map((it) => it.toString("base64url"));
   expect(texts.filter(isTicket)).toEqual(texts.filter((it) => parseTicket(it) !== undefined));
+  for (const text of texts.filter(isTicket)) {
+    const message = messageOf(text);
+    expect(parseTicket(text)).toEqual({
+      demand: message.demand,
+      nodeId: message.nodeId,
+      incarnation: Number(message.incarnation),
+      sequence: Number(message.sequence),
+    });
+  }
 });
