@@ -1,6 +1,6 @@
 /** Many items in one call, an answer for each. */
 import type { Socket } from "node:net";
-import type { FastifyInstance } from "fastify";
+import type { FastifyInstance, FastifyReply } from "fastify";
 import type { PayloadCodec } from "../../contract/contract.ts";
 import { type WorkContext, contractOf } from "./work-context.ts";
 import {
@@ -77,29 +77,34 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
       const { demand } = request.params;
       const contract = contractOf(context.node.work, "demand", demand);
       if (!contract.ok) return sendProblem(reply, contract.refusal);
-      let isGone = false;
-      let wait: AbortController | undefined;
-      onClientGone(reply, () => {
-        isGone = true;
-        wait?.abort();
-      });
-      const items: BatchAnswer[] = [];
-      for (const [index, entry] of request.body.items.entries()) {
-        const at = `items[${String(index)}]`;
-        wait = new AbortController();
-        items.push(
-          await addEntry(
-            context,
-            { demand, codec: contract.value.request, at, wait, socket: request.socket },
-            entry,
-          ),
-        );
-        // Whoever would read the rest of the answers is gone; those added stay added.
-        if (isGone) break;
-      }
-      return reply.send({ items });
+      const target = { demand, codec: contract.value.request };
+      return reply.send({ items: await addEntries(context, reply, target, request.body.items) });
     },
   });
+}
+
+async function addEntries(
+  context: WorkContext,
+  reply: FastifyReply,
+  target: Pick<EntryPlace, "demand" | "codec">,
+  entries: readonly BatchEntry[],
+): Promise<BatchAnswer[]> {
+  const { socket } = reply.request;
+  let isGone = false;
+  let wait: AbortController | undefined;
+  onClientGone(reply, () => {
+    isGone = true;
+    wait?.abort();
+  });
+  const items: BatchAnswer[] = [];
+  for (const [index, entry] of entries.entries()) {
+    wait = new AbortController();
+    const at = `items[${String(index)}]`;
+    items.push(await addEntry(context, { ...target, at, wait, socket }, entry));
+    // Whoever would read the rest of the answers is gone; those added stay added.
+    if (isGone) break;
+  }
+  return items;
 }
 
 interface EntryPlace {
