@@ -273,8 +273,7 @@ export interface ProducerService {
    * A repeat (`options.origin`) gets the ticket of its first add, wherever that item is. Its
    * `state` then says nothing: read the item. If other pods do not respond for 20 s, or the queue
    * ends first, the refusal is QUEUE_AWAY, which means that the item may exist.
-   * Other refusals: UNKNOWN_DEMAND, QUEUE_FULL, PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT, DRAINING,
-   * …
+   * Others include UNKNOWN_DEMAND, QUEUE_FULL, PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT, DRAINING.
    */
   add(
     demand: string,
