@@ -14,6 +14,10 @@ async function send({ to, name }: WelcomeMail): Promise<void> {
 
 type Pulled = { items: { lease: string; request: WelcomeMail }[] };
 
+function hasItems(body: unknown): body is Pulled {
+  return body instanceof Object && "items" in body;
+}
+
 function call(path: string, body: unknown): Promise<unknown> {
   const headers = { "content-type": "application/json" };
   const options = { socketPath: process.env.SPILLWAY_SOCKET, method: "POST", path, headers };
@@ -27,8 +31,8 @@ function call(path: string, body: unknown): Promise<unknown> {
 }
 
 for (;;) {
-  const pulled = (await call("/v1/capabilities/welcome-mails/pull", { wait: "30s" })) as Pulled;
-  for (const item of pulled.items) {
+  const pulled = await call("/v1/capabilities/welcome-mails/pull", { wait: "30s" });
+  for (const item of hasItems(pulled) ? pulled.items : []) {
     await send(item.request);
     await call(`/v1/leases/${item.lease}/complete`, { sentBy: "worker.ts" });
   }
