@@ -24,20 +24,27 @@ def test_threads_share_a_demand_and_any_json_value_comes_back(rig: Rig) -> None:
         assert list(pool.map(lambda value: demand.add(value).result(), values)) == values
 
 
+@pytest.mark.demand(queue={"maxItems": 100, "overflow": "Wait"})
 def test_asyncio_adds_more_than_the_window_from_one_loop_after_another(rig: Rig) -> None:
-    rig.work(echo)
     demand = rig.async_demand()
+    first = asyncio.run(demand.add("first"))
+    producer = demand._producer()
+    window = producer._window.window_commands
 
     async def call(number: int) -> Any:
         return await (await demand.add(number)).result()
 
-    async def call_all(count: int) -> list[Any]:
-        return await asyncio.gather(*map(call, range(count)))
+    async def main() -> None:
+        calls = asyncio.gather(*map(call, range(window + 200)))
+        await asyncio.to_thread(
+            eventually, lambda: len(producer._unanswered) <= window + 101 or calls.done()
+        )
+        rig.work(echo)
+        assert await calls == list(range(window + 200))
+        assert await first.result() == "first"
+        await demand.close()
 
-    assert asyncio.run(call_all(1)) == [0]
-    count = demand._producer()._window.window_commands + 100
-    assert asyncio.run(call_all(count)) == list(range(count))
-    asyncio.run(demand.close())
+    asyncio.run(main())
 
 
 @pytest.mark.demand(
@@ -58,7 +65,6 @@ def test_protobuf_messages_are_carried_and_other_types_are_refused(rig: Rig) -> 
         rig.demand(spillway.ProtobufContract(BytesValue, Int32Value)).add(BytesValue())
 
 
-@pytest.mark.demand(payload={"maxBytes": "8Mi"})
 def test_payloads_pass_the_limit_of_grpcio_and_batches_stay_below_the_sidecars(rig: Rig) -> None:
     rig.work(echo)
     demand, text = rig.demand(), "x" * 6 * 2**20

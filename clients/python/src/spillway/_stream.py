@@ -3,8 +3,8 @@
 The protocol is in proto/spillway/app/v1/work.proto. Two threads serve a stream, so it works for
 plain code and for any number of event loops, and a blocked event loop does not end it. One thread
 reads events. The other, which belongs to grpcio, sends all commands that have gathered since its
-last message. One lock guards all state, also that of subclasses. No function of the user runs
-while it is held.
+last message. One lock guards all state, also that of subclasses. A worker's function and
+`on_outcome` never run while it is held.
 """
 
 import logging
@@ -162,7 +162,11 @@ class Stream(ABC):
                 pass
             code = dict(call.trailing_metadata() or ()).get("spillway-code")
             if code is not None:
-                is_refusal = call.code() != grpc.StatusCode.UNAVAILABLE
+                is_refusal = call.code().name not in (
+                    "UNAVAILABLE",
+                    "INTERNAL",
+                    "DEADLINE_EXCEEDED",
+                )
                 return SpillwayError(code, call.details()), is_refusal
             reason = call.details() or "the stream has ended"
             return SpillwayError(UNREACHABLE, f"No sidecar at {self._socket}: {reason}"), False

@@ -1,0 +1,42 @@
+"""The programs of docs/python.md run as they stand there, and print what the page shows."""
+
+import re
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from rig import REPOSITORY, cli_command
+
+# A block whose last words before it are "`NAME`:" is that file.
+BLOCK = re.compile(r"(?:`([\w.]+)`:\n\n)?```(\w+)\n(.*?)```", re.DOTALL)
+
+
+def test_the_page_does_what_it_shows() -> None:
+    blocks = BLOCK.findall((REPOSITORY / "docs/python.md").read_text())
+    assert blocks[-1][1] == "text"
+    with tempfile.TemporaryDirectory(prefix="sw-") as folder:
+        Path(folder, ".venv").symlink_to(sys.prefix)
+        command: list[str] = []
+        for name, language, text in blocks:
+            if language == "sh":
+                command = cli_command(*text.removeprefix("npx spillway ").split())
+            elif language == "text":
+                assert producer_lines(command, folder) == text.splitlines()
+            else:
+                Path(folder, name).write_text(text)
+
+
+def producer_lines(command: list[str], folder: str) -> list[str]:
+    with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as up:
+        try:
+            lines = []
+            for line in up.stdout or ():
+                if "producer-0 ended" in line:
+                    break
+                lines.append(" ".join(line.split()))
+        finally:
+            up.terminate()
+            up.communicate()
+    print(*lines, sep="\n")
+    return [line for line in lines if line.startswith("producer-0 │")]
