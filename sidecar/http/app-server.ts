@@ -1,10 +1,13 @@
-/** The application's listener: HTTP on a unix socket. */
+/** The application's listener: HTTP/1.1 and gRPC on a unix socket, or on a port. */
 import type { FastifyInstance } from "fastify";
 import type { Clock } from "../../runtime/pure/ports.ts";
 import { StreamBook } from "./event-stream.ts";
+import { GrpcServer } from "./grpc/grpc-server.ts";
+import type { StreamRoute } from "./grpc/server-call.ts";
 import { closeServer, createServer, listenOn, type ServerComponents } from "./http-server.ts";
 import { apiLimits } from "./limits.ts";
-import { refuseUnconfigured, sendProblem } from "./problem.ts";
+import { sendProblem } from "./problem.ts";
+import { notConfigured, type Refusal, shuttingDown } from "./refusal.ts";
 import type { BudgetContext } from "./program-budget.ts";
 import { renderOpenApi } from "./openapi.ts";
 import { holdsToken } from "./bearer-token.ts";
@@ -18,6 +21,7 @@ export interface AppServerComponents extends ServerComponents, BudgetContext {
   readonly clock: Clock;
   readonly node: { readonly configured: boolean };
   readonly routes: AppRoutes;
+  readonly streamRoutes: readonly StreamRoute[];
 }
 
 /** How callers of one listener prove themselves. */
@@ -32,6 +36,7 @@ export class AppServer {
   readonly app: FastifyInstance;
   readonly #components: AppServerComponents;
   readonly #streams: StreamBook;
+  readonly #grpc: GrpcServer;
   readonly #token: string | undefined;
   #closing = false;
 
@@ -46,6 +51,13 @@ export class AppServer {
     this.#components = components;
     this.#streams = new StreamBook(components);
     this.#token = token;
+    const options = {
+      routes: components.streamRoutes,
+      streams: this.#streams,
+      isPublic: token !== undefined,
+      guard: (authorization: string | undefined) => this.#refusalOf(authorization),
+    };
+    this.#grpc = new GrpcServer(this.app.server, options, components);
   }
 
   /** Makes the routes; nothing listens yet. */
@@ -87,21 +99,30 @@ export class AppServer {
   async close(graceMs = 2_000): Promise<void> {
     this.#closing = true;
     this.#streams.endAll();
-    await closeServer(this.app, this.#components.timers, graceMs);
+    this.#grpc.close();
+    const { timers } = this.#components;
+    const cancel = timers.after(graceMs, () => this.#grpc.cut());
+    await closeServer(this.app, timers, graceMs).finally(cancel);
+  }
+
+  /** Why a call of either protocol is not served at all. */
+  #refusalOf(authorization: string | undefined): Refusal | undefined {
+    if (this.#token !== undefined && !holdsToken(authorization, this.#token)) {
+      const detail = "Send the header Authorization: Bearer, with the content of the token file.";
+      return { code: "UNAUTHENTICATED", detail };
+    }
+    if (this.#closing) return shuttingDown;
+    return this.#components.node.configured ? undefined : notConfigured;
   }
 
   #guard(): void {
-    const { node, metrics } = this.#components;
+    const { metrics } = this.#components;
     this.app.addHook("onRequest", (request, reply, done) => {
-      if (this.#token !== undefined && !holdsToken(request.headers.authorization, this.#token)) {
-        const detail = "Send the header Authorization: Bearer, with the content of the token file.";
-        void reply.header("www-authenticate", "Bearer");
-        void sendProblem(reply, { code: "UNAUTHENTICATED", detail });
-      } else if (this.#closing) {
-        void sendProblem(reply, { code: "DRAINING", detail: "The sidecar is ending." });
-      } else done();
+      const refusal = this.#refusalOf(request.headers.authorization);
+      if (refusal?.code === "UNAUTHENTICATED") void reply.header("www-authenticate", "Bearer");
+      if (refusal === undefined) done();
+      else void sendProblem(reply, refusal);
     });
-    refuseUnconfigured(this.app, node);
     this.app.addHook("onResponse", (request, reply, done) => {
       const route = request.routeOptions.url ?? "unknown";
       const status = String(reply.raw.statusCode);

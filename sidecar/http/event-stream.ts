@@ -248,21 +248,29 @@ export class EventStream {
 /** The open streams: counts them, and ends them when the listener closes. */
 export class StreamBook {
   readonly #components: EventStreamComponents;
-  readonly #open = new Set<EventStream>();
+  readonly #open = new Set<{ end(): void }>();
 
   constructor(components: EventStreamComponents) {
     this.#components = components;
   }
 
+  /** Adds a stream of another kind. @returns what removes it again. */
+  track(stream: { end(): void }): () => void {
+    this.#open.add(stream);
+    this.#count();
+    return () => {
+      this.#open.delete(stream);
+      this.#count();
+    };
+  }
+
   /** Opens a stream on a reply. */
   open(reply: FastifyReply, onClose: () => void): EventStream {
     const stream = new EventStream(reply, this.#components, () => {
-      this.#open.delete(stream);
-      this.#count();
+      untrack();
       onClose();
     });
-    this.#open.add(stream);
-    this.#count();
+    const untrack = this.track(stream);
     return stream;
   }
 

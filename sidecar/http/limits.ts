@@ -24,6 +24,11 @@ export const apiLimits = {
    */
   uncountedBytes: 64 * 1024,
   /** Items that one call adds, and leases that one call settles. */
+  /** Adds of one gRPC stream that have no response yet, and their bytes. */
+  windowCommands: 1_000,
+  windowBytes: 8 * 1024 * 1024,
+  /** Characters of a heartbeat's progress. */
+  progressLength: 256,
   batchItems: 1_000,
   pullItems: 100,
   /** Bytes of JSON after which a pull takes no further item. */

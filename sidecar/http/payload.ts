@@ -59,6 +59,14 @@ export function payloadOfJson(
     : { ok: false, refusal: invalidPayload(encoded.failure, at) };
 }
 
+/** A payload as it is stored, if it is valid. Refusals: INVALID_PAYLOAD, PAYLOAD_TOO_LARGE. */
+export function checkedPayload(codec: PayloadCodec, bytes: Uint8Array): Result<Uint8Array> {
+  const bounded = withinBound(bytes, "");
+  if (!bounded.ok) return bounded;
+  const failure = codec.check(bytes);
+  return failure === undefined ? bounded : { ok: false, refusal: invalidPayload(failure) };
+}
+
 /**
  * Bytes of a known media type as a checked binary payload.
  * Refusals: INVALID_PAYLOAD, PAYLOAD_TOO_LARGE, UNSUPPORTED_MEDIA_TYPE.
@@ -72,10 +80,7 @@ export function payloadOfBytes(
     case registeredProtobufMediaType:
     case protobufMediaType: {
       if (codec.encoding === "json") return { ok: false, refusal: notProtobuf(codec) };
-      const bounded = withinBound(bytes, "");
-      if (!bounded.ok) return bounded;
-      const failure = codec.check(bytes);
-      return failure === undefined ? bounded : { ok: false, refusal: invalidPayload(failure) };
+      return checkedPayload(codec, bytes);
     }
     case jsonMediaType:
       return payloadOfJson(codec, bytes, "");

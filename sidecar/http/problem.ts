@@ -1,7 +1,7 @@
 /** Refusals as `application/problem+json`. Source: RFC 9457. */
 import type { FastifyReply, FastifyInstance } from "fastify";
 import { problemDescriptions } from "./problem-description.ts";
-import { problemStatus, type Refusal } from "./refusal.ts";
+import { notConfigured, problemStatus, type Refusal } from "./refusal.ts";
 
 /** Media type of a problem. */
 export const problemMediaType = "application/problem+json";
@@ -67,8 +67,7 @@ export function refuseUnconfigured(
   node: { readonly configured: boolean },
 ): void {
   app.addHook("onRequest", (_request, reply, done) => {
-    const detail = "The sidecar has no configuration yet. Try again shortly.";
     if (node.configured) done();
-    else void sendProblem(reply, { code: "NOT_CONFIGURED", detail });
+    else void sendProblem(reply, notConfigured);
   });
 }

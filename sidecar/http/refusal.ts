@@ -31,6 +31,8 @@ export const problemStatus = {
   ALREADY_ENDED: 409,
   IDEMPOTENCY_CONFLICT: 409,
   STALE_LEASE: 409,
+  CONTRACT_MISMATCH: 409,
+  NAME_IN_USE: 409,
   ID_REVOKED: 409,
   QUEUE_LOST: 410,
   OUTCOME_DROPPED: 410,
@@ -72,3 +74,12 @@ export interface Refusal {
   /** When to try again, ms. */
   readonly retryAfterMs?: number;
 }
+
+/** For every call once the listener closes. */
+export const shuttingDown: Refusal = { code: "DRAINING", detail: "The sidecar is ending." };
+
+/** For every call before the first configuration. */
+export const notConfigured: Refusal = {
+  code: "NOT_CONFIGURED",
+  detail: "The sidecar has no configuration yet. Try again shortly.",
+};

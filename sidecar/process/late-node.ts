@@ -3,7 +3,7 @@
  * moment, and before the first configuration to one that refuses.
  */
 import type { NodeService } from "../node/ports.ts";
-import type { Result } from "../http/refusal.ts";
+import { notConfigured, type Result } from "../http/refusal.ts";
 import type { Health } from "../../runtime/index.ts";
 
 /** @param current the node of the moment. */
@@ -26,13 +26,7 @@ export function lateNode(current: () => NodeService): NodeService {
 
 /** A node that has no configuration yet: it holds nothing and refuses everything. */
 export function unconfiguredNode(health: Health): NodeService {
-  const refuse = (): Result<never> => ({
-    ok: false,
-    refusal: {
-      code: "NOT_CONFIGURED",
-      detail: "The sidecar has no configuration yet. Try again shortly.",
-    },
-  });
+  const refuse = (): Result<never> => ({ ok: false, refusal: notConfigured });
   const refuseLater = (): Promise<Result<never>> => Promise.resolve(refuse());
   return {
     configured: false,
@@ -42,6 +36,8 @@ export function unconfiguredNode(health: Health): NodeService {
       demand: refuse,
       add: refuseLater,
       item: refuseLater,
+      hasItem: () => false,
+      addsMayWait: () => false,
       items: refuseLater,
       explain: refuseLater,
       waitForItem: refuseLater,

@@ -3,6 +3,7 @@ import { OpsServer } from "./ops-server.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
 import { AppServer } from "../http/app-server.ts";
 import { appRoutes } from "./app-routes.ts";
+import { appStreams } from "./app-streams.ts";
 import { AdminServer } from "../http/admin-server.ts";
 import { createProgramBudget } from "../http/program-budget.ts";
 import type { NodeService } from "../node/ports.ts";
@@ -40,6 +41,7 @@ export const listenerEndMs = 1_500;
 export class Listeners {
   readonly #components: ListenerComponents;
   readonly #server: Omit<ConstructorParameters<typeof OpsServer>[0], "version">;
+  readonly #streamRoutes: ReturnType<typeof appStreams>;
 
   constructor(components: ListenerComponents) {
     this.#components = components;
@@ -51,6 +53,7 @@ export class Listeners {
       timers: realTimers,
       budget: createProgramBudget(),
     };
+    this.#streamRoutes = appStreams({ node, timers: realTimers });
   }
 
   /** @returns the bound address. @throws {ApiError} `LISTEN_FAILED`. */
@@ -104,7 +107,12 @@ export class Listeners {
   }
 
   #appComponents(): Parameters<typeof AppServer.create>[0] {
-    return { ...this.#server, clock: realClock, routes: appRoutes(this.#server) };
+    return {
+      ...this.#server,
+      clock: realClock,
+      routes: appRoutes(this.#server),
+      streamRoutes: this.#streamRoutes,
+    };
   }
 
   #endLater(name: string, end: () => Promise<void>): void {

@@ -134,7 +134,7 @@ export class DemandHost implements LinkOwner {
   }
 
   /** Items and bytes that may wait. */
-  get queueBounds(): { readonly maxItems: number; readonly maxBytes: number } {
+  get queueBounds(): PreparedDemand["options"]["queue"] {
     return this.#prepared.options.queue;
   }
 
@@ -535,11 +535,13 @@ export class DemandHost implements LinkOwner {
           "another pod continues the queue",
         );
         this.#events.handedOver();
+        this.outcomes.moved();
         this.#drained.resolve();
         break;
       case "tookOver":
       case "takenOver":
         tellTakeOver(this.name, effect, this.#components);
+        if (effect.type === "takenOver") this.outcomes.moved();
         break;
       case "drained":
         this.#drained.resolve();

@@ -24,6 +24,7 @@ interface Subscriber {
   readonly submitter: string | undefined;
   readonly listener: (event: OutcomeEvent) => void;
   readonly onEnd: (() => void) | undefined;
+  readonly onMoved: (() => void) | undefined;
 }
 
 /** Entries read from the queue at once while replaying. */
@@ -56,8 +57,8 @@ export class OutcomeStreams {
     options: Parameters<ProducerService["subscribeOutcomes"]>[1],
     listener: (event: OutcomeEvent) => void,
   ): Unsubscribe {
-    const { submitter, onEnd } = options;
-    const subscriber: Subscriber = { submitter, listener, onEnd };
+    const { submitter, onEnd, onMoved } = options;
+    const subscriber: Subscriber = { submitter, listener, onEnd, onMoved };
     if (options.afterId !== undefined) {
       this.#replay(subscriber, this.#numberOf(options.afterId));
     }
@@ -70,6 +71,11 @@ export class OutcomeStreams {
   /** Nothing follows: a demand that is configured again under this name has other streams. */
   end(): void {
     for (const { onEnd } of [...this.#subscribers]) onEnd?.();
+  }
+
+  /** Another pod continues some or all items. */
+  moved(): void {
+    for (const { onMoved } of [...this.#subscribers]) onMoved?.();
   }
 
   #replay(subscriber: Subscriber, after: number): void {
@@ -87,7 +93,7 @@ export class OutcomeStreams {
 
   #eventOf({ number, item }: OutcomeEntry): OutcomeEvent {
     const id = `${this.#idPrefix}-${number.toString(36)}`;
-    return { id, item: this.#components.viewOf(item) };
+    return { id, item: this.#components.viewOf(item), submitter: item.submitter };
   }
 
   #numberOf(id: string): number {

@@ -257,6 +257,8 @@ export interface OutcomeEvent {
   /** Resumes a stream after this event. Opaque, at most 64 characters. */
   readonly id: string;
   readonly item: ItemView;
+  /** Who added the item. */
+  readonly submitter?: string | undefined;
 }
 
 /** Ends a subscription; extra calls are harmless. */
@@ -286,6 +288,10 @@ export interface ProducerService {
    * Refusals: UNKNOWN_DEMAND, UNKNOWN_TICKET, OUTCOME_DROPPED, QUEUE_LOST, QUEUE_AWAY.
    */
   item(ticket: string): Promise<Result<ItemView>>;
+  /** Whether this pod's own queue has the item, so that `subscribeOutcomes` reports its outcome. */
+  hasItem(ticket: string): boolean;
+  /** Whether the Demand has `overflow: Wait`. */
+  addsMayWait(demand: string): boolean;
   /**
    * Items of a demand, from all of its pods. Cost: a walk of each queue.
    * Refusals: UNKNOWN_DEMAND, INVALID_ARGUMENT when `after` is no ticket of this demand.
@@ -319,6 +325,7 @@ export interface ProducerService {
    * Every outcome of a demand from now on, or from after `afterId` as far as outcomes are kept.
    * @param options.submitter only outcomes of items added with this submitter.
    * @param options.onEnd the demand was dropped: nothing follows, also when it is configured again.
+   * @param options.onMoved another pod continues some or all items, so their outcomes do not come.
    * @param listener must not block; called in order.
    */
   subscribeOutcomes(
@@ -327,6 +334,7 @@ export interface ProducerService {
       readonly submitter?: string;
       readonly afterId?: string;
       readonly onEnd?: () => void;
+      readonly onMoved?: () => void;
     },
     listener: (event: OutcomeEvent) => void,
   ): Result<Unsubscribe>;
@@ -420,6 +428,8 @@ export function workServiceOf(
     demand: (name) => demands.demand(name),
     add: (...args) => demands.add(...args),
     item: (ticket) => items.item(ticket),
+    hasItem: (ticket) => demands.item(ticket).ok,
+    addsMayWait: (demand) => demands.hosts.get(demand)?.queueBounds.overflow === "wait",
     items: (...args) => allQueues.items(...args),
     explain: (ticket) => items.explain(ticket),
     waitForItem: (...args) => items.waitForItem(...args),

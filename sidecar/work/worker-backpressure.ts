@@ -16,7 +16,7 @@ import type { LinkId } from "../peers/links.ts";
 import type { HostComponents } from "./host-components.ts";
 
 /** Smaller results and messages are limited by the number of items. */
-const smallBytes = 4_096;
+export const smallResultBytes = 4_096;
 
 const maxPauseMs = 1_000;
 
@@ -51,7 +51,7 @@ export class WorkerBackpressure {
 
   /** One more reader waits for the result, or one fewer. */
   countReader(result: Uint8Array, change: 1 | -1): void {
-    if (result.length <= smallBytes) return;
+    if (result.length <= smallResultBytes) return;
     const readers = (this.#readers.get(result) ?? 0) + change;
     if (this.#readers.delete(result)) this.#unreadBytes -= result.length;
     if (readers > 0) {
@@ -63,7 +63,7 @@ export class WorkerBackpressure {
 
   /** Whether the queue has memory for a message of this size. */
   admits(sizeBytes: number): boolean {
-    return sizeBytes <= smallBytes || !this.#isFull;
+    return sizeBytes <= smallResultBytes || !this.#isFull;
   }
 
   /** Brings the reservation in line with what is pending, and pauses or resumes the links. */

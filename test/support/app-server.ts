@@ -6,11 +6,14 @@ import {
 } from "../../sidecar/http/app-server.ts";
 import { createProgramBudget } from "../../sidecar/http/program-budget.ts";
 import { appRoutes } from "../../sidecar/process/app-routes.ts";
+import { appStreams } from "../../sidecar/process/app-streams.ts";
 import type { NodeService } from "../../sidecar/node/ports.ts";
 import { createMetrics, realClock, realTimers, silentLogger } from "../../runtime/index.ts";
 
 /** What a test replaces of the server's surroundings. */
-export type ServerSurroundings = Partial<Omit<AppServerComponents, "node" | "routes">>;
+export type ServerSurroundings = Partial<
+  Omit<AppServerComponents, "node" | "routes" | "streamRoutes">
+>;
 
 /** The application interface in front of a node; nothing listens yet. */
 export function appServerOf(
@@ -27,5 +30,8 @@ export function appServerOf(
     budget: createProgramBudget(),
     ...over,
   };
-  return AppServer.create({ ...components, routes: appRoutes(components) }, options);
+  return AppServer.create(
+    { ...components, routes: appRoutes(components), streamRoutes: appStreams(components) },
+    options,
+  );
 }

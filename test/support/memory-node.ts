@@ -175,6 +175,14 @@ export class MemoryNode implements NodeService, WorkService {
       : { ok: true, value: this.#view(item) };
   }
 
+  hasItem(ticket: string): boolean {
+    return this.#items.has(ticket);
+  }
+
+  addsMayWait(): boolean {
+    return this.waitForRoom;
+  }
+
   async items(demand: string, { limit, state, after }: ItemsQuery): Promise<Result<ItemsPage>> {
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
     if (after !== undefined && !this.#items.has(after)) return refuse("INVALID_ARGUMENT");
@@ -449,7 +457,11 @@ export class MemoryNode implements NodeService, WorkService {
   #end(item: Item, state: ItemState, outcome: OutcomeView): void {
     item.state = state;
     item.outcome = outcome;
-    const event = { id: String(this.#events.length + 1), item: this.#view(item) };
+    const event = {
+      id: String(this.#events.length + 1),
+      item: this.#view(item),
+      submitter: item.options.submitter,
+    };
     this.#events.push(event);
     for (const listener of this.#listeners) listener(event);
     this.#tellChange();

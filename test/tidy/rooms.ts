@@ -63,8 +63,8 @@ const sidecarRooms: readonly Room[] = [
   room("sidecar/peers", basics, ["@bufbuild/protobuf", "@fails-components/webtransport"]),
   room(
     "sidecar/http",
-    ["runtime", "sidecar/contract"],
-    ["fastify", "@fastify/ajv-compiler", "@fastify/swagger"],
+    ["proto/gen", "runtime", "sidecar/contract"],
+    ["@bufbuild/protobuf", "fastify", "@fastify/ajv-compiler", "@fastify/swagger"],
   ),
   // Work and sessions never import each other.
   room(

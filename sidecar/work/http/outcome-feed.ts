@@ -15,14 +15,12 @@ import type { EventStream } from "../../http/event-stream.ts";
 import type { Refusal } from "../../http/refusal.ts";
 import type { ItemView, OutcomeEvent } from "../work-service.ts";
 import { resultOf } from "../item-pages.ts";
+import { smallResultBytes } from "../worker-backpressure.ts";
 import { itemJsonText } from "./item-json.ts";
 import type { StreamingContext } from "./work-context.ts";
 
 /** About what a waiting event takes in memory without its result. */
 const eventOverheadBytes = 512;
-
-/** The queue does not slow its workers for smaller results. */
-const smallResultBytes = 4_096;
 
 /** The subscription of one client. */
 export class OutcomeFeed {

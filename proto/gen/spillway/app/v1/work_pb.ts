@@ -12,7 +12,8 @@
 // handled in order. The first command is `open`, and the first event is `opened`. You may send
 // further commands before it arrives. Ignore events of a kind that you do not know.
 //
-// A message has at most 16 MiB in each direction, so raise your library's limit of 4 MiB.
+// A message has at most 16 MiB in each direction, so raise your library's limit of 4 MiB. Put at
+// most 10,000 commands into one.
 //
 // If the sidecar ends a stream, the status message says why, and the trailer `spillway-code` has a
 // code of docs/errors.md. `UNAVAILABLE` means that it restarts, shuts down or has no configuration
@@ -223,7 +224,7 @@ export type OpenProducer = Message<"spillway.app.v1.OpenProducer"> & {
 
   /**
    * Random, at most 64 characters. Draw it once for each series of numbers, and keep it across
-   * reconnects. A new stream replaces an open one with the same id. Empty: adds cannot be repeated.
+   * reconnects. Empty: adds cannot be repeated.
    *
    * @generated from field: string producer_id = 3;
    */

@@ -1,0 +1,139 @@
+/**
+ * Serves gRPC on the listener of an HTTP/1.1 server. Every HTTP/2 connection begins with `PRI `,
+ * and no method of HTTP/1.1 does, so the first bytes decide which of the two gets a connection.
+ * Source: RFC 9113 §3.4.
+ */
+import {
+  type IncomingHttpHeaders,
+  performServerHandshake,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from "node:http2";
+import type { Server, Socket } from "node:net";
+import { type ConnectionAdmission, guardListener } from "../../../runtime/listener/index.ts";
+import type { StreamBook } from "../event-stream.ts";
+import { apiLimits } from "../limits.ts";
+import { type Refusal, shuttingDown } from "../refusal.ts";
+import type { CallComponents, StreamRoute } from "./server-call.ts";
+import { sessionOptions, trailersOf, windowBytes } from "./wire.ts";
+
+const preface = Buffer.from("PRI ");
+
+/** What a server serves, and to whom. */
+export interface GrpcServerOptions {
+  readonly routes: readonly StreamRoute[];
+  /** Counts the calls, and ends them when the listener closes. */
+  readonly streams: StreamBook;
+  /** Strangers can connect, so a connection counts as one of theirs until a call is authorized. */
+  readonly isPublic: boolean;
+  /** @returns why the call is refused, or undefined. */
+  readonly guard: (authorization: string | undefined) => Refusal | undefined;
+}
+
+/** The gRPC side of one listener. */
+export class GrpcServer {
+  readonly #options: GrpcServerOptions;
+  readonly #components: CallComponents;
+  /** Limits the connections whose protocol is not known yet, and those of strangers. */
+  readonly #admission: ConnectionAdmission;
+  readonly #undecided = new Set<Socket>();
+  readonly #sessions = new Map<Socket, ServerHttp2Session>();
+
+  /** @param server has all its listeners for HTTP/1.1 connections, and does not listen yet. */
+  constructor(server: Server, options: GrpcServerOptions, components: CallComponents) {
+    this.#options = options;
+    this.#components = components;
+    const http1Handlers = server.listeners("connection");
+    server.removeAllListeners("connection");
+    this.#admission = guardListener(server, {
+      max: options.isPublic ? apiLimits.connections : Infinity,
+      wait: { maxMs: apiLimits.headersTimeoutMs, timers: components.timers },
+    });
+    server.on("connection", (socket: Socket) => {
+      this.#sniff(socket, () => {
+        this.#admission.keep(socket);
+        for (const handler of http1Handlers) handler.call(server, socket);
+        socket.resume();
+      });
+    });
+  }
+
+  /** Takes no more calls. A connection closes when its calls have ended. */
+  close(): void {
+    for (const session of this.#sessions.values()) session.close();
+  }
+
+  /** Closes every connection now. */
+  cut(): void {
+    for (const socket of [...this.#undecided, ...this.#sessions.keys()]) socket.destroy();
+  }
+
+  #sniff(socket: Socket, serveHttp1: () => void): void {
+    let head: Buffer | undefined;
+    const drop = (): void => {
+      this.#undecided.delete(socket);
+      socket.destroy();
+    };
+    const onData = (chunk: Buffer): void => {
+      head = head === undefined ? chunk : Buffer.concat([head, chunk]);
+      const length = Math.min(head.length, preface.length);
+      const mayBeHttp2 = head.compare(preface, 0, length, 0, length) === 0;
+      if (mayBeHttp2 && length < preface.length) return;
+      this.#undecided.delete(socket);
+      socket.pause().off("data", onData).off("end", drop).off("close", drop).unshift(head);
+      if (mayBeHttp2) this.#serveHttp2(socket);
+      else serveHttp1();
+    };
+    this.#undecided.add(socket);
+    socket.on("data", onData).on("end", drop).on("close", drop);
+    socket.on("error", () => undefined);
+  }
+
+  #serveHttp2(socket: Socket): void {
+    if (!this.#options.isPublic) this.#admission.keep(socket);
+    const session = performServerHandshake(socket, sessionOptions);
+    this.#sessions.set(socket, session);
+    socket.once("close", () => this.#sessions.delete(socket));
+    session.setLocalWindowSize(4 * windowBytes);
+    session.on("error", () => socket.destroy());
+    session.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+      stream.on("error", () => undefined);
+      if (stream.closed || stream.destroyed) return;
+      try {
+        this.#serveCall(socket, stream, headers);
+      } catch (error) {
+        this.#components.logger.error({ err: error }, "a stream could not be opened");
+        session.destroy();
+      }
+    });
+  }
+
+  #serveCall(socket: Socket, stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    const isGrpc = headers["content-type"]?.startsWith("application/grpc") === true;
+    if (!isGrpc || headers[":method"] !== "POST") {
+      // HTTP Version Not Supported: the HTTP interface is served with HTTP/1.1 only.
+      stream.respond({ ":status": 505 }, { endStream: true });
+      stream.close();
+      return;
+    }
+    const route = this.#options.routes.find(({ path }) => path === headers[":path"]);
+    const refusal = this.#options.guard(headers.authorization);
+    if (refusal?.code !== "UNAUTHENTICATED") this.#admission.keep(socket);
+    if (refusal !== undefined || route === undefined) {
+      const status = trailersOf(refusal ?? this.#unknownMethod());
+      stream.respond({ "content-type": "application/grpc", ...status }, { endStream: true });
+      stream.resume();
+      // Else a stranger could open any number of streams.
+      if (refusal?.code === "UNAUTHENTICATED") stream.session?.close();
+      return;
+    }
+    const end = route.serve(stream, this.#components);
+    stream.once("close", this.#options.streams.track({ end: () => end(shuttingDown) }));
+  }
+
+  #unknownMethod(): Refusal {
+    const paths = this.#options.routes.map(({ path }) => path).join(", ");
+    const detail = `The sidecar has only the gRPC methods ${paths}, and no reflection.`;
+    return { code: "UNKNOWN_ROUTE", detail };
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * What the handler of a bidirectional stream sees. A program sends commands, and the handler sends
+ * events. Handlers know nothing of HTTP/2, so the SDK also runs them in its own process.
+ */
+import {
+  create,
+  type DescMessage,
+  type DescMethod,
+  type MessageInitShape,
+  type MessageShape,
+  toBinary,
+} from "@bufbuild/protobuf";
+import { readMessage } from "../../../runtime/pure/read-message.ts";
+import type { Refusal } from "../refusal.ts";
+
+/** The sidecar's end of a stream. */
+export interface ServerStream<Event> {
+  /** The program has so much unread that the handler should make no events that can wait. */
+  readonly isFull: boolean;
+  /**
+   * Queues an event. Those of one tick of the event loop are sent in one message.
+   * @param payloadBytes the size of its payload and of any long text.
+   */
+  send(event: Event, payloadBytes?: number): void;
+  /** Sends what is queued and ends the stream, with status `OK` if there is no refusal. */
+  end(refusal?: Refusal): void;
+}
+
+/** Serves one stream. No method is called after `onClose`. */
+export interface StreamHandler<Command, Event> {
+  /** The commands of one message. */
+  onCommands(commands: readonly Command[]): void;
+  /** These events have left the queue, so `isFull` may have changed. */
+  onSent(events: readonly Event[]): void;
+  /** The program will send no more commands. The handler ends the stream when it has finished. */
+  onHalfClose(): void;
+  /** The stream has ended, for whatever reason. @param unsent what was still queued. */
+  onClose(unsent: readonly Event[]): void;
+}
+
+/** Converts between the entries of a batch and the bytes of its message. */
+export interface BatchCodec<Entry> {
+  encode(entries: Entry[]): Uint8Array;
+  /** @throws {Error} if the bytes are no such message. Payloads are views of `bytes`. */
+  decode(bytes: Uint8Array): readonly Entry[];
+}
+
+/** A gRPC method whose requests are batches of commands, and whose responses are of events. */
+export interface StreamMethod<Command, Event> {
+  /** `/package.Service/Method`. */
+  readonly path: string;
+  readonly commands: BatchCodec<Command>;
+  readonly events: BatchCodec<Event>;
+}
+
+/** The path of a generated method. */
+export function pathOf({ parent, name }: Pick<DescMethod, "parent" | "name">): string {
+  return `/${parent.typeName}/${name}`;
+}
+
+/** The codec of a message that has one repeated field. */
+export function batchCodec<Schema extends DescMessage, Entry>(
+  schema: Schema,
+  wrap: (entries: Entry[]) => MessageInitShape<Schema>,
+  unwrap: (batch: MessageShape<Schema>) => readonly Entry[],
+): BatchCodec<Entry> {
+  return {
+    encode: (entries) => toBinary(schema, create(schema, wrap(entries))),
+    decode: (bytes) => unwrap(readMessage(schema, bytes)),
+  };
+}

@@ -1,0 +1,140 @@
+/**
+ * gRPC's framing and statuses, directly on `node:http2`. Through Connect, a call and its response
+ * cost more than twice as much CPU time.
+ * Source: grpc.io, "gRPC over HTTP2".
+ */
+import type { IncomingHttpHeaders, OutgoingHttpHeaders, SessionOptions } from "node:http2";
+import { unescape } from "node:querystring";
+import type { Writable } from "node:stream";
+import { problemStatus, type Refusal } from "../refusal.ts";
+
+/** The largest message in either direction. */
+export const maxMessageBytes = 16 * 1_048_576;
+
+/** With HTTP/2's default window of 64 KiB, a large payload would wait for each piece. */
+export const windowBytes = 4 * 1_048_576;
+
+/** For both ends of a connection. */
+export const sessionOptions: SessionOptions = {
+  settings: { initialWindowSize: windowBytes, maxFrameSize: 1_048_576 },
+  // In MB. Node resets new streams above it, and its default is less than one message.
+  maxSessionMemory: 1_024,
+};
+
+/** A flag for compression, and the length. */
+const prefixBytes = 5;
+
+/** Writes a message with its prefix. */
+export function writeMessage(stream: Writable, message: Uint8Array): void {
+  const isSmall = message.length < 65_536;
+  const first = Buffer.allocUnsafe(prefixBytes + (isSmall ? message.length : 0));
+  first[0] = 0;
+  first.writeUInt32BE(message.length, 1);
+  if (isSmall) first.set(message, prefixBytes);
+  stream.write(first);
+  if (!isSmall) stream.write(message);
+}
+
+/** Divides the chunks of a stream into messages. */
+export class MessageReader {
+  readonly #prefix = Buffer.alloc(prefixBytes);
+  /** The prefix, or a message that spans chunks. */
+  #target = this.#prefix;
+  #filled = 0;
+
+  /** The size of the message that has begun to arrive; 0 between messages. */
+  get incompleteBytes(): number {
+    if (this.#target !== this.#prefix) return this.#target.length;
+    return this.#filled > 0 ? prefixBytes : 0;
+  }
+
+  /** @returns why the stream cannot be read any further, or undefined. */
+  read(chunk: Buffer, onMessage: (message: Buffer) => void): Refusal | undefined {
+    let at = 0;
+    while (at < chunk.length) {
+      const copied = chunk.copy(this.#target, this.#filled, at);
+      at += copied;
+      this.#filled += copied;
+      if (this.#filled < this.#target.length) break;
+      this.#filled = 0;
+      const full = this.#target;
+      if (full !== this.#prefix) {
+        this.#target = this.#prefix;
+        onMessage(full);
+        continue;
+      }
+      const length = full.readUInt32BE(1);
+      if (full[0] !== 0) return compressed;
+      if (length > maxMessageBytes) return tooLarge(length);
+      if (at + length > chunk.length) this.#target = Buffer.allocUnsafeSlow(length);
+      else onMessage(chunk.subarray(at, (at += length)));
+    }
+    return undefined;
+  }
+}
+
+const compressed: Refusal = {
+  code: "INVALID_ARGUMENT",
+  detail: "A message is compressed, or is not framed as gRPC. Turn compression off.",
+};
+
+function tooLarge(sizeBytes: number): Refusal {
+  const detail =
+    `A message has ${sizeBytes} bytes, but at most ${maxMessageBytes} are allowed. ` +
+    "Send fewer commands in one message, or a reference in place of a large payload.";
+  return { code: "PAYLOAD_TOO_LARGE", detail };
+}
+
+const statuses = { ok: 0, unimplemented: 12, internal: 13, unavailable: 14 } as const;
+
+/** gRPC's status for each HTTP status of a refusal. Others are `INVALID_ARGUMENT`. */
+const statusOfHttp: Readonly<Record<number, number>> = {
+  401: 16, // UNAUTHENTICATED
+  404: 5, // NOT_FOUND
+  408: 4, // DEADLINE_EXCEEDED
+  409: 9, // FAILED_PRECONDITION
+  413: 8, // RESOURCE_EXHAUSTED
+  429: 8,
+  500: statuses.internal,
+  503: statuses.unavailable,
+};
+
+/** The trailers that end a stream. */
+export function trailersOf(refusal: Refusal | undefined): OutgoingHttpHeaders {
+  if (refusal === undefined) return { "grpc-status": statuses.ok };
+  const { code, detail } = refusal;
+  return {
+    "grpc-status":
+      code === "UNKNOWN_ROUTE" ? statuses.unimplemented : (statusOfHttp[problemStatus[code]] ?? 3),
+    // Clients refuse trailers of more than 8 KiB, and a detail may quote a name from the program.
+    "grpc-message": encodeURI(detail.slice(0, 800).toWellFormed()).replaceAll("%20", " ").trim(),
+    "spillway-code": code,
+  };
+}
+
+/** How a stream has ended, as a client sees it. */
+export interface StreamEnd {
+  /**
+   * `unavailable`: the connection was lost, or the sidecar is starting or shutting down.
+   * `refused`: it will not serve this stream until something is corrected.
+   */
+  readonly kind: "ok" | "unavailable" | "refused";
+  /** A code of docs/errors.md. */
+  readonly code: string;
+  readonly message: string;
+}
+
+/** Reads what `trailersOf` wrote. @returns undefined if the headers have no status. */
+export function endOf(trailers: IncomingHttpHeaders): StreamEnd | undefined {
+  if (trailers["grpc-status"] === undefined) return undefined;
+  const status = Number(trailers["grpc-status"]);
+  const code = String(trailers["spillway-code"] ?? "INTERNAL");
+  const message = unescape(String(trailers["grpc-message"] ?? `gRPC status ${status}`));
+  if (status === statuses.ok) return { kind: "ok", code, message };
+  const isLasting = status !== statuses.unavailable && status !== statuses.internal;
+  return {
+    kind: isLasting && code !== "REQUEST_TIMEOUT" ? "refused" : "unavailable",
+    code,
+    message,
+  };
+}

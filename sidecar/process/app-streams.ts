@@ -1,0 +1,30 @@
+/** Every gRPC method of the application interface. */
+import type { Timers } from "../../runtime/index.ts";
+import { type StreamRoute, streamRoute } from "../http/grpc/server-call.ts";
+import type { NodeService } from "../node/ports.ts";
+import { produceMethod, workMethod } from "../work/streams/methods.ts";
+import { produceHandler, type ProducerNames } from "../work/streams/produce-stream.ts";
+import { workHandler } from "../work/streams/work-stream.ts";
+
+/** What the streams work with. */
+export interface AppStreamComponents {
+  /** Its services are read when a stream opens, which is after the first configuration. */
+  readonly node: Pick<NodeService, "work" | "sessions">;
+  readonly timers: Timers;
+}
+
+/** Call it once for all listeners of a sidecar, because they share the names of producers. */
+export function appStreams({ node, timers }: AppStreamComponents): readonly StreamRoute[] {
+  const names: ProducerNames = new Map();
+  return [
+    streamRoute({
+      ...produceMethod,
+      createHandler: (stream) => produceHandler(stream, { work: node.work, timers, names }),
+    }),
+    streamRoute({
+      ...workMethod,
+      createHandler: (stream) => workHandler(stream, { work: node.work, timers }),
+      survivesStalls: true,
+    }),
+  ];
+}

@@ -1,0 +1,148 @@
+/** A gRPC stream to the sidecar's unix socket, on a connection of its own. */
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect,
+  type IncomingHttpHeaders,
+} from "node:http2";
+import { createConnection, type Socket } from "node:net";
+import { errorText } from "../../../runtime/error-text.ts";
+import { BatchQueue } from "../../http/grpc/batch-queue.ts";
+import type { StreamMethod } from "../../http/grpc/stream.ts";
+import {
+  endOf,
+  MessageReader,
+  sessionOptions,
+  type StreamEnd,
+  windowBytes,
+  writeMessage,
+} from "../../http/grpc/wire.ts";
+import type { ClientStream, Endpoint, StreamListener } from "../client-stream.ts";
+
+/**
+ * A sidecar that answers no ping for this many intervals is stuck. Intervals are counted, and no
+ * time is measured, so a program whose own event loop was blocked does not blame its sidecar.
+ */
+const keepAlive = { intervalMs: 10_000, maxMissed: 3 } as const;
+
+/** The endpoint of one method at a sidecar. */
+export function grpcEndpoint<Command, Event>(
+  socketPath: string,
+  method: StreamMethod<Command, Event>,
+): Endpoint<Command, Event> {
+  return {
+    open: (listener) => new GrpcStream(socketPath, method, listener),
+    close: () => Promise.resolve(),
+  };
+}
+
+class GrpcStream<Command, Event> implements ClientStream<Command> {
+  readonly #method: StreamMethod<Command, Event>;
+  readonly #listener: StreamListener<Event>;
+  readonly #socket: Socket;
+  readonly #session: ClientHttp2Session;
+  readonly #stream: ClientHttp2Stream;
+  readonly #reader = new MessageReader();
+  readonly #queue = new BatchQueue<Command>(() => this.#flush());
+  readonly #keepAlive = setInterval(() => this.#ping(), keepAlive.intervalMs).unref();
+  #missedPings = 0;
+  #status: StreamEnd | undefined;
+  #isEnded = false;
+
+  constructor(
+    socketPath: string,
+    method: StreamMethod<Command, Event>,
+    listener: StreamListener<Event>,
+  ) {
+    this.#method = method;
+    this.#listener = listener;
+    const fail = (error: unknown): void => this.#end(unavailable(errorText(error)));
+    this.#socket = createConnection(socketPath).on("error", fail);
+    this.#session = connect("http://localhost", {
+      ...sessionOptions,
+      createConnection: () => this.#socket,
+    });
+    this.#session.on("error", fail).once("connect", () => {
+      if (!this.#session.destroyed) this.#session.setLocalWindowSize(windowBytes);
+    });
+    const headers = { ":method": "POST", ":path": method.path, te: "trailers" };
+    this.#stream = this.#session.request({ ...headers, "content-type": "application/grpc" });
+    const readStatus = (received: IncomingHttpHeaders): void => {
+      this.#status ??= endOf(received);
+    };
+    const closed = (): void => this.#end(this.#status ?? unavailable("the connection was closed"));
+    this.#stream.on("response", readStatus).on("trailers", readStatus);
+    this.#stream.on("data", (chunk: Buffer) => this.#read(chunk));
+    this.#stream.on("error", fail).on("end", closed).on("close", closed);
+  }
+
+  send(command: Command, payloadBytes = 0): void {
+    if (!this.#isEnded) this.#queue.push(command, payloadBytes);
+  }
+
+  flushed(): Promise<void> {
+    this.#flush();
+    return new Promise((resolve) => {
+      // The program reads what has arrived before it continues.
+      const done = (): void => void setImmediate(resolve);
+      if (this.#stream.writable) this.#stream.write(Buffer.alloc(0), done);
+      else done();
+    });
+  }
+
+  halfClose(): void {
+    this.#flush();
+    this.#stream.end();
+  }
+
+  cancel(): void {
+    this.#end(unavailable("this program closed the stream"));
+  }
+
+  /** The window and the credit limit what waits in the stream's own buffer. */
+  #flush(): void {
+    for (let batch = this.#queue.take(); batch !== undefined; batch = this.#queue.take()) {
+      if (this.#stream.writable) writeMessage(this.#stream, this.#method.commands.encode(batch));
+    }
+  }
+
+  #read(chunk: Buffer): void {
+    const refusal = this.#reader.read(chunk, this.#onMessage);
+    if (refusal !== undefined) this.#end(unavailable(refusal.detail));
+  }
+
+  readonly #onMessage = (message: Buffer): void => {
+    let events: readonly Event[];
+    try {
+      events = this.#method.events.decode(message);
+    } catch (error) {
+      this.#end(unavailable(`the sidecar sent an invalid message: ${errorText(error)}`));
+      return;
+    }
+    for (const event of events) if (!this.#isEnded) this.#listener.onEvent(event);
+  };
+
+  #ping(): void {
+    this.#missedPings += 1;
+    if (this.#missedPings > keepAlive.maxMissed) {
+      this.#end(unavailable("the sidecar does not respond"));
+    } else if (!this.#session.destroyed) {
+      this.#session.ping((error) => {
+        if (error === null) this.#missedPings = 0;
+      });
+    }
+  }
+
+  #end(end: StreamEnd): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    clearInterval(this.#keepAlive);
+    this.#session.destroy();
+    this.#socket.destroy();
+    this.#listener.onEnd(this.#status ?? end);
+  }
+}
+
+function unavailable(message: string): StreamEnd {
+  return { kind: "unavailable", code: "SIDECAR_UNREACHABLE", message };
+}

@@ -1,0 +1,158 @@
+/**
+ * Finds the outcomes of the tickets that one producer waits for.
+ *
+ * Nearly all come from a subscription to this pod's queue. The others are looked up by ticket:
+ * those that ended before the producer asked, those that ended while its stream was full, and those
+ * whose queue another pod continues. The last kind is looked up again until it has an outcome.
+ */
+import type { Timers } from "../../../runtime/index.ts";
+import type { ServerStream } from "../../http/grpc/stream.ts";
+import { problemStatus, type Refusal, type Result } from "../../http/refusal.ts";
+import { resultOf } from "../item-pages.ts";
+import type { ItemView, OutcomeEvent, Unsubscribe, WorkService } from "../work-service.ts";
+import { smallResultBytes } from "../worker-backpressure.ts";
+
+/** Lookups in flight. */
+const maxLookups = 32;
+
+/** The time between two lookups of an unfinished item at another pod. */
+const pollMs = 500;
+
+/** What `OpenTickets` works with. */
+export interface OpenTicketsComponents {
+  readonly work: WorkService;
+  readonly timers: Timers;
+  readonly stream: Pick<ServerStream<unknown>, "isFull" | "end">;
+  /** Gets an item that has an outcome, or the reason why there will never be one. */
+  readonly onOutcome: (number: bigint, ticket: string, found: Result<ItemView>) => void;
+}
+
+/** The tickets of one stream that have no outcome yet. */
+export class OpenTickets {
+  readonly #components: OpenTicketsComponents;
+  /** The producer's numbers for each ticket. Adds with one idempotency key share a ticket. */
+  readonly #numbers = new Map<string, bigint[]>();
+  /** Outcomes of this tick without a number. The response to their add may be about to arrive. */
+  readonly #unmatched = new Map<string, OutcomeEvent>();
+  readonly #toLookUp = new Set<string>();
+  readonly #toPoll = new Set<string>();
+  #name: string | undefined;
+  #lookups = 0;
+  #cancelPoll: (() => void) | undefined;
+  #unsubscribe: Unsubscribe | undefined;
+
+  constructor(components: OpenTicketsComponents) {
+    this.#components = components;
+  }
+
+  get size(): number {
+    return this.#numbers.size;
+  }
+
+  /** @param name its unacknowledged outcomes are reported too, with the number 0. */
+  subscribe(demand: string, name: string | undefined): Refusal | undefined {
+    const { work, stream } = this.#components;
+    const options = {
+      onEnd: () =>
+        stream.end({ code: "UNKNOWN_DEMAND", detail: `The Demand ${demand} was removed.` }),
+      onMoved: () => this.#lookUpAll(),
+    };
+    const subscribed = work.subscribeOutcomes(demand, options, (event) => this.#onEvent(event));
+    if (!subscribed.ok) return subscribed.refusal;
+    this.#unsubscribe = subscribed.value;
+    this.#name = name;
+    if (name === undefined) return undefined;
+    const earlier = work.subscribeOutcomes(demand, { submitter: name, afterId: "0" }, (event) =>
+      this.#onEvent(event),
+    );
+    if (earlier.ok) earlier.value();
+    return undefined;
+  }
+
+  /** @param mayHaveEnded false if the item is known to be open, and in this pod's queue. */
+  add(number: bigint, ticket: string, mayHaveEnded: boolean): void {
+    const numbers = this.#numbers.get(ticket);
+    if (numbers === undefined) this.#numbers.set(ticket, [number]);
+    else numbers.push(number);
+    const early = this.#unmatched.size > 0 ? this.#unmatched.get(ticket) : undefined;
+    if (early !== undefined) this.#unmatched.delete(ticket);
+    if (early === undefined && !mayHaveEnded) return;
+    this.#toLookUp.add(ticket);
+    if (early === undefined) this.resume();
+    else this.#onEvent(early);
+  }
+
+  /** Continues the lookups. Call it when the stream may no longer be full. */
+  resume(): void {
+    if (this.#toLookUp.size === 0) return;
+    for (const ticket of this.#toLookUp) {
+      if (this.#lookups >= maxLookups || this.#components.stream.isFull) return;
+      this.#toLookUp.delete(ticket);
+      if (this.#numbers.has(ticket)) void this.#lookUp(ticket);
+    }
+  }
+
+  close(): void {
+    this.#unsubscribe?.();
+    this.#cancelPoll?.();
+    for (const tickets of [this.#numbers, this.#unmatched, this.#toLookUp]) tickets.clear();
+  }
+
+  #onEvent(event: OutcomeEvent): void {
+    const { item } = event;
+    if (!this.#numbers.has(item.ticket)) {
+      if (this.#unmatched.size === 0) setImmediate(() => this.#adoptUnmatched());
+      this.#unmatched.set(item.ticket, event);
+    } else if (this.#components.stream.isFull && resultOf(item).length <= smallResultBytes) {
+      // Large results stay in the stream's queue, where they slow the workers down.
+      this.#toLookUp.add(item.ticket);
+    } else this.#report(item.ticket, { ok: true, value: item });
+  }
+
+  #adoptUnmatched(): void {
+    const events = [...this.#unmatched.values()];
+    this.#unmatched.clear();
+    for (const { item, submitter } of events) {
+      if (submitter !== undefined && submitter === this.#name) this.add(0n, item.ticket, true);
+    }
+  }
+
+  #lookUpAll(): void {
+    for (const ticket of this.#numbers.keys()) this.#toLookUp.add(ticket);
+    this.resume();
+  }
+
+  async #lookUp(ticket: string): Promise<void> {
+    const { work } = this.#components;
+    this.#lookups += 1;
+    const found = await work.item(ticket);
+    this.#lookups -= 1;
+    if (found.ok ? found.value.outcome !== undefined : isFinal(found.refusal)) {
+      this.#report(ticket, found);
+    } else if (this.#numbers.has(ticket) && !(found.ok && work.hasItem(ticket))) {
+      this.#pollLater(ticket);
+    }
+    this.resume();
+  }
+
+  #pollLater(ticket: string): void {
+    this.#toPoll.add(ticket);
+    this.#cancelPoll ??= this.#components.timers.after(pollMs, () => {
+      this.#cancelPoll = undefined;
+      for (const due of this.#toPoll) this.#toLookUp.add(due);
+      this.#toPoll.clear();
+      this.resume();
+    });
+  }
+
+  #report(ticket: string, found: Result<ItemView>): void {
+    const numbers = this.#numbers.get(ticket) ?? [];
+    this.#numbers.delete(ticket);
+    for (const number of numbers) this.#components.onOutcome(number, ticket, found);
+  }
+}
+
+/** Not Found and Gone. After any other refusal, the item may still be found. */
+function isFinal({ code }: Refusal): boolean {
+  return problemStatus[code] === 404 || problemStatus[code] === 410;
+}

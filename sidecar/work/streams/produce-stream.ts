@@ -1,0 +1,312 @@
+/**
+ * The sidecar's side of `Produce`. work.proto has the protocol as a client sees it.
+ *
+ * An add is *pending* from its arrival until its `added` or `refused` has been sent. The window
+ * limits the pending adds, so the sidecar can always read: a queue that is full holds up adds, but
+ * never a `cancel` behind them. It also limits what a program that does not read can make the
+ * sidecar queue. After `added` the ticket is *open*, until its outcome is queued (open-tickets.ts).
+ *
+ * Invariants: each add or watch gets one response; each `added` is followed by one outcome, on this
+ * stream or, after a `watch`, on a later one; no outcome precedes its `added`.
+ *
+ * The stream itself has no state that a reconnect needs. The program knows which tickets it waits
+ * for, and the queue knows which (producer id, number) it has accepted, because that is a part of
+ * the item's record. So all failures look alike. Whether the connection broke or the sidecar was
+ * killed, the program watches its tickets and repeats its pending adds. If the program dies, its
+ * items continue, and its adds that wait for capacity are withdrawn.
+ *
+ * Source of the numbering: D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, §6.3.
+ */
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import {
+  type Add,
+  type OpenProducer,
+  type OutcomeSchema,
+  type ProduceCommand,
+  type ProduceEvent,
+  ProduceEventSchema,
+} from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Timers } from "../../../runtime/index.ts";
+import { keyFault } from "../../../runtime/pure/item-key.ts";
+import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
+import {
+  type OpenStreamHandler,
+  openingHandler,
+  refusalMessage,
+  unexpectedCommand,
+} from "../../http/grpc/opening-handler.ts";
+import type { ServerStream, StreamHandler } from "../../http/grpc/stream.ts";
+import { apiLimits } from "../../http/limits.ts";
+import { type Refusal, refusal, type Result } from "../../http/refusal.ts";
+import { resultOf } from "../item-pages.ts";
+import type { AddOptions, ItemView, WorkService } from "../work-service.ts";
+import { smallResultBytes } from "../worker-backpressure.ts";
+import { OpenTickets } from "./open-tickets.ts";
+import { ProgramContract } from "./program-contract.ts";
+
+/** The open stream of each name, by Demand and name. A sidecar has one for all its listeners. */
+export type ProducerNames = Map<
+  string,
+  { readonly producerId: string; readonly stream: ServerStream<ProduceEvent> }
+>;
+
+/** What the handler of a `Produce` stream works with. */
+export interface ProduceContext {
+  readonly work: WorkService;
+  readonly timers: Timers;
+  readonly names: ProducerNames;
+}
+
+const maxProducerIdLength = 64;
+
+/** Makes the handler of a `Produce` stream. */
+export function produceHandler(
+  stream: ServerStream<ProduceEvent>,
+  context: ProduceContext,
+): StreamHandler<ProduceCommand, ProduceEvent> {
+  return openingHandler(stream, ({ kind }: ProduceCommand) => {
+    if (kind.case !== "open") return { ok: false, refusal: unexpectedCommand };
+    return new Producer(stream, context, kind.value).open();
+  });
+}
+
+class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
+  readonly #stream: ServerStream<ProduceEvent>;
+  readonly #context: ProduceContext;
+  readonly #open: OpenProducer;
+  readonly #contract: ProgramContract;
+  readonly #tickets: OpenTickets;
+  /** Withdraw the adds that may be waiting for capacity. */
+  readonly #waiting = new Set<AbortController>();
+  /** The queued events with large results. */
+  readonly #unread = new Map<ProduceEvent, ItemView>();
+  #pendingCommands = 0;
+  #pendingBytes = 0;
+  #isHalfClosed = false;
+  #isClosed = false;
+
+  constructor(stream: ServerStream<ProduceEvent>, context: ProduceContext, open: OpenProducer) {
+    this.#stream = stream;
+    this.#context = context;
+    this.#open = open;
+    this.#contract = new ProgramContract(context.work, "demand", open.demand, open.contract);
+    this.#tickets = new OpenTickets({
+      ...context,
+      stream,
+      onOutcome: (number, ticket, found) => this.#sendOutcome(number, ticket, found),
+    });
+  }
+
+  open(): Result<this> {
+    const { demand, producerId } = this.#open;
+    const name = this.#open.name || undefined;
+    const fault =
+      producerId.length > maxProducerIdLength
+        ? `producer_id has ${producerId.length} characters. Use at most ${maxProducerIdLength}.`
+        : (keyFault("producer_id", producerId || undefined) ?? keyFault("name", name));
+    if (fault !== undefined) return refusal("INVALID_ARGUMENT", fault);
+    const contract = this.#contract.current();
+    if (!contract.ok) return contract;
+    const refused = this.#claimName() ?? this.#tickets.subscribe(demand, name);
+    if (refused !== undefined) {
+      this.onClose();
+      return { ok: false, refusal: refused };
+    }
+    const { windowCommands, windowBytes } = apiLimits;
+    this.#send({ case: "opened", value: { windowCommands, windowBytes } });
+    return { ok: true, value: this };
+  }
+
+  onCommand({ kind }: ProduceCommand): Refusal | undefined {
+    switch (kind.case) {
+      case "add":
+        return (
+          this.#takeCredit(kind.value.number, kind.value.request.length) ?? this.#add(kind.value)
+        );
+      case "watch": {
+        const { number, ticket } = kind.value;
+        const tooLong = ticket.length > apiLimits.tokenLength ? invalidTicket : undefined;
+        return tooLong ?? this.#takeCredit(number, 0) ?? this.#accept(number, ticket, true);
+      }
+      case "cancel":
+        // Whether it came in time is told by the item's outcome.
+        void this.#context.work.cancel(kind.value);
+        return undefined;
+      case "acknowledge":
+        this.#context.work.acknowledge(this.#open.demand, kind.value);
+        return undefined;
+      case "open":
+      case undefined:
+        return unexpectedCommand;
+    }
+  }
+
+  onSent(events: readonly ProduceEvent[]): void {
+    for (const event of events) {
+      if (event.kind.case === "added" || event.kind.case === "refused") this.#pendingCommands -= 1;
+      else if (this.#unread.size > 0) this.#markRead(event);
+    }
+    this.#tickets.resume();
+    this.#endIfDone();
+  }
+
+  onHalfClose(): void {
+    this.#isHalfClosed = true;
+    // Not before the outcomes of earlier producers with this name have been found.
+    setImmediate(() => this.#endIfDone());
+  }
+
+  onClose(): void {
+    this.#isClosed = true;
+    this.#tickets.close();
+    // The newest first. Else a small add could overtake a large one that was just withdrawn.
+    for (const waiting of [...this.#waiting].reverse()) waiting.abort();
+    for (const event of this.#unread.keys()) this.#markRead(event);
+    const { names } = this.#context;
+    if (names.get(this.#nameKey)?.stream === this.#stream) names.delete(this.#nameKey);
+  }
+
+  get #nameKey(): string {
+    return `${this.#open.demand}/${this.#open.name}`;
+  }
+
+  #claimName(): Refusal | undefined {
+    const { name, producerId } = this.#open;
+    if (name === "") return undefined;
+    const holder = this.#context.names.get(this.#nameKey);
+    const detail =
+      `Another producer has an open stream with the name ${name}. Stop it, or give each process ` +
+      "a name of its own.";
+    const inUse = { code: "NAME_IN_USE", detail } as const;
+    if (holder !== undefined && (producerId === "" || holder.producerId !== producerId))
+      return inUse;
+    // The same producer has reconnected before its old stream was seen to close.
+    holder?.stream.end(inUse);
+    this.#context.names.set(this.#nameKey, { producerId, stream: this.#stream });
+    return undefined;
+  }
+
+  #takeCredit(number: bigint, sizeBytes: number): Refusal | undefined {
+    if (number < 1n || number > maxNumber) {
+      const detail = `number is ${number}. Count adds from 1, up to ${maxNumber}.`;
+      return { code: "INVALID_ARGUMENT", detail };
+    }
+    const { windowCommands, windowBytes } = apiLimits;
+    const isAlone = this.#pendingBytes === 0 || sizeBytes === 0;
+    this.#pendingCommands += 1;
+    this.#pendingBytes += sizeBytes;
+    if (this.#pendingCommands <= windowCommands && (isAlone || this.#pendingBytes <= windowBytes)) {
+      return undefined;
+    }
+    const detail =
+      `${this.#pendingCommands} adds with ${this.#pendingBytes} bytes are pending, but the window ` +
+      `is ${windowCommands} adds and ${windowBytes} bytes. Read the responses before you send more.`;
+    return { code: "TOO_MANY_WAITERS", detail };
+  }
+
+  #add(add: Add): undefined {
+    const { work } = this.#context;
+    const { number, repeat } = add;
+    const sizeBytes = add.request.length;
+    const contract = this.#contract.current();
+    const request = contract.ok ? this.#contract.accept(contract.value, add.request) : contract;
+    // A signal for each add is too expensive for queues that never make one wait.
+    const waiting =
+      repeat || work.addsMayWait(this.#open.demand) ? new AbortController() : undefined;
+    if (waiting !== undefined) this.#waiting.add(waiting);
+    const added = request.ok
+      ? work.add(this.#open.demand, request.value, this.#optionsOf(add), waiting?.signal)
+      : Promise.resolve(request);
+    void added.then((result) => {
+      if (waiting !== undefined) this.#waiting.delete(waiting);
+      this.#pendingBytes -= sizeBytes;
+      if (this.#isClosed) return;
+      if (result.ok) {
+        const { ticket, state } = result.value;
+        this.#accept(number, ticket, repeat || !openStates.has(state));
+      } else {
+        this.#send({ case: "refused", value: { number, refusal: refusalMessage(result.refusal) } });
+      }
+    });
+    return undefined;
+  }
+
+  #optionsOf(add: Add): AddOptions {
+    const { producerId, name } = this.#open;
+    return {
+      idempotencyKey: add.idempotencyKey,
+      orderingKey: add.orderingKey,
+      priority: add.priority,
+      delayMs: add.delayMs,
+      deadlineMs: add.deadlineMs,
+      traceparent: add.traceparent === undefined ? undefined : validTraceparent(add.traceparent),
+      submitter: name || undefined,
+      origin:
+        producerId === ""
+          ? undefined
+          : {
+              producerId,
+              number: Number(add.number),
+              confirmedThrough: Number(add.confirmedThrough),
+              isRepeat: add.repeat,
+            },
+    };
+  }
+
+  #accept(number: bigint, ticket: string, mayHaveEnded: boolean): undefined {
+    this.#send({ case: "added", value: { number, ticket } });
+    this.#tickets.add(number, ticket, mayHaveEnded);
+    return undefined;
+  }
+
+  #sendOutcome(number: bigint, ticket: string, found: Result<ItemView>): void {
+    if (!found.ok) {
+      const kind = { case: "system", value: refusalMessage(found.refusal) } as const;
+      this.#send({ case: "outcome", value: { number, ticket, run: 1, kind } });
+      return;
+    }
+    const item = found.value;
+    const { outcome, provider = "" } = item;
+    const value = { number, ticket, run: outcome?.run, provider, kind: kindOf(item) };
+    const resultBytes = resultOf(item).length;
+    const textBytes =
+      outcome?.kind === "error" ? 3 * (outcome.error.message + outcome.error.details).length : 0;
+    const event = this.#send({ case: "outcome", value }, resultBytes + textBytes);
+    if (resultBytes <= smallResultBytes) return;
+    this.#unread.set(event, item);
+    this.#context.work.countReader(item, 1);
+  }
+
+  #send(kind: MessageInitShape<typeof ProduceEventSchema>["kind"], sizeBytes = 0): ProduceEvent {
+    const event = create(ProduceEventSchema, { kind });
+    this.#stream.send(event, sizeBytes);
+    return event;
+  }
+
+  #markRead(event: ProduceEvent): void {
+    const item = this.#unread.get(event);
+    if (item !== undefined) this.#context.work.countReader(item, -1);
+    this.#unread.delete(event);
+  }
+
+  #endIfDone(): void {
+    if (this.#isHalfClosed && this.#pendingCommands + this.#tickets.size === 0) this.#stream.end();
+  }
+}
+
+const maxNumber = BigInt(Number.MAX_SAFE_INTEGER);
+
+const openStates: ReadonlySet<string> = new Set(["ready", "delayed", "leased"]);
+
+const invalidTicket: Refusal = {
+  code: "INVALID_ARGUMENT",
+  detail: "The ticket of a watch is too long. Send the ticket of `added`.",
+};
+
+function kindOf({ outcome }: ItemView): MessageInitShape<typeof OutcomeSchema>["kind"] {
+  if (outcome === undefined) return undefined;
+  if (outcome.kind === "result") return { case: "result", value: outcome.result };
+  return outcome.kind === "error"
+    ? { case: "error", value: outcome.error }
+    : { case: "system", value: outcome.system };
+}

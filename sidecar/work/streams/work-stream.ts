@@ -1,0 +1,310 @@
+/**
+ * The sidecar's side of `Work`. work.proto has the protocol as a client sees it.
+ *
+ * The stream is a presence: while it is open, the sidecar renews the leases of its items. It needs
+ * no sign of life from the program, so a blocked event loop keeps its leases.
+ *
+ * The program's credit becomes pulls. Each unit is unused, in a waiting pull, or spent on an item,
+ * so the program never gets more items than it asked for. An item is a *delivery* from then until
+ * its `settle`. The program need not wait for the result of a `settle`, and sends new credit in the
+ * same message. It hears only of those that are refused.
+ *
+ * When the stream ends, the items that are still in its queue go back at once, because the program
+ * cannot have started them. All other deliveries count as failed attempts, because one of them may
+ * be what ended the program. Settlements that have arrived are carried out in any case.
+ *
+ * If the manifest's contract changes so that the program no longer fits it, the stream stays open
+ * and its deliveries can finish. It is *suspended*: it pulls nothing until the two fit again.
+ */
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import {
+  type ApplicationError,
+  type OpenWorker,
+  type Settle,
+  type WorkCommand,
+  type WorkEvent,
+  WorkEventSchema,
+} from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Timers } from "../../../runtime/index.ts";
+import {
+  type OpenStreamHandler,
+  openingHandler,
+  refusalMessage,
+  unexpectedCommand,
+} from "../../http/grpc/opening-handler.ts";
+import type { ServerStream, StreamHandler } from "../../http/grpc/stream.ts";
+import { apiLimits } from "../../http/limits.ts";
+import { withoutQuotation } from "../../http/payload.ts";
+import type { Refusal, Result } from "../../http/refusal.ts";
+import { contractOf } from "../http/work-context.ts";
+import type {
+  ApplicationErrorView,
+  LeaseVerb,
+  PulledItem,
+  Unsubscribe,
+  WorkService,
+} from "../work-service.ts";
+import { ProgramContract } from "./program-contract.ts";
+
+/** What the handler of a `Work` stream works with. */
+export interface WorkStreamContext {
+  readonly work: WorkService;
+  readonly timers: Timers;
+}
+
+/** Pulls that wait at once. Further credit is merged into the next one. */
+const maxPulls = 8;
+
+/** The most that the engine gives to one pull. */
+const maxPullItems = 1_000;
+
+/** A suspended stream checks this often whether it can continue. */
+const resumeMs = 250;
+
+interface Delivery {
+  readonly lease: string;
+  readonly ticket: string;
+  unsubscribe: Unsubscribe | undefined;
+  isCancelled: boolean;
+}
+
+/** Makes the handler of a `Work` stream. */
+export function workHandler(
+  stream: ServerStream<WorkEvent>,
+  context: WorkStreamContext,
+): StreamHandler<WorkCommand, WorkEvent> {
+  return openingHandler(stream, ({ kind }: WorkCommand) => {
+    if (kind.case !== "open") return { ok: false, refusal: unexpectedCommand };
+    return new Worker(stream, context, kind.value).open();
+  });
+}
+
+class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
+  readonly #stream: ServerStream<WorkEvent>;
+  readonly #work: WorkService;
+  readonly #timers: Timers;
+  readonly #capability: string;
+  readonly #contract: ProgramContract;
+  readonly #deliveries = new Map<number, Delivery>();
+  /** Aborts at `drain`, at the half-close and at the end. */
+  readonly #pulling = new AbortController();
+  #presence: { readonly id: string; readonly close: () => void } | undefined;
+  #lastDelivery = 0;
+  #unusedCredit = 0;
+  #pulls = 0;
+  #settlements = 0;
+  /** The reason that the program was last given for a suspension. */
+  #suspension: string | undefined;
+  #cancelResume: (() => void) | undefined;
+  #phase: "working" | "draining" | "drained" | "halfClosed" = "working";
+
+  constructor(stream: ServerStream<WorkEvent>, context: WorkStreamContext, open: OpenWorker) {
+    this.#stream = stream;
+    this.#work = context.work;
+    this.#timers = context.timers;
+    this.#capability = open.capability;
+    this.#contract = new ProgramContract(
+      context.work,
+      "capability",
+      open.capability,
+      open.contract,
+    );
+  }
+
+  open(): Result<this> {
+    const view = this.#work.capability(this.#capability);
+    if (!view.ok) return view;
+    const contract = this.#contract.current();
+    if (!contract.ok) return contract;
+    const presence = this.#work.openPresence(this.#capability, () => {
+      const detail = `The Capability ${this.#capability} was removed.`;
+      this.#stream.end({ code: "UNKNOWN_CAPABILITY", detail });
+    });
+    if (!presence.ok) return presence;
+    this.#presence = presence.value;
+    this.#send({ case: "opened", value: { concurrency: view.value.slots } });
+    return { ok: true, value: this };
+  }
+
+  onCommand({ kind }: WorkCommand): Refusal | undefined {
+    switch (kind.case) {
+      case "credit":
+        // After the whole message, so that its credit makes one pull.
+        if (this.#unusedCredit === 0) queueMicrotask(() => this.#pull());
+        this.#unusedCredit += kind.value;
+        return undefined;
+      case "settle":
+        return this.#settle(kind.value);
+      case "heartbeat": {
+        const lease = this.#deliveries.get(Number(kind.value.delivery))?.lease;
+        const progress = kind.value.progress?.slice(0, apiLimits.progressLength).toWellFormed();
+        if (lease !== undefined) void this.#work.settle(lease, { verb: "heartbeat", progress });
+        return undefined;
+      }
+      case "drain":
+        if (this.#phase === "working") this.#stopPulling("draining");
+        return undefined;
+      case "open":
+      case undefined:
+        return unexpectedCommand;
+    }
+  }
+
+  onSent(): void {
+    this.#pull();
+  }
+
+  onHalfClose(): void {
+    this.#stopPulling("halfClosed");
+  }
+
+  onClose(unsent: readonly WorkEvent[]): void {
+    this.#pulling.abort();
+    this.#cancelResume?.();
+    for (const { unsubscribe } of this.#deliveries.values()) unsubscribe?.();
+    for (const { kind } of unsent) {
+      const delivery = kind.case === "item" && this.#deliveries.get(Number(kind.value.delivery));
+      if (delivery) this.#release(delivery, "the application disconnected before it got the item");
+    }
+    this.#presence?.close();
+  }
+
+  #stopPulling(phase: "draining" | "halfClosed"): void {
+    this.#phase = phase;
+    this.#pulling.abort();
+    this.#continueShutdown();
+  }
+
+  #continueShutdown(): void {
+    if (this.#phase === "working" || this.#pulls > 0) return;
+    if (this.#phase === "halfClosed" && this.#settlements === 0) this.#stream.end();
+    if (this.#phase !== "draining") return;
+    this.#phase = "drained";
+    this.#send({ case: "drained", value: {} });
+  }
+
+  #pull(): void {
+    const { signal } = this.#pulling;
+    while (this.#unusedCredit > 0 && this.#pulls < maxPulls) {
+      if (signal.aborted || this.#cancelResume !== undefined || this.#stream.isFull) return;
+      const contract = this.#contract.current();
+      if (!contract.ok) {
+        this.#suspend(contract.refusal);
+        return;
+      }
+      const max = Math.min(this.#unusedCredit, maxPullItems);
+      this.#unusedCredit -= max;
+      this.#pulls += 1;
+      const options = { max, waitMs: apiLimits.waitMs, presence: this.#presence?.id };
+      void this.#work.pull(this.#capability, options, signal).then((pulled) => {
+        this.#pulls -= 1;
+        this.#unusedCredit += max;
+        if (pulled.ok) this.#deliver(pulled.value);
+        else this.#suspend(pulled.refusal);
+        this.#pull();
+        this.#continueShutdown();
+      });
+    }
+  }
+
+  #deliver(items: readonly PulledItem[]): void {
+    // The contract may have changed while the pull waited.
+    if (!this.#contract.current().ok || this.#pulling.signal.aborted) {
+      for (const item of items) this.#release(item, "the application no longer takes such items");
+      return;
+    }
+    this.#suspension = undefined;
+    this.#unusedCredit -= items.length;
+    for (const { lease, ticket, attempt, request, deadlineMs, traceparent } of items) {
+      this.#lastDelivery += 1;
+      const id = BigInt(this.#lastDelivery);
+      const delivery: Delivery = { lease, ticket, unsubscribe: undefined, isCancelled: false };
+      this.#deliveries.set(this.#lastDelivery, delivery);
+      const value = { delivery: id, ticket, attempt, request, deadlineMs, traceparent };
+      this.#send({ case: "item", value }, request.length);
+      delivery.unsubscribe = this.#work.onLeaseEnded(lease, (reason) => {
+        delivery.isCancelled = true;
+        this.#send({ case: "cancellation", value: { delivery: id, reason } });
+      });
+    }
+  }
+
+  #suspend(reason: Refusal): void {
+    if (this.#pulling.signal.aborted) return;
+    if (reason.detail !== this.#suspension) {
+      this.#send({ case: "suspended", value: refusalMessage(reason) });
+    }
+    this.#suspension = reason.detail;
+    this.#cancelResume ??= this.#timers.after(resumeMs, () => {
+      this.#cancelResume = undefined;
+      this.#pull();
+    });
+  }
+
+  #settle({ delivery: id, kind }: Settle): Refusal | undefined {
+    const delivery = this.#deliveries.get(Number(id));
+    if (delivery === undefined || kind.case === undefined) {
+      const detail =
+        `The settle of delivery ${id} is empty, or no such delivery is open on this stream. ` +
+        "Settle each item once, on the stream on which it came.";
+      return { code: "INVALID_ARGUMENT", detail };
+    }
+    this.#deliveries.delete(Number(id));
+    delivery.unsubscribe?.();
+    if (kind.case === "complete") this.#complete(delivery, kind.value);
+    else if (kind.case === "release")
+      this.#submit(delivery, { verb: "release", reason: kind.value });
+    else if (kind.case === "reject") {
+      this.#submit(delivery, { verb: "reject", error: errorOf(kind.value, false) });
+    } else {
+      const { error, delayMs } = kind.value;
+      this.#submit(delivery, { verb: "fail", error: errorOf(error, error?.retryable), delayMs });
+    }
+    return undefined;
+  }
+
+  #complete(delivery: Delivery, bytes: Uint8Array): void {
+    const contract = contractOf(this.#work, "capability", this.#capability);
+    const result = contract.ok ? this.#contract.accept(contract.value, bytes) : contract;
+    if (result.ok) {
+      this.#submit(delivery, { verb: "complete", result: result.value });
+      return;
+    }
+    this.#work.tellRefusedResult(delivery.lease, withoutQuotation(result.refusal));
+    this.#refused(delivery, result.refusal);
+  }
+
+  #submit(delivery: Delivery, verb: LeaseVerb): void {
+    this.#settlements += 1;
+    void this.#work.settle(delivery.lease, verb).then((settled) => {
+      this.#settlements -= 1;
+      if (!settled.ok && !delivery.isCancelled) this.#refused(delivery, settled.refusal);
+      this.#continueShutdown();
+    });
+  }
+
+  #refused(delivery: Delivery, refusal: Refusal): void {
+    const { code } = refusal;
+    this.#send({
+      case: "refused",
+      value: { ticket: delivery.ticket, refusal: refusalMessage(refusal) },
+    });
+    if (code !== "INVALID_PAYLOAD" && code !== "PAYLOAD_TOO_LARGE") return;
+    // Another attempt would give the same result.
+    const error = { code, message: withoutQuotation(refusal), retryable: false, details: "" };
+    this.#submit({ ...delivery, isCancelled: true }, { verb: "reject", error });
+  }
+
+  #release({ lease }: { readonly lease: string }, reason: string): void {
+    void this.#work.settle(lease, { verb: "release", reason });
+  }
+
+  #send(kind: MessageInitShape<typeof WorkEventSchema>["kind"], sizeBytes = 0): void {
+    this.#stream.send(create(WorkEventSchema, { kind }), sizeBytes);
+  }
+}
+
+function errorOf(error: ApplicationError | undefined, retryable = true): ApplicationErrorView {
+  const { code = "", message = "", details = "" } = error ?? {};
+  return { code, message, retryable, details };
+}
