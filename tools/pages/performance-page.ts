@@ -65,7 +65,7 @@ export function performancePage(made: string, reportOf: FindReport = savedReport
 Figures of one machine on one day: run them on yours. Ratios within a run say more than absolute numbers.
 Each benchmark's method stands at the head of its folder in \`test/bench\`.
 
-In [Work](#work) and [Sessions](#sessions), the rows **SDK** and **HTTP** are what a program in a pod gets: it calls a real sidecar
+In [Work](#work) and [Sessions](#sessions), the rows **SDK**, **Python** and **HTTP** are what a program in a pod gets: it calls a real sidecar
 through its socket. The rows **embedded** are the engine alone, called inside its own process. A program with a sidecar does not reach
 them. **CPU** is the time of all processes of a system together: programs, and sidecars or servers.
 

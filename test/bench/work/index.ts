@@ -1,11 +1,11 @@
 /**
  * Question: how many items per second go the whole way (added, pulled by another process, result
  * recorded and back at the producer), and how long does one take, beside the queues that people use
- * for it: NATS JetStream with memory storage, and BullMQ over Redis?
+ * for it: NATS JetStream with memory storage, BullMQ over Redis, and Celery over Redis?
  * Method: a producer's and a worker's process for each system, 128-byte requests and results, 1, 64
  * and 256 items in flight, up to 256 at once at the worker. The rows "SDK" and "HTTP" are programs
  * with real sidecars, as in a pod. In the row "HTTP" the producer makes one request for each item,
- * and the worker completes its items with its next pull.
+ * and the worker completes its items with its next pull. The rows "Python" have real sidecars too.
  * The rows "embedded" are the engine alone. Every system is warmed up. Rounds visit the systems in
  * turn, so that a slow moment of the machine meets all of them, and the medians are reported. CPU
  * time is that of all processes of a system: programs, and sidecars or the server. All of this runs
@@ -22,8 +22,9 @@ import { withCpuTime } from "../cpu-time.ts";
 import { type BenchRow, type BenchRun, type BenchSize, ratio, summarise } from "../report.ts";
 import type { DepthFigures } from "./depth-process.ts";
 import { measureHandOver } from "./hand-over.ts";
+import { foreignSystems } from "./python.ts";
 import type { RunAnswer, RunRequest } from "./process.ts";
-import type { Setup, Spawn, WorkSystem } from "./system.ts";
+import type { ForeignSystem, Setup, Spawn, WorkSystem } from "./system.ts";
 import { durableSystems, systems } from "./systems.ts";
 
 const script = fileURLToPath(new URL("./process.ts", import.meta.url));
@@ -41,7 +42,11 @@ const plans: Readonly<Record<BenchSize, { rounds: number; durationMs: number; wa
   };
 
 const embedded = "spillway, embedded";
-const allSystems = { ...systems, ...durableSystems };
+const allSystems: Readonly<Record<string, WorkSystem | ForeignSystem>> = {
+  ...systems,
+  ...foreignSystems,
+  ...durableSystems,
+};
 
 /** Where the processes run. */
 type Placement = "free" | "one core";
@@ -57,7 +62,7 @@ interface Running {
 
 /** Runs the benchmark. */
 export const runBench: BenchRun = async (size, progress) => {
-  const names = namesOf(systems, progress);
+  const names = namesOf({ ...systems, ...foreignSystems }, progress);
   const canPin = spawnSync("taskset", ["-c", "0", "true"]).status === 0;
   if (!canPin) progress("taskset is missing (util-linux): the runs on one core are left out");
   const placements: readonly Placement[] = canPin ? ["free", "one core"] : ["free"];
@@ -97,10 +102,7 @@ function depthRatios() {
   ];
 }
 
-function namesOf(
-  some: Readonly<Record<string, WorkSystem>>,
-  progress: (line: string) => void,
-): string[] {
+function namesOf(some: typeof allSystems, progress: (line: string) => void): string[] {
   return Object.entries(some).flatMap(([name, system]) => {
     const missing = system.missing();
     if (missing !== undefined) progress(`${name} is left out: ${missing}`);
@@ -177,6 +179,8 @@ function caseName(inFlight: number, placement: Placement): string {
 async function startSystem(name: string, placement: Placement): Promise<Running> {
   const system = allSystems[name];
   if (system === undefined) throw new Error(`no system ${name}`);
+  const [program = "", ...first] =
+    "command" in system ? system.command() : [process.execPath, ...nodeFlags(), script];
   const children: ChildProcess[] = [];
   const prepared = await system.prepare(spawnOn(placement, "ignore"));
   const close = async (): Promise<void> => {
@@ -184,19 +188,14 @@ async function startSystem(name: string, placement: Placement): Promise<Running>
     await prepared.close();
   };
   const start = async (...args: string[]): Promise<[ChildProcess, Setup]> => {
-    const child = spawnOn(placement, "ipc")(process.execPath, [
-      ...nodeFlags(),
-      script,
-      name,
-      ...args,
-    ]);
+    const child = spawnOn(placement, "ipc")(program, [...first, name, ...args]);
     children.push(child);
     return [child, await nextMessage<Setup>(child, name)];
   };
   try {
     const setup = JSON.stringify(prepared.setup);
     const [producer, address] = await start("produce", setup);
-    if (system.assist !== undefined) await start("assist", setup, JSON.stringify(address));
+    if ("assist" in system) await start("assist", setup, JSON.stringify(address));
     await start("provide", setup, JSON.stringify(address));
     producer.send("ready");
     await nextMessage(producer, name);
@@ -235,6 +234,8 @@ function programRatios(rows: readonly BenchRow[]) {
     ["SDK", 64, "bullmq", ">= 4"],
     ["SDK", 1, "bullmq", ">= 1"],
     ["HTTP", 64, "bullmq", ">= 1.5"],
+    ["Python asyncio", 64, "celery", ">= 3"],
+    ["Python threads", 64, "celery", ">= 3"],
   ] as const;
   return goals
     .map(([client, inFlight, rival, goal]) => {

@@ -47,6 +47,12 @@ export interface WorkSystem {
   provide(setup: Setup, address: Setup, result: Uint8Array): Promise<void>;
 }
 
+/** A system whose producer and provider are not written in TypeScript. */
+export interface ForeignSystem extends Pick<WorkSystem, "missing" | "prepare"> {
+  /** @returns a program that takes the arguments and messages of process.ts. */
+  command(): readonly string[];
+}
+
 /** Bytes of a request and of a result. */
 export const payloadBytes = 128;
 

@@ -16,21 +16,29 @@ const contract = { name, request: BytesValueSchema, response: BytesValueSchema }
 /** The HTTP worker's loops, which share its concurrency. */
 const loops = 4;
 
-const sidecars: Pick<WorkSystem, "missing" | "prepare"> = {
-  missing: () => undefined,
-  async prepare(spawn) {
-    const rename = (manifest: Json): void => {
-      manifest.metadata.name = name;
-      manifest.spec.contract.request = BytesValueSchema.typeName;
-      manifest.spec.contract.response = BytesValueSchema.typeName;
-    };
-    const capability = capabilityManifest(rename);
-    capability.spec.concurrency = concurrency;
-    const manifests = [demandManifest(rename), capability];
-    const running = await startSidecars(spawn, { programs: ["web", "worker"], manifests });
-    return { ...running, setup: { detail: JSON.stringify(running.socketPaths) } };
-  },
-};
+/** Starts two sidecars. `setup.detail` is a JSON list of their sockets, the producer's first. */
+export function sidecarsFor(manifestContract: Json): Pick<WorkSystem, "missing" | "prepare"> {
+  const rename = (manifest: Json): void => {
+    manifest.metadata.name = name;
+    manifest.spec.contract = manifestContract;
+  };
+  return {
+    missing: () => undefined,
+    async prepare(spawn) {
+      const capability = capabilityManifest(rename);
+      capability.spec.concurrency = concurrency;
+      const manifests = [demandManifest(rename), capability];
+      const running = await startSidecars(spawn, { programs: ["web", "worker"], manifests });
+      return { ...running, setup: { detail: JSON.stringify(running.socketPaths) } };
+    },
+  };
+}
+
+const sidecars = sidecarsFor({
+  ...demandManifest().spec.contract,
+  request: BytesValueSchema.typeName,
+  response: BytesValueSchema.typeName,
+});
 
 function socketsOf({ detail = "" }: Setup): { producer: string; worker: string } {
   const [producer = "", worker = ""] = JSON.parse(detail) as string[];
