@@ -20,7 +20,9 @@ export function initCommand(program: Command, { surroundings, onDone }: CommandC
         const ownFolder = dirname(findPackageJSON(import.meta.url) ?? "");
         writeFirstDemand(folder, { ownFolder, ownCommand });
         const tutorial = relative(process.cwd(), join(ownFolder, "docs/tutorial.md"));
-        process.stdout.write(nextSteps(folder, { ownCommand, tutorial }));
+        // Without "./", pip could take a path for the name of a package.
+        const client = `./${relative(process.cwd(), join(ownFolder, "clients/python"))}`;
+        process.stdout.write(nextSteps(folder, { ownCommand, tutorial, client }));
         return exitCode.done;
       });
       onDone(code);
@@ -62,7 +64,7 @@ function writeFirstDemand(
 
 function nextSteps(
   folder: string,
-  { ownCommand, tutorial }: { readonly ownCommand: string; readonly tutorial: string },
+  { ownCommand, tutorial, client }: Readonly<Record<"ownCommand" | "tutorial" | "client", string>>,
 ): string {
   const from = createRequire(join(resolve(folder), "worker.ts"));
   return [
@@ -70,8 +72,10 @@ function nextSteps(
     ...(isInstalled("spillway", from)
       ? []
       : ["worker.ts needs spillway: install it there with npm first."]),
-    "Start them:",
+    "Install the Python client for producer.py, and start them:",
     "",
+    `  python3 -m venv ${join(folder, ".venv")}`,
+    `  ${join(folder, ".venv/bin/pip")} install ${client}`,
     `  ${ownCommand} up ${folder}`,
     "",
     `What each file does: ${tutorial}`,

@@ -2,8 +2,8 @@
 apps:
   - name: producer
     labels: { app: producer }
-    # -u: Python shows each line at once.
-    command: [python3, -u, producer.py]
+    # .venv has the Python client. With -u, Python shows each line at once.
+    command: [.venv/bin/python, -u, producer.py]
   - name: worker-ts
     labels: { app: worker }
     command: [node, worker.ts]

@@ -9,6 +9,7 @@ import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
+import { hasPython, needsPython } from "../support/python.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { processesOf } from "../support/up-process.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
@@ -155,10 +156,11 @@ function nameOf(page: string, { line }: { readonly line: number }): string | und
   return /`([\w/-]+\.(?:proto|ts))`[^`]*:$/.exec(before ?? "")?.[1];
 }
 
-test.each(["docs/tutorial.md", "docs/sdk.md"])(
+test.for(["docs/tutorial.md", "docs/sdk.md"])(
   "%s does what it shows",
   { timeout: 600_000 },
-  async (path) => {
+  async (path, { skip }) => {
+    skip(path === "docs/tutorial.md" && !hasPython(), needsPython);
     const base = temporaryFolder();
     const [folder, runtimeFolder] = [join(base, "empty"), join(base, "run")];
     for (const path of [folder, runtimeFolder]) mkdirSync(path);

@@ -112,7 +112,7 @@ describe("init", () => {
     const folder = mkdtempSync("tmp/init-");
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const { stdout } = await run("init", folder);
-    expect(stdout).not.toContain("install");
+    expect(stdout).not.toContain("npm");
     expect(existsSync(join(folder, "package.json"))).toBe(false);
   });
 });
