@@ -91,6 +91,8 @@ export class GrpcServer {
 
   #serveHttp2(socket: Socket): void {
     if (!this.#options.isPublic) this.#admission.keep(socket);
+    // The HTTP/1.1 server allows half-open sockets. The streams of a dead program would stay open.
+    socket.allowHalfOpen = false;
     const session = performServerHandshake(socket, sessionOptions);
     this.#sessions.set(socket, session);
     socket.once("close", () => this.#sessions.delete(socket));
