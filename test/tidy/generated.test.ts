@@ -52,7 +52,9 @@ describe("messages of the last version with a migration note", () => {
 describe("generated code", () => {
   const folders = paths
     .filter((path) => /(^|\/)buf\.gen\.yaml$/.test(path))
-    .map((path) => dirname(path));
+    .map((path) => dirname(path))
+    // Its code is not committed. test/integration/grpc-page.test.ts generates and runs it.
+    .filter((folder) => folder !== "examples/go");
 
   test("is looked for wherever a buf.gen.yaml stands", () => {
     const known = ["examples/thumbnails", "proto", "test/support/seed-programs"];

@@ -244,6 +244,7 @@ export async function httpApiPage(made: string): Promise<string> {
 
 Programs in any language can use this API. It is HTTP/1.1 on the unix socket whose path is in \`SPILLWAY_SOCKET\`.
 [workers.md](workers.md) has complete examples. \`GET /v1/openapi.json\` has the same as this page, as OpenAPI 3.1.
+The same socket serves [gRPC](grpc.md), which is faster.
 
 - Requests and responses of a protobuf contract are JSON, or binary protobuf. Numbers with 64 bits are strings in answers. You may send them
   as numbers or strings.
