@@ -1,7 +1,9 @@
 /** Every gRPC method of the application interface. */
-import type { Timers } from "../../runtime/index.ts";
+import type { Logger, Timers } from "../../runtime/index.ts";
 import { type StreamRoute, streamRoute } from "../http/grpc/server-call.ts";
 import type { NodeService } from "../node/ports.ts";
+import { sessionsMethod } from "../sessions/streams/method.ts";
+import { sessionsHandler } from "../sessions/streams/sessions-stream.ts";
 import { produceMethod, workMethod } from "../work/streams/methods.ts";
 import { produceHandler, type ProducerNames } from "../work/streams/produce-stream.ts";
 import { workHandler } from "../work/streams/work-stream.ts";
@@ -11,10 +13,11 @@ export interface AppStreamComponents {
   /** Its services are read when a stream opens, which is after the first configuration. */
   readonly node: Pick<NodeService, "work" | "sessions">;
   readonly timers: Timers;
+  readonly logger: Logger;
 }
 
 /** Call it once for all listeners of a sidecar, because they share the names of producers. */
-export function appStreams({ node, timers }: AppStreamComponents): readonly StreamRoute[] {
+export function appStreams({ node, timers, logger }: AppStreamComponents): readonly StreamRoute[] {
   const names: ProducerNames = new Map();
   return [
     streamRoute({
@@ -25,6 +28,10 @@ export function appStreams({ node, timers }: AppStreamComponents): readonly Stre
       ...workMethod,
       createHandler: (stream) => workHandler(stream, { work: node.work, timers }),
       survivesStalls: true,
+    }),
+    streamRoute({
+      ...sessionsMethod,
+      createHandler: (stream) => sessionsHandler(stream, { sessions: node.sessions, logger }),
     }),
   ];
 }

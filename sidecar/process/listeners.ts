@@ -53,7 +53,7 @@ export class Listeners {
       timers: realTimers,
       budget: createProgramBudget(),
     };
-    this.#streamRoutes = appStreams({ node, timers: realTimers });
+    this.#streamRoutes = appStreams({ node, timers: realTimers, logger });
   }
 
   /** @returns the bound address. @throws {ApiError} `LISTEN_FAILED`. */

@@ -1,4 +1,4 @@
-/** Sessions as HTTP routes ask for them. */
+/** Sessions as the HTTP routes and the gRPC stream ask for them. */
 import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Result } from "../http/refusal.ts";
 

@@ -2,8 +2,10 @@
 import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders } from "node:http";
 import { join } from "node:path";
-import { onTestFinished } from "vitest";
+import { onTestFinished, vi } from "vitest";
 import { SessionCacheManager } from "../../sidecar/sdk/index.ts";
+import { appServerOf } from "./app-server.ts";
+import { memoryNode } from "./api-fixture.ts";
 import { shmTable } from "./shm-folder.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
@@ -15,7 +17,7 @@ export interface TierCall {
 }
 
 /** What it is answered. */
-export interface TierAnswer {
+interface TierAnswer {
   readonly status?: number;
   readonly headers?: Readonly<Record<string, string>>;
   /** @default JSON of an object without members */
@@ -66,17 +68,28 @@ export function managerOf(
   return sessions;
 }
 
-/** A manager of a tier that pods share, and its sidecar, which has no sessions. */
+/** A manager of a tier that pods share, and a real listener in front of sessions in memory. */
 export async function sharedTier(options: { readonly readOnly?: boolean } = {}) {
   const table = shmTable();
   const maker = new SessionCacheManager({ table, create: true, entryCount: 10 });
   onTestFinished(() => maker.close());
   await maker.ready;
-  const body = { sharedTable: table, ttl: "30m", maxAge: "24h" };
-  const sidecar = await tierSidecar(() => ({ body }));
-  const sessions = managerOf(sidecar, options);
+  const node = memoryNode();
+  const service = node.sessions;
+  const tiers = service.tiers().map((tier) => ({ ...tier, sharedTable: table }));
+  vi.spyOn(service, "tiers").mockReturnValue(tiers);
+  const socketPath = join(temporaryFolder(), "app.sock");
+  /** @returns what stops it. */
+  const start = async (): Promise<() => Promise<void>> => {
+    const server = await appServerOf(node);
+    onTestFinished(() => server.close(0));
+    await server.listen(socketPath);
+    return () => server.close(0);
+  };
+  const stop = await start();
+  const sessions = managerOf({ socketPath }, options);
   await sessions.ready;
-  sidecar.calls.length = 0;
-  sidecar.answer = () => ({ status: 404, body: { code: "UNKNOWN_SESSION" } });
-  return { sidecar, sessions, table };
+  /** Called once for each stream and each command. */
+  const calls = vi.spyOn(service, "sessions");
+  return { sidecar: { socketPath, start, stop, calls }, service, sessions, table };
 }

@@ -1,7 +1,11 @@
 /**
  * Sessions that all pods of a tier share: read from the copies in this pod's table, and for
- * everything else through the sidecar.
+ * everything else through the sidecar's `Sessions` stream. Only lists are HTTP.
  */
+import type {
+  RevokeSessions,
+  WriteSession,
+} from "../../../proto/gen/spillway/app/v1/sessions_pb.ts";
 import {
   anyStamp,
   busy,
@@ -20,19 +24,26 @@ import type {
   SessionsToRevoke,
 } from "../../sessions/session-service.ts";
 import type { DepartureListener, SharedTable } from "../../sessions/shm/index.ts";
-import { setTimeout as sleep } from "node:timers/promises";
-import { durationText } from "../../../runtime/pure/duration-text.ts";
+import { sessionsMethod } from "../../sessions/streams/method.ts";
+import { pause } from "../retry.ts";
 import { SdkError, type SdkErrorCode } from "../sdk-error.ts";
-import { describe, field, listOf, text } from "../sidecar-backend/answers.ts";
-import { type HttpAnswer, type HttpCall, SidecarHttp } from "../sidecar-backend/sidecar-http.ts";
-import { parseDuration } from "../../../runtime/duration.ts";
+import { grpcEndpoint } from "../sidecar-backend/grpc-stream.ts";
 import type { ManagedSessions, SessionEntry, ToWrite, WrittenSession } from "./managed-sessions.ts";
 import { sessionError } from "./session-errors.ts";
 import type { TierPlace } from "./session-options.ts";
+import {
+  closedMessage,
+  restart,
+  type SessionResponse,
+  SessionsClient,
+  timedOut,
+  unreachable,
+} from "./sessions-client.ts";
 import type { SetOptions } from "./set-options.ts";
+import { getJson, listOf, reasonOf, text } from "./sidecar-get.ts";
 import { writtenRevoked } from "./table-sessions.ts";
 
-/** The sidecar's refusals that are errors here; what else it refuses is `INVALID_OPTION`. */
+/** The sidecar's refusals that are errors here; what else it refuses is `SESSIONS_AWAY`. */
 const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
   SESSION_TOO_LARGE: "SESSION_TOO_LARGE",
   STORAGE_FULL: "STORAGE_FULL",
@@ -42,9 +53,6 @@ const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
   INVALID_ARGUMENT: "INVALID_OPTION",
 };
 
-/** How long a call waits for a sidecar that is not there. */
-const restartMs = 3_000;
-const retryMs = 50;
 /** How long a call about one session waits for an answer: a sidecar that runs gives one sooner. */
 const callMs = 5_000;
 /** The same for one about many. */
@@ -58,20 +66,20 @@ interface SharedRules {
   readonly readOnly: boolean;
 }
 
-type Answered = Extract<HttpAnswer, { readonly kind: "answered" }>;
-
-/** See the head of the file. */
+/** The sessions of a shared tier. */
 export class SharedSessions implements ManagedSessions {
   readonly #table: SharedTable;
-  readonly #http: SidecarHttp;
-  readonly #path: string;
+  readonly #place: TierPlace;
+  readonly #client: SessionsClient;
+  readonly #closing = new AbortController();
   readonly #rules: SharedRules;
   #departed: DepartureListener | undefined;
 
-  constructor(table: SharedTable, { socketPath, tier }: TierPlace, rules: SharedRules) {
+  constructor(table: SharedTable, place: TierPlace, rules: SharedRules) {
     this.#table = table;
-    this.#http = new SidecarHttp(socketPath);
-    this.#path = `/v1/tiers/${encodeURIComponent(tier)}`;
+    this.#place = place;
+    const endpoint = grpcEndpoint(place.socketPath, sessionsMethod, { unref: true });
+    this.#client = new SessionsClient(endpoint, place.tier);
     this.#rules = rules;
   }
 
@@ -86,14 +94,16 @@ export class SharedSessions implements ManagedSessions {
     if (Buffer.isBuffer(value)) {
       return { value, version: this.#table.versionRead, ttlMs: this.#table.ttlReadMs };
     }
-    const answer = await this.#call({ method: "GET", path: this.#pathOf(id), lane: "search" });
-    if (isGone(answer)) return undefined;
-    const { message = Buffer.alloc(0), headers } = answer;
-    const ttl = parseDuration(String(headers["spillway-ttl-remaining"]));
+    this.#checkId(id);
+    const response = await this.#client.call({ case: "read", value: id }, callMs);
+    if (isGone(response)) return undefined;
+    if (response.case !== "found") throw errorOf(response, "read");
+    const found = response.value;
+    // The value is copied, because a view would retain the whole message that it came in.
     return {
-      value: Buffer.from(message.buffer, message.byteOffset, message.byteLength),
-      version: versionOf(answer),
-      ttlMs: ttl.ok ? ttl.valueMs : 0,
+      value: Buffer.from(found.value),
+      version: wordsOf(found.version),
+      ttlMs: Number(found.ttlMs),
     };
   }
 
@@ -106,20 +116,20 @@ export class SharedSessions implements ManagedSessions {
     this.#look((table) => {
       table.checkSession(id, value, tags ?? []);
     });
-    const answer = await this.#call({
-      method: "PUT",
-      path: `${this.#pathOf(id)}${queryOf(tags)}`,
-      headers: {
-        "content-type": "application/octet-stream",
-        ...conditionOf(expected),
-        ...lifeHeader("spillway-ttl", ttlMs),
-        ...lifeHeader("spillway-max-age", maxAgeMs),
-      },
-      body: value,
-    });
-    if (answer.status === 412) return conflict;
-    if (isRevokedId(answer)) return writtenRevoked(expected);
-    return { version: versionOf(answer), isNew: answer.status === 201 };
+    const write = {
+      id,
+      value,
+      ttlMs: uint64Of(ttlMs),
+      maxAgeMs: uint64Of(maxAgeMs),
+      // Programs without types give null for none.
+      tags: tags ? { tags: [...tags] } : undefined,
+      condition: conditionOf(expected),
+    };
+    const response = await this.#client.call({ case: "write", value: write }, callMs);
+    if (codeOf(response) === "VERSION_CONFLICT") return conflict;
+    if (codeOf(response) === "ID_REVOKED") return writtenRevoked(expected);
+    if (response.case !== "written") throw errorOf(response, "change");
+    return { version: wordsOf(response.value.version), isNew: response.value.created };
   }
 
   async change(
@@ -136,15 +146,19 @@ export class SharedSessions implements ManagedSessions {
   async touch(id: string, ttlMs: number | undefined): Promise<boolean> {
     this.#refuseReader();
     if (this.#isTouched(id, ttlMs)) return true;
-    const headers = lifeHeader("spillway-ttl", ttlMs);
-    const path = `${this.#pathOf(id)}/touch`;
-    return !isGone(await this.#call({ method: "POST", path, headers }));
+    this.#checkId(id);
+    const value = { id, ttlMs: uint64Of(ttlMs) };
+    const response = await this.#client.call({ case: "touch", value }, callMs);
+    if (isGone(response)) return false;
+    if (response.case !== "done") throw errorOf(response, "change");
+    return true;
   }
 
   async delete(id: string): Promise<boolean> {
     this.#refuseReader();
     const found = await this.get(id);
-    await this.#call({ method: "DELETE", path: this.#pathOf(id), lane: "search" });
+    const response = await this.#client.call({ case: "delete", value: id }, callMs);
+    if (response.case !== "done" && !isGone(response)) throw errorOf(response, "change");
     if (found !== undefined) this.#departed?.(id, "delete");
     return found !== undefined;
   }
@@ -155,8 +169,8 @@ export class SharedSessions implements ManagedSessions {
     });
     const query = new URLSearchParams({ tag, limit: String(limit), values: String(withValues) });
     if (cursor !== undefined) query.set("cursor", cursor);
-    const path = `${this.#path}/sessions?${String(query)}`;
-    const { json } = await this.#call({ method: "GET", path }, longCallMs);
+    const tier = encodeURIComponent(this.#place.tier);
+    const json = await this.#getPage(`/v1/tiers/${tier}/sessions?${String(query)}`);
     const sessions = listOf(json, "sessions").map(listedSession);
     const next = text(json, "next");
     return next === undefined ? { sessions } : { sessions, next };
@@ -168,19 +182,14 @@ export class SharedSessions implements ManagedSessions {
       if ("tag" in which) table.checkTag(which.tag);
       else if ("id" in which) table.checkId(which.id);
     });
-    const call = {
-      method: "POST",
-      path: `${this.#path}/revocations`,
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify(which),
-      lane: "search",
-    } as const;
-    const { json } = await this.#call(call, "tag" in which ? longCallMs : callMs);
+    const command = { case: "revoke", value: { which: oneofOf(which) } } as const;
+    const response = await this.#client.call(command, "tag" in which ? longCallMs : callMs);
+    if (response.case !== "revoked") throw errorOf(response, "change");
     if ("id" in which) this.#departed?.(which.id, "revoke");
-    const count = field(json, "count");
+    const { revokedAtMs, count } = response.value;
     return {
-      revokedAtMs: Date.parse(text(json, "revokedAt") ?? ""),
-      count: typeof count === "number" ? count : undefined,
+      revokedAtMs: Number(revokedAtMs),
+      count: count === undefined ? undefined : Number(count),
     };
   }
 
@@ -189,7 +198,8 @@ export class SharedSessions implements ManagedSessions {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#http.close(), this.#table.close()]);
+    this.#closing.abort();
+    await Promise.all([this.#client.close(), this.#table.close()]);
   }
 
   /** The sidecar would write for it. */
@@ -217,46 +227,45 @@ export class SharedSessions implements ManagedSessions {
     }
   }
 
-  #pathOf(id: string): string {
+  #checkId(id: string): void {
     this.#look((table) => {
       table.checkId(id);
     });
-    return `${this.#path}/sessions/${encodeURIComponent(id)}`;
   }
 
-  /** A sidecar that is started again listens within a second. */
-  async #send(call: HttpCall, withinMs: number): Promise<HttpAnswer> {
-    const signal = AbortSignal.timeout(withinMs);
-    const endMs = performance.now() + restartMs;
+  /** Waits for a sidecar that restarts, as the calls on the stream do. */
+  async #getPage(path: string): Promise<unknown> {
+    const late = AbortSignal.timeout(longCallMs);
+    const signal = AbortSignal.any([this.#closing.signal, late]);
+    const endMs = performance.now() + restart.waitMs;
     for (;;) {
-      const answer = await this.#http.call({ ...call, signal });
-      const isUnsent = answer.kind === "unreachable" && answer.isUnsent;
-      if (!isUnsent || performance.now() > endMs) return answer;
-      await sleep(retryMs);
+      const response = await getJson(this.#place.socketPath, path, signal);
+      if (response.kind === "aborted") {
+        throw sdkError("SESSIONS_AWAY", late.aborted ? timedOut(longCallMs) : closedMessage);
+      }
+      if (response.kind === "answered") {
+        if (response.status < 400) return response.json;
+        throw sdkError(text(response.json, "code") ?? "", reasonOf(response));
+      }
+      if (performance.now() > endMs) throw sdkError("SESSIONS_AWAY", unreachable(response.reason));
+      await pause(restart.retryMs, signal);
     }
-  }
-
-  /** @returns an answer that is no refusal, or says that the session is gone, or another one. */
-  async #call(call: HttpCall, withinMs = callMs): Promise<Answered> {
-    const answer = await this.#send(call, withinMs);
-    if (answer.kind === "answered") {
-      if (answer.status < 400 || isGone(answer) || answer.status === 412) return answer;
-      if (isRevokedId(answer)) return answer;
-      const code = text(answer.json, "code") ?? "";
-      const known = errorCodes[code];
-      if (known !== undefined) throw new SdkError(known, `sessions: ${describe(answer)}`);
-    }
-    const written = call.method === "GET" ? "" : " The write may have been saved.";
-    throw new SdkError("SESSIONS_AWAY", `sessions: ${whyAway(answer, withinMs)}${written}`);
   }
 }
 
-function whyAway(answer: HttpAnswer, withinMs: number): string {
-  if (answer.kind === "aborted") {
-    return `the sidecar did not answer within ${durationText(withinMs)}.`;
-  }
-  if (answer.kind !== "unreachable") return describe(answer);
-  return `the sidecar cannot be reached (${answer.reason}). Try again in a second.`;
+function sdkError(code: string, message: string): SdkError {
+  return new SdkError(errorCodes[code] ?? "SESSIONS_AWAY", `sessions: ${message}`);
+}
+
+/** The error for a response that is not the one that the command expects. */
+function errorOf(response: SessionResponse, command: "read" | "change"): SdkError {
+  const { code, message } =
+    response.case === "refused" || response.case === "failed"
+      ? response.value
+      : { code: "INTERNAL", message: "the sidecar's response does not match the command." };
+  const isSent = response.case !== "failed" || response.isSent;
+  const isUncertain = command === "change" && isSent && errorCodes[code] === undefined;
+  return sdkError(code, isUncertain ? `${message} The write may have been saved.` : message);
 }
 
 function listedSession(json: unknown): ListedSession {
@@ -271,34 +280,30 @@ function listedSession(json: unknown): ListedSession {
   };
 }
 
+function codeOf(response: SessionResponse): string | undefined {
+  return response.case === "refused" ? response.value.code : undefined;
+}
+
 /** There is no such session, or none any more. */
-function isGone({ status, json }: Answered): boolean {
-  const code = text(json, "code");
-  return (status === 404 && code === "UNKNOWN_SESSION") || code === "SESSION_REVOKED";
+function isGone(response: SessionResponse): boolean {
+  const code = codeOf(response);
+  return code === "UNKNOWN_SESSION" || code === "SESSION_REVOKED";
 }
 
-/** Nothing can be written under it. */
-function isRevokedId({ json }: Answered): boolean {
-  return text(json, "code") === "ID_REVOKED";
+function conditionOf(expected: ToWrite["expected"]): WriteSession["condition"] {
+  if (expected === undefined) return { case: undefined };
+  if (expected === noStamp) return { case: "ifExists", value: false };
+  if (expected === anyStamp) return { case: "ifExists", value: true };
+  return { case: "ifVersion", value: hexOf(expected) };
 }
 
-function versionOf({ headers }: Answered): SessionEntry["version"] {
-  return wordsOf(String(headers.etag).slice(1, -1));
+function oneofOf(which: SessionsToRevoke): RevokeSessions["which"] {
+  if ("id" in which) return { case: "id", value: which.id };
+  return "tag" in which
+    ? { case: "tag", value: which.tag }
+    : { case: "handle", value: which.handle };
 }
 
-function conditionOf(expected: ToWrite["expected"]): Readonly<Record<string, string>> {
-  if (expected === undefined) return {};
-  if (expected === noStamp) return { "if-none-match": "*" };
-  return { "if-match": expected === anyStamp ? "*" : `"${hexOf(expected)}"` };
-}
-
-function lifeHeader(name: string, ms: number | undefined): Readonly<Record<string, string>> {
-  return ms === undefined ? {} : { [name]: durationText(Math.ceil(ms)) };
-}
-
-/** Tags may have characters that no header has. Programs without types give null for none. */
-function queryOf(tags: readonly string[] | null | undefined): string {
-  if (!tags) return "";
-  const named = tags.map((tag) => `tag=${encodeURIComponent(tag)}`);
-  return `?${named.join("&") || "tag="}`;
+function uint64Of(ms: number | undefined): bigint | undefined {
+  return ms === undefined ? undefined : BigInt(Math.ceil(ms));
 }

@@ -3,9 +3,8 @@ import type { SessionLife } from "../../sessions/table/index.ts";
 import { parseDuration } from "../../../runtime/duration.ts";
 import { Retry } from "../retry.ts";
 import { SdkError } from "../sdk-error.ts";
-import { describe, text } from "../sidecar-backend/answers.ts";
-import { type HttpAnswer, SidecarHttp } from "../sidecar-backend/sidecar-http.ts";
 import type { TierPlace } from "./session-options.ts";
+import { getJson, type JsonResponse, reasonOf, text } from "./sidecar-get.ts";
 
 /** A tier whose table may be there already. */
 export interface SidecarTier extends SessionLife {
@@ -39,7 +38,7 @@ export async function findTier(
     const tier = tierOf(answer);
     if (tier !== undefined) return tier;
     // The last call is cut off by the end of the waiting, and says nothing.
-    if (answer.kind !== "aborted") why = describe(answer);
+    if (answer.kind !== "aborted") why = reasonOf(answer);
     // Not `ended`: a time that nobody looks at is forgotten, and would never come.
     if (signal.aborted || late.aborted) {
       throw new SdkError(
@@ -71,17 +70,11 @@ export function followTier(
   });
 }
 
-async function ask({ socketPath, tier }: TierPlace, signal: AbortSignal): Promise<HttpAnswer> {
-  const http = new SidecarHttp(socketPath);
-  try {
-    const path = `/v1/tiers/${encodeURIComponent(tier)}`;
-    return await http.call({ method: "GET", path, signal });
-  } finally {
-    await http.close();
-  }
+function ask({ socketPath, tier }: TierPlace, signal: AbortSignal): Promise<JsonResponse> {
+  return getJson(socketPath, `/v1/tiers/${encodeURIComponent(tier)}`, signal);
 }
 
-function tierOf(answer: HttpAnswer): SidecarTier | undefined {
+function tierOf(answer: JsonResponse): SidecarTier | undefined {
   const json = answer.kind === "answered" ? answer.json : undefined;
   const shared = text(json, "sharedTable");
   const file = shared ?? text(json, "table");

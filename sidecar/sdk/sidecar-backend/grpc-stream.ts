@@ -25,13 +25,20 @@ import type { ClientStream, Endpoint, StreamListener } from "../client-stream.ts
  */
 const keepAlive = { intervalMs: 10_000, maxMissed: 3 } as const;
 
-/** The endpoint of one method at a sidecar. */
+/**
+ * The endpoint of one method at a sidecar.
+ * @param options `unref`: its streams do not keep the process alive.
+ */
 export function grpcEndpoint<Command, Event>(
   socketPath: string,
   method: StreamMethod<Command, Event>,
+  { unref = false } = {},
 ): Endpoint<Command, Event> {
   return {
-    open: (listener) => new GrpcStream(socketPath, method, listener),
+    open(listener) {
+      const socket = createConnection(socketPath);
+      return new GrpcStream(unref ? socket.unref() : socket, method, listener);
+    },
     close: () => Promise.resolve(),
   };
 }
@@ -50,14 +57,14 @@ class GrpcStream<Command, Event> implements ClientStream<Command> {
   #isEnded = false;
 
   constructor(
-    socketPath: string,
+    socket: Socket,
     method: StreamMethod<Command, Event>,
     listener: StreamListener<Event>,
   ) {
     this.#method = method;
     this.#listener = listener;
     const fail = (error: unknown): void => this.#end(unavailable(errorText(error)));
-    this.#socket = createConnection(socketPath).on("error", fail);
+    this.#socket = socket.on("error", fail);
     this.#session = connect("http://localhost", {
       ...sessionOptions,
       createConnection: () => this.#socket,

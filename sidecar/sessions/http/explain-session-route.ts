@@ -4,7 +4,8 @@ import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-sche
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
 import type { SessionContext, SessionView, TierSessions } from "../session-service.ts";
-import { scopeSchema, sessionTextOf } from "./session-input.ts";
+import { sessionTextOf } from "../session-checks.ts";
+import { scopeSchema } from "./session-input.ts";
 
 const text = { type: "string" } as const;
 

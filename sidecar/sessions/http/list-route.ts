@@ -7,7 +7,8 @@ import type { PageQuery } from "../../http/page.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
 import type { ListedSession, SessionContext } from "../session-service.ts";
-import { scopeSchema, sessionTextOf } from "./session-input.ts";
+import { sessionTextOf } from "../session-checks.ts";
+import { scopeSchema } from "./session-input.ts";
 
 const text = { type: "string" } as const;
 const time = { ...text, format: "date-time" } as const;

@@ -1,7 +1,7 @@
-/** Ids, tags and headers of sessions, checked. No refusal repeats an id: it lets its bearer in. */
+/** The headers of calls about a session, checked. */
 import { durationOf } from "../../http/duration-field.ts";
-import { apiLimits } from "../../http/limits.ts";
 import type { Result, Refusal } from "../../http/refusal.ts";
+import { expectedVersionOf, lifetimeOf, sessionTagsOf } from "../session-checks.ts";
 import type { SessionToWrite } from "../session-service.ts";
 
 const ttl = {
@@ -91,7 +91,7 @@ export function sessionOfHeaders(
   const tags =
     tagsOfQuery === undefined
       ? tagsOf(headers["spillway-tags"])
-      : boundedTags([tagsOfQuery].flat(), "query.tag");
+      : sessionTagsOf([tagsOfQuery].flat(), "query.tag");
   if (!tags.ok) return tags;
   const expected = expectedOf(headers);
   if (!expected.ok) return expected;
@@ -115,22 +115,7 @@ export function sessionOfHeaders(
 /** An optional time that a session is to live, ms, more than 0. Refusal: INVALID_ARGUMENT. */
 export function timeOf(text: string | undefined, fieldPath: string): Result<number | undefined> {
   const parsed = durationOf(text, fieldPath);
-  if (!parsed.ok || parsed.value !== 0) return parsed;
-  const detail = `${fieldPath} is no time at all; to end a session, delete it.`;
-  return refused({ code: "INVALID_ARGUMENT", detail, fieldPath, value: text ?? "" });
-}
-
-/** An id or a tag: 1 … 255 bytes of UTF-8. Refusal: INVALID_ARGUMENT. */
-export function sessionTextOf(text: string, fieldPath: string): Result<string> {
-  if (!text.isWellFormed()) {
-    const detail = `${fieldPath} has half of a surrogate pair, which UTF-8 cannot say.`;
-    return refused({ code: "INVALID_ARGUMENT", detail, fieldPath });
-  }
-  const bytes = Buffer.byteLength(text);
-  const bound = apiLimits.sessionTextBytes;
-  if (bytes > 0 && bytes <= bound) return { ok: true, value: text };
-  const detail = `${fieldPath} has ${String(bytes)} bytes of UTF-8, not 1 to ${String(bound)}.`;
-  return refused({ code: "INVALID_ARGUMENT", detail, fieldPath, bound, value: bytes });
+  return parsed.ok ? lifetimeOf(parsed.value, fieldPath, text) : parsed;
 }
 
 function tagsOf(list: string | undefined): Result<readonly string[] | undefined> {
@@ -142,36 +127,21 @@ function tagsOf(list: string | undefined): Result<readonly string[] | undefined>
     return refused({ code: "INVALID_ARGUMENT", detail, fieldPath });
   }
   // Empty elements of a list mean nothing: RFC 9110, section 5.6.1.2.
-  return boundedTags(
+  return sessionTagsOf(
     list.split(",").map((tag) => tag.trim()),
     fieldPath,
   );
 }
 
-function boundedTags(all: readonly string[], fieldPath: string): Result<readonly string[]> {
-  const tags = all.filter((tag) => tag !== "");
-  const bound = apiLimits.sessionTags;
-  if (tags.length > bound) {
-    const detail = `${fieldPath} names ${String(tags.length)} tags; at most ${String(bound)}.`;
-    return refused({ code: "INVALID_ARGUMENT", detail, fieldPath, bound, value: tags.length });
-  }
-  const long = tags.map((tag) => sessionTextOf(tag, fieldPath)).find(({ ok }) => !ok);
-  return long?.ok === false ? long : { ok: true, value: tags };
-}
-
 function expectedOf(headers: WriteHeaders): Result<string | undefined> {
   const etag = headers["if-match"];
-  const version = etag === "*" ? "any" : etag?.slice(1, -1);
-  if (etag !== undefined && !/^(\*|"[0-9a-f]{16}")$/.test(etag)) {
-    const fieldPath = "headers.If-Match";
-    const detail = `${fieldPath} is no version of a session; send the ETag that reading it gave.`;
-    return refused({ code: "INVALID_ARGUMENT", detail, fieldPath });
-  }
-  if (version !== undefined && /^0+$/.test(version)) {
-    return refused({ code: "VERSION_CONFLICT", detail: "No session has the version 0." });
-  }
-  if (headers["if-none-match"] === undefined) return { ok: true, value: version };
-  if (version === undefined) return { ok: true, value: "none" };
+  const hasNoneMatch = headers["if-none-match"] !== undefined;
+  if (etag === undefined) return { ok: true, value: hasNoneMatch ? "none" : undefined };
+  const expected: Result<string> =
+    etag === "*"
+      ? { ok: true, value: "any" }
+      : expectedVersionOf(/^"(.*)"$/.exec(etag)?.[1] ?? "", "headers.If-Match");
+  if (!expected.ok || !hasNoneMatch) return expected;
   const detail = "If-Match and If-None-Match exclude each other; send one of them.";
   return refused({ code: "INVALID_ARGUMENT", detail, fieldPath: "headers.If-None-Match" });
 }

@@ -10,9 +10,9 @@ import type { Result } from "../../http/refusal.ts";
 import { holderUntilSent } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
+import { sessionTextOf } from "../session-checks.ts";
 import {
   sessionOfHeaders,
-  sessionTextOf,
   timeOf,
   touchHeadersSchema,
   type WriteHeaders,

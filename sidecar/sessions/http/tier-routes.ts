@@ -2,13 +2,13 @@
 import type { FastifyInstance } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
-import type { SessionContext, SessionsToRevoke, TierView } from "../session-service.ts";
+import type { SessionContext, TierView } from "../session-service.ts";
 import { pageOf, type PageQuery } from "../../http/page.ts";
-import { type Result, refusal } from "../../http/refusal.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
 import { handlePattern } from "../session-handles.ts";
-import { scopeSchema, sessionTextOf } from "./session-input.ts";
+import { revocationOf } from "../session-checks.ts";
+import { scopeSchema } from "./session-input.ts";
 
 const tag = { tags: ["Sessions"] } as const;
 const count = { type: "integer", minimum: 0 } as const;
@@ -114,21 +114,6 @@ interface RevokeRoute {
   Body: { readonly id?: string; readonly handle?: string; readonly tag?: string };
 }
 
-/** Which sessions a body names. Refusal: INVALID_ARGUMENT. */
-function whichOf(body: RevokeRoute["Body"]): Result<SessionsToRevoke> {
-  const { id, handle, tag: shared } = body;
-  if (Object.keys(body).length !== 1) {
-    const detail =
-      "Send exactly one of `id`, `handle` and `tag`. `tag` revokes all sessions that have it.";
-    return refusal("INVALID_ARGUMENT", detail);
-  }
-  if (handle !== undefined) return { ok: true, value: { handle } };
-  const [text = "", name] = id === undefined ? [shared, "tag"] : [id, "id"];
-  const checked = sessionTextOf(text, name);
-  if (!checked.ok) return checked;
-  return { ok: true, value: id === undefined ? { tag: text } : { id } };
-}
-
 function revokeRoute(app: FastifyInstance, context: SessionContext): void {
   app.route<RevokeRoute>({
     method: "POST",
@@ -178,7 +163,7 @@ function revokeRoute(app: FastifyInstance, context: SessionContext): void {
       },
     },
     handler: async (request, reply) => {
-      const which = whichOf(request.body);
+      const which = revocationOf(request.body);
       if (!which.ok) return sendProblem(reply, which.refusal);
       const found = context.node.sessions.sessions(request.params.tier);
       if (!found.ok) return sendProblem(reply, found.refusal);

@@ -29,6 +29,7 @@ import {
 import type { Timers } from "../../../runtime/index.ts";
 import { keyFault } from "../../../runtime/pure/item-key.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
+import { CommandWindow } from "../../http/grpc/command-window.ts";
 import {
   type OpenStreamHandler,
   openingHandler,
@@ -80,8 +81,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   readonly #waiting = new Set<AbortController>();
   /** The queued events with large results. */
   readonly #unread = new Map<ProduceEvent, ItemView>();
-  #pendingCommands = 0;
-  #pendingBytes = 0;
+  readonly #window = new CommandWindow();
   #isHalfClosed = false;
   #isClosed = false;
 
@@ -112,8 +112,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       this.onClose();
       return { ok: false, refusal: refused };
     }
-    const { windowCommands, windowBytes } = apiLimits;
-    this.#send({ case: "opened", value: { windowCommands, windowBytes } });
+    this.#send({ case: "opened", value: this.#window.size });
     return { ok: true, value: this };
   }
 
@@ -143,7 +142,8 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
 
   onSent(events: readonly ProduceEvent[]): void {
     for (const event of events) {
-      if (event.kind.case === "added" || event.kind.case === "refused") this.#pendingCommands -= 1;
+      if (event.kind.case === "added" || event.kind.case === "refused")
+        this.#window.releaseCommand();
       else if (this.#unread.size > 0) this.#markRead(event);
     }
     this.#tickets.resume();
@@ -191,17 +191,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       const detail = `number is ${number}. Count adds from 1, up to ${maxNumber}.`;
       return { code: "INVALID_ARGUMENT", detail };
     }
-    const { windowCommands, windowBytes } = apiLimits;
-    const isAlone = this.#pendingBytes === 0 || sizeBytes === 0;
-    this.#pendingCommands += 1;
-    this.#pendingBytes += sizeBytes;
-    if (this.#pendingCommands <= windowCommands && (isAlone || this.#pendingBytes <= windowBytes)) {
-      return undefined;
-    }
-    const detail =
-      `${this.#pendingCommands} adds with ${this.#pendingBytes} bytes are pending, but the window ` +
-      `is ${windowCommands} adds and ${windowBytes} bytes. Read the responses before you send more.`;
-    return { code: "TOO_MANY_WAITERS", detail };
+    return this.#window.take(sizeBytes);
   }
 
   #add(add: Add): undefined {
@@ -219,7 +209,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       : Promise.resolve(request);
     void added.then((result) => {
       if (waiting !== undefined) this.#waiting.delete(waiting);
-      this.#pendingBytes -= sizeBytes;
+      this.#window.releaseBytes(sizeBytes);
       if (this.#isClosed) return;
       if (result.ok) {
         const { ticket, state } = result.value;
@@ -290,7 +280,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   }
 
   #endIfDone(): void {
-    if (this.#isHalfClosed && this.#pendingCommands + this.#tickets.size === 0) this.#stream.end();
+    if (this.#isHalfClosed && this.#window.isEmpty && this.#tickets.size === 0) this.#stream.end();
   }
 }
 

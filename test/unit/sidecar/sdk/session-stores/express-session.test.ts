@@ -1,13 +1,12 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { Browser, startExpress } from "../../../../support/session-apps.ts";
 import { sharedTier } from "../../../../support/tier-sidecar.ts";
 
 test("a new visitor signs in while nobody can say whether other sessions exist", async () => {
-  const { sidecar, sessions } = await sharedTier();
-  sidecar.answer = ({ method }) =>
-    method === "GET" || method === "DELETE"
-      ? { status: 503, body: { code: "SESSIONS_AWAY" } }
-      : { status: 204, headers: { etag: '"0000000000000001"' } };
+  const { service, sessions } = await sharedTier();
+  const away = { ok: false, refusal: { code: "SESSIONS_AWAY", detail: "Nobody." } } as const;
+  const read = vi.spyOn(service, "read").mockResolvedValue(away);
+  const remove = vi.spyOn(service, "delete").mockResolvedValue(away);
   const url = await startExpress(
     { sessions },
     {
@@ -20,6 +19,6 @@ test("a new visitor signs in while nobody can say whether other sessions exist",
     },
   );
   expect(await new Browser().get(`${url}/sign-in`)).toBe("welcome");
-  // It is written, and used.
-  expect(sidecar.calls.map(({ method }) => method)).toEqual(["PUT", "POST"]);
+  expect(service.written).toHaveLength(1);
+  expect([...read.mock.calls, ...remove.mock.calls]).toEqual([]);
 });

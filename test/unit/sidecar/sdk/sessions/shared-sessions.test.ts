@@ -1,5 +1,5 @@
 /** Sessions that pods share, as a program asks its sidecar for them. */
-import { rmSync } from "node:fs";
+import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type SdkError, SessionCacheManager } from "../../../../../sidecar/sdk/index.ts";
@@ -9,11 +9,78 @@ import {
 } from "../../../../../sidecar/sdk/session-stores/callback-store.ts";
 import type { SessionData } from "../../../../../sidecar/sdk/session-stores/session-data.ts";
 import { SharedTable } from "../../../../../sidecar/sessions/shm/index.ts";
+import { eventually } from "../../../../support/eventually.ts";
 import { shmTable } from "../../../../support/shm-folder.ts";
-import { sharedTier, type TierAnswer } from "../../../../support/tier-sidecar.ts";
+import { sharedTier } from "../../../../support/tier-sidecar.ts";
 
-const gone = { code: "UNKNOWN_SESSION" };
-const written: TierAnswer = { status: 204, headers: { etag: '"0000000000000002"' } };
+const never = () => new Promise<never>(() => undefined);
+const away = { ok: false, refusal: { code: "SESSIONS_AWAY", detail: "Nobody." } } as const;
+
+test("a session is written, read, extended, listed and deleted through the sidecar", async () => {
+  const { service, sessions } = await sharedTier();
+  const version = await sessions.set("ann", "a", { ttlMs: 0.5, maxAgeMs: 2 ** 33, tags: ["a,b"] });
+  expect(service.written).toMatchObject([{ ttlMs: 1, maxAgeMs: 2 ** 33, tags: ["a,b"] }]);
+  expect(await sessions.touch("ann", { ttlMs: 9_000 })).toBe(true);
+  const value = Buffer.from("a");
+  expect(await sessions.getEntry("ann")).toEqual({ value, version, ttlMs: 9_000 });
+  expect(await sessions.list({ tag: "a,b", values: true })).toMatchObject([{ value }]);
+  expect(await sessions.compareAndSet("ann", undefined, "b")).toBeUndefined();
+  expect(await sessions.compareAndSet("ann", version, "b")).toBeDefined();
+  expect(await sessions.compareAndSet("ann", version, "c")).toBeUndefined();
+  expect([await sessions.delete("ann"), await sessions.delete("ann")]).toEqual([true, false]);
+  expect(await sessions.touch("ann")).toBe(false);
+});
+
+test("more calls than the window holds wait, and all are answered", async () => {
+  const { service, sessions } = await sharedTier();
+  const ids = Array.from({ length: 1_200 }, (_, id) => String(id));
+  await Promise.all(ids.flatMap((id) => [sessions.set(id, id), sessions.get(`no ${id}`)]));
+  expect(service.written.map(({ id }) => id)).toEqual(ids);
+});
+
+test("when the sidecar restarts, a read is sent again, and a write is not", async () => {
+  const { sidecar, service, sessions } = await sharedTier();
+  await sessions.set("ann", "a");
+  const reads = vi.spyOn(service, "read").mockImplementationOnce(never);
+  const writes = vi.spyOn(service, "write").mockImplementationOnce(never);
+  const read = sessions.get("ann");
+  const write = sessions.set("ann", "b").catch((error: unknown) => error);
+  await eventually(() => reads.mock.calls.length + writes.mock.calls.length === 2);
+  await sidecar.stop();
+  expect(await write).toMatchObject({
+    code: "SESSIONS_AWAY",
+    message: expect.stringContaining("may have been saved"),
+  });
+  const later = sessions.set("bea", "c");
+  await sidecar.start();
+  expect(String(await read)).toBe("a");
+  await later;
+  expect(writes.mock.calls.map(([, id]) => id)).toEqual(["ann", "bea"]);
+});
+
+test("a program ends after its last call, and not before, without closing its sessions", async () => {
+  const { sidecar } = await sharedTier();
+  const sdk = new URL(
+    "../../../../../sidecar/sdk/sessions/session-cache-manager.ts",
+    import.meta.url,
+  );
+  const program = `
+    const { SessionCacheManager } = await import(${JSON.stringify(sdk)});
+    const sessions = new SessionCacheManager({ sidecar: { socketPath: process.argv[1], tier: "web" } });
+    await sessions.set("ann", "a");
+    console.log(String(await sessions.get("ann")));`;
+  const args = ["--input-type=module", "-e", program, sidecar.socketPath];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 25_000 });
+  expect(stdout).toBe("a\n");
+}, 30_000);
+
+test("a tier that the pod has lost cannot be used", async () => {
+  const { service, sessions } = await sharedTier();
+  service.refusal = { code: "UNKNOWN_TIER", detail: "No such tier." };
+  await expect(sessions.set("ann", "a")).rejects.toMatchObject({ code: "TABLE_UNUSABLE" });
+  service.refusal = undefined;
+  await sessions.set("ann", "a");
+});
 
 test("shared sessions that are to be read only are not written through the sidecar either", async () => {
   const { sidecar, sessions } = await sharedTier({ readOnly: true });
@@ -24,12 +91,13 @@ test("shared sessions that are to be read only are not written through the sidec
     () => sessions.revoke({ id: "ann" }),
   ];
   for (const write of writes) await expect(write()).rejects.toMatchObject({ code: "READ_ONLY" });
-  expect(sidecar.calls).toEqual([]);
+  expect(sidecar.calls).not.toHaveBeenCalled();
 });
 
 test("while nobody keeps shared sessions, only a write is told that it may count", async () => {
-  const { sidecar, sessions } = await sharedTier();
-  sidecar.answer = () => ({ status: 503, body: { code: "SESSIONS_AWAY", detail: "Nobody." } });
+  const { service, sessions } = await sharedTier();
+  vi.spyOn(service, "read").mockResolvedValue(away);
+  vi.spyOn(service, "write").mockResolvedValue(away);
   const [code, message] = ["SESSIONS_AWAY", "sessions: Nobody."];
   await expect(sessions.get("ann")).rejects.toMatchObject({ code, message });
   await expect(sessions.set("ann", "a")).rejects.toMatchObject({
@@ -38,46 +106,48 @@ test("while nobody keeps shared sessions, only a write is told that it may count
   });
 });
 
-test("who waits for sessions that nobody may have delays neither writes nor other reads", async () => {
-  const { sidecar, sessions } = await sharedTier();
-  sidecar.answer = ({ method, url }) => {
-    if (method === "PUT") return written;
-    return url?.endsWith("/ann") === true ? { status: 404, body: gone } : undefined;
-  };
-  const invented = Array.from({ length: 256 }, (_, id) => sessions.get(`invented ${String(id)}`));
-  const ended = Promise.allSettled(invented);
-  await sessions.set("ann", "a");
+test("slow reads delay no other read, and any number of them delays no write", async () => {
+  const { service, sessions } = await sharedTier();
+  const read = service.read.bind(service);
+  vi.spyOn(service, "read").mockImplementation((tier, id) =>
+    id === "ann" ? read(tier, id) : never(),
+  );
+  const invent = (length: number) =>
+    Promise.allSettled(Array.from({ length }, (_, id) => sessions.get(`invented ${String(id)}`)));
+  const first = invent(256);
   expect(await sessions.delete("ann")).toBe(false);
+  const second = invent(1_000);
+  await sessions.set("ann", "a");
   await sessions.close();
-  await ended;
+  await Promise.all([first, second]);
 });
 
 test("a sidecar that has stopped holds a call for 5 s, and is told as away", async () => {
-  const { sidecar, sessions } = await sharedTier();
-  const late = new AbortController();
-  const timeout = vi.spyOn(AbortSignal, "timeout").mockReturnValue(late.signal);
-  onTestFinished(() => void timeout.mockRestore());
-  sidecar.answer = () => {
-    late.abort();
-    return undefined;
-  };
-  await expect(sessions.get("ann")).rejects.toMatchObject({
+  const { service, sessions } = await sharedTier();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  vi.spyOn(service, "read").mockImplementation(() => {
+    vi.advanceTimersByTime(5_000);
+    return never();
+  });
+  await expect(sessions.get("ann").finally(() => vi.useRealTimers())).rejects.toMatchObject({
     code: "SESSIONS_AWAY",
     message: "sessions: the sidecar did not answer within 5s.",
   });
-  expect(timeout.mock.calls).toEqual([[5_000]]);
 });
 
 test("a sidecar that is not there is told of, and what to do", async () => {
   const { sidecar, sessions } = await sharedTier();
-  rmSync(sidecar.socketPath);
-  // The call would wait for its restart for 3 s.
-  const now = vi.spyOn(performance, "now").mockReturnValueOnce(-Infinity);
+  await sidecar.stop();
+  const now = vi.spyOn(performance, "now");
   onTestFinished(() => void now.mockRestore());
-  await expect(sessions.get("ann")).rejects.toMatchObject({
-    code: "SESSIONS_AWAY",
-    message: expect.stringMatching(/the sidecar cannot be reached \(.*ENOENT.*\)\. Try again/),
-  });
+  for (const call of [() => sessions.set("ann", "a"), () => sessions.list({ tag: "ann" })]) {
+    // The call would wait for its restart for 3 s.
+    now.mockReturnValueOnce(-Infinity);
+    await expect(call()).rejects.toMatchObject({
+      code: "SESSIONS_AWAY",
+      message: expect.stringMatching(/cannot be reached \(.*ENOENT.*\)\. Try again in a second\.$/),
+    });
+  }
 });
 
 test("a session without a copy is no miss before the sidecar has looked for it", async () => {
@@ -90,18 +160,17 @@ test("a session without a copy is no miss before the sidecar has looked for it",
 });
 
 test("a request's save is one call, whatever others saved meanwhile", async () => {
-  const { sidecar, sessions } = await sharedTier();
+  const { sidecar, service, sessions } = await sharedTier();
   const store = new CallbackStore<SessionData & { note?: string }>({ sessions });
-  const headers = { etag: '"0000000000000001"', "content-type": "application/octet-stream" };
-  sidecar.answer = ({ method }) =>
-    method === "GET" ? { headers, body: { cookie: { originalMaxAge: null } } } : written;
+  await sessions.set("ann", JSON.stringify({ cookie: { originalMaxAge: null } }));
   const session = await promisify(store.get.bind(store))("ann");
-  sidecar.calls.length = 0;
+  sidecar.calls.mockClear();
   const changed = { ...(session ?? expect.fail("there is none")), note: "new" };
   await promisify((done: Done) => {
     store.set("ann", changed, done);
   })();
-  expect(sidecar.calls).toMatchObject([{ method: "PUT", headers: { "if-match": "*" } }]);
+  expect(sidecar.calls).toHaveBeenCalledOnce();
+  expect(service.written.at(-1)).toMatchObject({ expected: "any" });
 });
 
 test("what no table takes is refused as where pods do not share it, and not sent", async () => {
@@ -131,32 +200,26 @@ test("what no table takes is refused as where pods do not share it, and not sent
   for (const call of calls) {
     expect(await refusalOf(call(shared))).toBe(await refusalOf(call(own)));
   }
-  expect(sidecar.calls).toEqual([]);
+  expect(sidecar.calls).not.toHaveBeenCalled();
 });
 
-test("tags that are null stay as they are, as where pods do not share sessions", async () => {
-  const { sidecar, sessions } = await sharedTier();
-  sidecar.answer = () => written;
+test("tags that are null stay as they are, and an empty list removes them", async () => {
+  const { service, sessions } = await sharedTier();
   await sessions.set("ann", "a", { tags: null as unknown as string[] });
-  expect(sidecar.calls).toMatchObject([{ url: "/v1/tiers/web/sessions/ann" }]);
+  await sessions.set("ann", "a", { tags: [] });
+  expect(service.written.map(({ tags }) => tags)).toEqual([undefined, []]);
 });
 
 test("who revokes by a tag is told how many sessions there were", async () => {
-  const { sidecar, sessions } = await sharedTier();
-  const revokedAt = "2026-12-01T00:00:00.000Z";
-  sidecar.answer = () => ({ body: { revokedAt, count: 2 } });
-  const revokedAtMs = Date.parse(revokedAt);
-  expect(await sessions.revoke({ tag: "ann" })).toEqual({ revokedAtMs, count: 2 });
+  const { service, sessions } = await sharedTier();
+  for (const id of ["a", "b"]) await sessions.set(id, "a", { tags: ["ann"] });
+  expect(await sessions.revoke({ tag: "ann" })).toEqual({ revokedAtMs: service.nowMs, count: 2 });
 });
 
 test("a session that is gone is not replaced, also where its id was revoked", async () => {
-  const { sidecar, sessions } = await sharedTier();
-  for (const [status, code] of [
-    [412, "VERSION_CONFLICT"],
-    [409, "ID_REVOKED"],
-  ] as const) {
-    sidecar.answer = () => ({ status, body: { code } });
-    expect(await sessions.replace("ann", "a")).toBeUndefined();
-  }
+  const { sessions } = await sharedTier();
+  expect(await sessions.replace("ann", "a")).toBeUndefined();
+  await sessions.revoke({ id: "ann" });
+  expect(await sessions.replace("ann", "a")).toBeUndefined();
   await expect(sessions.set("ann", "a")).rejects.toMatchObject({ code: "ID_REVOKED" });
 });

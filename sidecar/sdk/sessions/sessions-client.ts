@@ -1,0 +1,198 @@
+/**
+ * A program's side of the `Sessions` stream (sessions.proto): one response for each command.
+ *
+ * A call *waits* until a stream is open and its window has space, and is then *pending* until its
+ * event arrives. Reads, deletes and revocations may wait for a gateway, so they have one half of the
+ * window, and writes and touches the other.
+ *
+ * A stream is opened only while calls wait. If it ends, the changes that were pending fail, because
+ * they may have taken effect and a repeat could undo a later change. Reads, and calls that were
+ * never sent, wait for the next stream, as long as a restart of the sidecar takes.
+ *
+ * The stream does not keep the process alive. The timer of each call does.
+ */
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import {
+  type SessionCommand,
+  SessionCommandSchema,
+  type SessionEvent,
+  type SessionsOpened,
+} from "../../../proto/gen/spillway/app/v1/sessions_pb.ts";
+import { durationText } from "../../../runtime/pure/duration-text.ts";
+import type { ClientStream, ClientStreamEnd, Endpoint } from "../client-stream.ts";
+
+/** What a call asks for. */
+type CommandKind = NonNullable<MessageInitShape<typeof SessionCommandSchema>["kind"]>;
+
+/** The sidecar's event, or why there is none. `isSent`: the command may have taken effect. */
+export type SessionResponse =
+  | SessionEvent["kind"]
+  | {
+      readonly case: "failed";
+      readonly value: { readonly code: string; readonly message: string };
+      readonly isSent: boolean;
+    };
+
+/** How long a call waits for a sidecar that is not there. One that restarts listens in a second. */
+export const restart = { waitMs: 3_000, retryMs: 50 } as const;
+
+/** The message for a call that `close` has cut off. */
+export const closedMessage = "the SessionCacheManager was closed before the sidecar answered.";
+
+/** The message for a sidecar that is stuck. */
+export function timedOut(timeoutMs: number): string {
+  return `the sidecar did not answer within ${durationText(timeoutMs)}.`;
+}
+
+/** The message for a sidecar that is not there. */
+export function unreachable(reason: string): string {
+  return `the sidecar cannot be reached (${reason}). Try again in a second.`;
+}
+
+/** One half of the window. */
+interface Share {
+  readonly waiting: Set<Call>;
+  commands: number;
+  bytes: number;
+}
+
+interface Call {
+  readonly command: SessionCommand;
+  readonly sizeBytes: number;
+  readonly share: Share;
+  readonly startedAtMs: number;
+  readonly resolve: (response: SessionResponse) => void;
+  /** Undefined once the call has been resolved. */
+  timer: NodeJS.Timeout | undefined;
+}
+
+/** The calls of one tier. */
+export class SessionsClient {
+  readonly #endpoint: Endpoint<SessionCommand, SessionEvent>;
+  readonly #tier: string;
+  readonly #writes: Share = { waiting: new Set(), commands: 0, bytes: 0 };
+  readonly #lookups: Share = { waiting: new Set(), commands: 0, bytes: 0 };
+  /** By number. A call that has timed out stays, because the sidecar still counts it. */
+  readonly #pending = new Map<bigint, Call>();
+  #stream: ClientStream<SessionCommand> | undefined;
+  /** Defined while the stream is open. */
+  #window: SessionsOpened | undefined;
+  #retryTimer: NodeJS.Timeout | undefined;
+  #lastNumber = 0n;
+  #isClosed = false;
+
+  constructor(endpoint: Endpoint<SessionCommand, SessionEvent>, tier: string) {
+    this.#endpoint = endpoint;
+    this.#tier = tier;
+  }
+
+  /** Never rejects. */
+  call(kind: CommandKind, timeoutMs: number): Promise<SessionResponse> {
+    return new Promise((resolve) => {
+      this.#lastNumber += 1n;
+      const call: Call = {
+        command: create(SessionCommandSchema, { number: this.#lastNumber, kind }),
+        sizeBytes: kind.case === "write" ? (kind.value.value?.length ?? 0) : 0,
+        share: kind.case === "write" || kind.case === "touch" ? this.#writes : this.#lookups,
+        startedAtMs: performance.now(),
+        resolve,
+        timer: setTimeout(() => fail(call, away(timedOut(timeoutMs))), timeoutMs),
+      };
+      call.share.waiting.add(call);
+      if (this.#isClosed) fail(call, away(closedMessage));
+      else if (this.#stream !== undefined) this.#sendWaiting(call.share);
+      else if (this.#retryTimer === undefined) this.#connect();
+    });
+  }
+
+  /** Fails every call. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    clearTimeout(this.#retryTimer);
+    for (const call of [...this.#pending.values(), ...this.#waiting()])
+      fail(call, away(closedMessage));
+    this.#stream?.cancel();
+    return this.#endpoint.close();
+  }
+
+  #waiting(): Call[] {
+    return [...this.#writes.waiting, ...this.#lookups.waiting];
+  }
+
+  #connect(): void {
+    this.#retryTimer = undefined;
+    this.#stream = this.#endpoint.open({
+      onEvent: (event) => this.#onEvent(event),
+      onEnd: (end) => this.#onEnd(end),
+    });
+    const kind = { case: "open", value: { tier: this.#tier } } as const;
+    this.#stream.send(create(SessionCommandSchema, { kind }));
+  }
+
+  #sendWaiting(share: Share): void {
+    if (this.#window === undefined) return;
+    const { windowCommands, windowBytes } = this.#window;
+    for (const call of share.waiting) {
+      if (2 * (share.commands + 1) > windowCommands) return;
+      if (share.bytes > 0 && share.bytes + call.sizeBytes > windowBytes) return;
+      share.waiting.delete(call);
+      share.commands += 1;
+      share.bytes += call.sizeBytes;
+      this.#pending.set(call.command.number, call);
+      this.#stream?.send(call.command, call.sizeBytes);
+    }
+  }
+
+  #onEvent({ number, kind }: SessionEvent): void {
+    if (kind.case === "opened") {
+      this.#window = kind.value;
+      this.#sendWaiting(this.#writes);
+      this.#sendWaiting(this.#lookups);
+      return;
+    }
+    const call = this.#pending.get(number);
+    if (call === undefined || kind.case === undefined) return;
+    this.#release(call);
+    settle(call, kind);
+    this.#sendWaiting(call.share);
+  }
+
+  #release({ command, share, sizeBytes }: Call): void {
+    this.#pending.delete(command.number);
+    share.commands -= 1;
+    share.bytes -= sizeBytes;
+  }
+
+  #onEnd(end: ClientStreamEnd): void {
+    this.#stream = undefined;
+    this.#window = undefined;
+    const isLasting = end.kind === "refused" || end.kind === "failed";
+    const why = isLasting ? end : away(unreachable(end.message));
+    for (const call of this.#pending.values()) {
+      this.#release(call);
+      const isRepeated = call.command.kind.case === "read" && call.timer !== undefined;
+      if (isRepeated) call.share.waiting.add(call);
+      else fail(call, why);
+    }
+    const nowMs = performance.now();
+    for (const call of this.#waiting()) {
+      if (isLasting || nowMs - call.startedAtMs >= restart.waitMs) fail(call, why);
+    }
+    if (this.#waiting().length === 0) return;
+    this.#retryTimer = setTimeout(() => this.#connect(), restart.retryMs);
+  }
+}
+
+function away(message: string): { readonly code: string; readonly message: string } {
+  return { code: "SESSIONS_AWAY", message };
+}
+
+function fail(call: Call, value: ReturnType<typeof away>): void {
+  settle(call, { case: "failed", value, isSent: !call.share.waiting.delete(call) });
+}
+
+function settle(call: Call, response: SessionResponse): void {
+  clearTimeout(call.timer);
+  call.timer = undefined;
+  call.resolve(response);
+}

@@ -1,0 +1,53 @@
+/**
+ * The rare calls to a sidecar, which are HTTP. The sidecar may be newer or older than the SDK, so
+ * every field of its JSON is checked before it is used.
+ */
+import { get, type IncomingMessage } from "node:http";
+import { json as readJson } from "node:stream/consumers";
+import { errorText } from "../../../runtime/error-text.ts";
+
+/** A response, or why there is none. `aborted`: by the call's own signal. */
+export type JsonResponse =
+  | { readonly kind: "answered"; readonly status: number; readonly json: unknown }
+  | { readonly kind: "unreachable"; readonly reason: string }
+  | { readonly kind: "aborted" };
+
+/** Sends one GET on a connection of its own. Never rejects. */
+export async function getJson(
+  socketPath: string,
+  path: string,
+  signal: AbortSignal,
+): Promise<JsonResponse> {
+  try {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      get({ socketPath, path, signal, agent: false }, resolve).on("error", reject);
+    });
+    return { kind: "answered", status: response.statusCode ?? 0, json: await readJson(response) };
+  } catch (error) {
+    return signal.aborted ? { kind: "aborted" } : { kind: "unreachable", reason: errorText(error) };
+  }
+}
+
+/** Why a response is not the expected one. */
+export function reasonOf(response: Exclude<JsonResponse, { kind: "aborted" }>): string {
+  if (response.kind === "unreachable") return response.reason;
+  return text(response.json, "detail") ?? `HTTP status ${response.status}`;
+}
+
+/** A field that is a string. */
+export function text(value: unknown, name: string): string | undefined {
+  const found = field(value, name);
+  return typeof found === "string" ? found : undefined;
+}
+
+/** A field that is a list. Anything else counts as an empty one. */
+export function listOf(value: unknown, name: string): readonly unknown[] {
+  const found = field(value, name);
+  return Array.isArray(found) ? found : [];
+}
+
+function field(value: unknown, name: string): unknown {
+  return typeof value === "object" && value !== null
+    ? Object.getOwnPropertyDescriptor(value, name)?.value
+    : undefined;
+}

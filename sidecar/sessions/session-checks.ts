@@ -1,0 +1,93 @@
+/**
+ * Checks of a program's input, for HTTP and for gRPC. No refusal repeats an id, because an id signs
+ * its bearer in.
+ */
+import { maxDurationMs } from "../../runtime/index.ts";
+import { apiLimits } from "../http/limits.ts";
+import { type Refusal, refusal, type Result } from "../http/refusal.ts";
+import { handlePattern } from "./session-handles.ts";
+import type { SessionsToRevoke } from "./session-service.ts";
+
+const isHandle = new RegExp(handlePattern);
+
+/** An id or a tag: 1 … 255 bytes of UTF-8. Refusal: INVALID_ARGUMENT. */
+export function sessionTextOf(text: string, fieldPath: string): Result<string> {
+  if (!text.isWellFormed()) {
+    const detail = `${fieldPath} has half of a surrogate pair, which UTF-8 cannot say.`;
+    return invalid({ detail, fieldPath });
+  }
+  const bytes = Buffer.byteLength(text);
+  const bound = apiLimits.sessionTextBytes;
+  if (bytes > 0 && bytes <= bound) return { ok: true, value: text };
+  const detail = `${fieldPath} has ${String(bytes)} bytes of UTF-8, not 1 to ${String(bound)}.`;
+  return invalid({ detail, fieldPath, bound, value: bytes });
+}
+
+/** The tags of a session, without empty ones. Refusal: INVALID_ARGUMENT. */
+export function sessionTagsOf(
+  all: readonly string[],
+  fieldPath: string,
+): Result<readonly string[]> {
+  const tags = all.filter((tag) => tag !== "");
+  const bound = apiLimits.sessionTags;
+  if (tags.length > bound) {
+    const detail = `${fieldPath} names ${String(tags.length)} tags; at most ${String(bound)}.`;
+    return invalid({ detail, fieldPath, bound, value: tags.length });
+  }
+  const long = tags.map((tag) => sessionTextOf(tag, fieldPath)).find(({ ok }) => !ok);
+  return long?.ok === false ? long : { ok: true, value: tags };
+}
+
+/**
+ * An optional time that a session is to live, in ms. Refusal: INVALID_ARGUMENT.
+ * @param value the time as the program wrote it.
+ */
+export function lifetimeOf(
+  ms: number | undefined,
+  fieldPath: string,
+  value = String(ms),
+): Result<number | undefined> {
+  if (ms === undefined || (ms > 0 && ms <= maxDurationMs)) return { ok: true, value: ms };
+  const detail =
+    ms === 0
+      ? `${fieldPath} is no time at all; to end a session, delete it.`
+      : `${fieldPath} is ${value}, but at most ${maxDurationMs} ms are allowed.`;
+  return invalid({ detail, fieldPath, value });
+}
+
+/** The version that a write expects. Refusals: INVALID_ARGUMENT, VERSION_CONFLICT. */
+export function expectedVersionOf(version: string, fieldPath: string): Result<string> {
+  if (!/^[0-9a-f]{16}$/.test(version)) {
+    const detail = `${fieldPath} is no version of a session; send the one that reading it gave.`;
+    return invalid({ detail, fieldPath });
+  }
+  if (/^0+$/.test(version)) return refusal("VERSION_CONFLICT", "No session has the version 0.");
+  return { ok: true, value: version };
+}
+
+/** Which sessions a revocation names. Refusal: INVALID_ARGUMENT. */
+export function revocationOf(which: {
+  readonly id?: string;
+  readonly handle?: string;
+  readonly tag?: string;
+}): Result<SessionsToRevoke> {
+  const { id, handle, tag } = which;
+  if (Object.keys(which).length !== 1) {
+    const detail =
+      "Send exactly one of `id`, `handle` and `tag`. `tag` revokes all sessions that have it.";
+    return invalid({ detail });
+  }
+  if (handle !== undefined) {
+    if (isHandle.test(handle)) return { ok: true, value: { handle } };
+    const detail = "handle is no handle of a session; send one from a list of sessions.";
+    return invalid({ detail, fieldPath: "handle" });
+  }
+  const [text = "", name] = id === undefined ? [tag, "tag"] : [id, "id"];
+  const checked = sessionTextOf(text, name);
+  if (!checked.ok) return checked;
+  return { ok: true, value: id === undefined ? { tag: text } : { id } };
+}
+
+function invalid(facts: Omit<Refusal, "code">): { readonly ok: false; readonly refusal: Refusal } {
+  return { ok: false, refusal: { code: "INVALID_ARGUMENT", ...facts } };
+}
