@@ -15,4 +15,4 @@ plugins:
     opt: paths=source_relative
 inputs:
   - directory: ../../proto
-    paths: [../../proto/spillway/app/v1/refusal.proto, ../../proto/spillway/app/v1/work.proto]
+    paths: [../../proto/spillway/app]
