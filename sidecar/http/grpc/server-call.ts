@@ -102,24 +102,27 @@ class ServerCall<Command, Event> implements ServerStream<Event> {
   end(refusal?: Refusal): void {
     if (this.#isEnded) return;
     const stream = this.#stream;
+    const last: Event[] = [];
     if (!stream.closed && !stream.destroyed) {
-      // The handler does not hear that these were sent, because it might queue more.
+      // To the handler these are unsent, because the program can no longer respond to them. Some
+      // clients also half-close just before they reset a stream.
       for (let events = this.#queue.take(); events !== undefined; events = this.#queue.take()) {
         writeMessage(stream, this.#method.events.encode(events));
+        last.push(...events);
       }
       stream.once("wantTrailers", () => stream.sendTrailers(trailersOf(refusal)));
       stream.end().resume();
     }
-    this.#close();
+    this.#close(last);
     this.#stopTimer();
     // A client closes its half when it has the status. One that does not read never gets it.
     if (!stream.destroyed) this.#startTimer(() => stream.destroy());
   }
 
-  #close(): void {
+  #close(last: readonly Event[] = []): void {
     this.#isEnded = true;
     this.#incoming.close();
-    this.#handler.onClose(this.#queue.takeAll());
+    this.#handler.onClose([...last, ...this.#queue.takeAll()]);
   }
 
   #read(chunk: Buffer): void {

@@ -1,0 +1,126 @@
+/** The promises of `Work` in work.proto, with an outside client and real nodes. */
+import { expect, test } from "vitest";
+import { eventually } from "../../support/eventually.ts";
+import { add, adds, complete, jsonOf, streamRig } from "../../support/stream-rig.ts";
+
+const mib = 1_048_576;
+
+test("a worker gets one item for each unit of credit", async () => {
+  const rig = await streamRig();
+  rig.producer().send(...adds(1, 5));
+  const worker = rig.worker(2).read();
+  await worker.take("item", 2);
+  await worker.send({ case: "credit", value: 1 }).take("item", 3);
+  await worker.send({ case: "drain", value: {} }).nth("drained");
+  expect(worker.all("item")).toHaveLength(3);
+});
+
+test("a worker that reads and sends nothing keeps its leases", async () => {
+  const rig = await streamRig({ demand: { lease: { durationMs: 1_000 } } });
+  const producer = rig.producer().read();
+  const blocked = rig.worker(1);
+  const { ticket } = await producer.send(add(1)).nth("added");
+  await eventually(() => rig.counts()?.leased === 1);
+  // A later lease that nobody renews shows when the first one would have expired.
+  const later = await producer.send(add(2)).nth("added", 1);
+  await rig.pod.node.service.work.pull("jobs", { max: 1, waitMs: 60_000 });
+  await eventually(async () => (await rig.item(later.ticket)).attempts.failed === 1);
+
+  blocked.send(complete((await blocked.read().nth("item")).delivery));
+  expect(await producer.nth("outcome")).toMatchObject({ ticket, kind: { case: "result" } });
+  expect((await rig.item(ticket)).attempts).toEqual({ acquired: 1, failed: 0 });
+});
+
+test("at a stream's end, a sent item counts an attempt, and a queued one does not", async () => {
+  const rig = await streamRig();
+  const producer = rig.producer().read();
+  const worker = rig.worker(2);
+  // It is larger than the client's window, so the next item stays in the sidecar.
+  const sent = await producer.send(add(1, { request: jsonOf(mib) })).nth("added");
+  await eventually(() => rig.pod.budget.usedBytes > 0);
+  const heldBytes = rig.pod.budget.usedBytes;
+  const queued = await producer.send(add(2)).nth("added", 1);
+  await eventually(() => rig.pod.budget.usedBytes > heldBytes);
+  worker.cancel();
+  rig.completeAll();
+  await producer.take("outcome", 2);
+  expect((await rig.item(sent.ticket)).attempts.failed).toBe(1);
+  expect((await rig.item(queued.ticket)).attempts.failed).toBe(0);
+  expect(rig.pod.budget.usedBytes).toBe(0);
+});
+
+test("a worker that does not read gets only its share, and the rest when it reads", async () => {
+  const rig = await streamRig({ budgetBytes: mib });
+  const producer = rig.producer().read();
+  const worker = rig.worker(1);
+  producer.send(add(1, { request: jsonOf(mib) }), add(2, { request: jsonOf(mib) }));
+  await eventually(() => rig.pod.budget.usedBytes > 0);
+  worker.send({ case: "credit", value: 1 });
+  await eventually(() => rig.pod.node.service.work.capabilities()[0]?.running === 2);
+
+  // The stream is full now. So another worker gets these, though its credit came later.
+  const { ticket } = await producer.send(...adds(3, 3)).nth("added", 2);
+  // The outcome shows that the credit has arrived.
+  worker.send({ case: "credit", value: 50 }, complete(1n));
+  await producer.nth("outcome");
+  expect(await rig.worker(1).read().nth("item")).toMatchObject({ ticket });
+  expect(await worker.read().take("item", 4)).toHaveLength(4);
+});
+
+test("no item follows drained, and a half-close ends with OK once results are stored", async () => {
+  const rig = await streamRig({ demand: { queue: { durability: "disk" } } });
+  const producer = rig.producer().read();
+  const worker = rig.worker(10).read();
+  producer.send(add(1));
+  const { delivery, ticket } = await worker.nth("item");
+  await worker.send({ case: "drain", value: {} }).nth("drained");
+  await producer.send(add(2)).nth("added", 1);
+  worker.send({ case: "credit", value: 1 }, complete(delivery));
+  expect(await worker.halfClose()).toMatchObject({ status: "OK" });
+  expect(await rig.item(ticket)).toMatchObject({ state: "done" });
+  expect(worker.events.map((event) => event.case)).toEqual(["opened", "item", "drained"]);
+  expect(await rig.worker(1).read().nth("item")).toMatchObject({ attempt: 1 });
+});
+
+test("a cancelled item is reported, and its release frees the slot", async () => {
+  const rig = await streamRig({ concurrency: 1 });
+  const producer = rig.producer().send(add(1), add(2));
+  const worker = rig.worker(2).read();
+  const { delivery, ticket } = await worker.nth("item");
+  producer.send({ case: "cancel", value: ticket });
+  expect(await worker.nth("cancellation")).toMatchObject({ delivery });
+  worker.send({ case: "settle", value: { delivery, kind: { case: "release", value: "" } } });
+  await worker.nth("item", 1);
+  expect(worker.all("refused")).toEqual([]);
+});
+
+test("a second settle ends the stream, and the first one still takes effect", async () => {
+  const rig = await streamRig();
+  const producer = rig.producer().read().send(add(1));
+  const worker = rig.worker(1).read();
+  const { delivery } = await worker.nth("item");
+  const end = await worker.send(complete(delivery), complete(delivery)).ended;
+  expect(end).toMatchObject({ status: "INVALID_ARGUMENT" });
+  expect(await producer.nth("outcome")).toMatchObject({ kind: { case: "result" } });
+});
+
+test("a settle with values beyond their limits does not leave its item leased", async () => {
+  const rig = await streamRig({ demand: { retry: { maxAttempts: 1 } } });
+  const long = "x".repeat(20_000);
+  const error = { code: long, message: long, details: long, retryable: true };
+  const kinds = [
+    { case: "complete", value: Buffer.from("{") },
+    { case: "fail", value: { error, delayMs: 2 ** 32 - 1 } },
+    { case: "fail", value: {} },
+    { case: "reject", value: error },
+    { case: "release", value: long },
+  ] as const;
+  rig.producer().send(...adds(1, kinds.length));
+  const worker = rig.worker(kinds.length).read();
+  for (const [index, kind] of kinds.entries()) {
+    const { delivery } = await worker.nth("item", index);
+    worker.send({ case: "settle", value: { delivery, kind } });
+  }
+  await eventually(() => expect(rig.counts()).toMatchObject({ dead: 4, ready: 1 }) ?? true);
+  expect(worker.all("refused")).toMatchObject([{ refusal: { code: "INVALID_PAYLOAD" } }]);
+});
