@@ -1,39 +1,22 @@
-/** A worker in TypeScript. It pulls a mail from its sidecar, sends it, and completes it. */
+/** A worker with the SDK, which keeps long work from going to another worker. */
 import { appendFile } from "node:fs/promises";
-import { request } from "node:http";
-import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Capability, CML } from "spillway";
 
 type WelcomeMail = { to: string; name: string };
 
-async function send({ to, name }: WelcomeMail): Promise<void> {
-  // Your work goes here.
-  await sleep(1_000);
-  await appendFile("outbox.txt", `To: ${to}  Welcome, ${name}!\n`);
-}
+// The sidecar of this program.
+CML.Config.useSidecar(process.env.SPILLWAY_SOCKET ?? "");
 
-type Pulled = { items: { lease: string; request: WelcomeMail }[] };
+const mails = new Capability(
+  { name: "welcome-mails", json: "welcome-mail" },
+  async ({ to, name }: WelcomeMail) => {
+    // Your work goes here. When it throws an error, the mail is tried again.
+    await sleep(1_000);
+    await appendFile("outbox.txt", `To: ${to}  Welcome, ${name}!\n`);
+    return { sentBy: "worker.ts" };
+  },
+);
 
-function hasItems(body: unknown): body is Pulled {
-  return body instanceof Object && "items" in body;
-}
-
-function call(path: string, body: unknown): Promise<unknown> {
-  const headers = { "content-type": "application/json" };
-  const options = { socketPath: process.env.SPILLWAY_SOCKET, method: "POST", path, headers };
-  return new Promise((resolve, reject) => {
-    const sent = request(options, (response) => {
-      if (response.statusCode === 200) resolve(json(response));
-      else reject(new Error(`${path}: status ${response.statusCode}`));
-    });
-    sent.on("error", reject).end(JSON.stringify(body));
-  });
-}
-
-for (;;) {
-  const pulled = await call("/v1/capabilities/welcome-mails/pull", { wait: "30s" });
-  for (const item of hasItems(pulled) ? pulled.items : []) {
-    await send(item.request);
-    await call(`/v1/leases/${item.lease}/complete`, { sentBy: "worker.ts" });
-  }
-}
+// Finishes the mail in hand when `spillway up` ends.
+process.once("SIGTERM", () => void mails.close());

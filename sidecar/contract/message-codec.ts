@@ -1,9 +1,9 @@
 /**
- * One message type as bytes, as JSON and as the descriptor set that names it. The SDK is generic in
+ * One message type as bytes, and as the descriptor set that names it. The SDK is generic in
  * its message types; the casts that this needs live here.
  */
-import { create, createRegistry, fromBinary, fromJson, toBinary } from "@bufbuild/protobuf";
-import type { DescFile, JsonValue, Message, MessageInitShape } from "@bufbuild/protobuf";
+import { create, createRegistry, fromBinary, toBinary } from "@bufbuild/protobuf";
+import type { DescFile, Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
@@ -11,12 +11,12 @@ import { countValues } from "../../runtime/pure/value-count.ts";
 import { WireLayouts } from "../../runtime/pure/wire-layout.ts";
 import { payloadLimits } from "./payload-rules.ts";
 
-/** A message, or a plain object with some of its fields. */
-export type MessageInput<M extends Message> = M | MessageInitShape<GenMessage<M>>;
+/** A message, or a plain object with some of its fields. In a JSON contract, the value itself. */
+export type MessageInput<M> = [M] extends [Message] ? M | MessageInitShape<GenMessage<M>> : M;
 
 /** Turns one type of message into what is carried, and back. */
-export interface MessageCodec<M extends Message> {
-  /** Full name of the message, for example `thumbnails.ThumbnailRequest`. */
+export interface MessageCodec<M> {
+  /** Full name of the message, for example `thumbnails.ThumbnailRequest`, or `json:NAME`. */
   readonly typeName: string;
   /** Completes a plain object to a message; a message stays itself. */
   create(input: MessageInput<M>): M;
@@ -24,11 +24,6 @@ export interface MessageCodec<M extends Message> {
   toBinary(message: M): Uint8Array;
   /** @throws {Error} when the bytes are no such message. */
   fromBinary(bytes: Uint8Array): M;
-  /**
-   * Unknown fields are left out: the other side's contract may be newer.
-   * @throws {Error} when the JSON is no such message.
-   */
-  fromJson(json: unknown): M;
 }
 
 /** protobuf-es counts two levels for each level of a Struct. */
@@ -38,18 +33,17 @@ const recursionLimit = 2 * payloadLimits.maxDepth + 2;
  * The codec of a generated message schema.
  * @param contract request and response: their files declare extensions, and what an `Any` holds.
  */
-export function messageCodec<M extends Message>(
-  schema: GenMessage<M>,
+export function messageCodec<M>(
+  schema: GenMessage<M & Message>,
   contract: readonly { readonly file: DescFile }[] = [schema],
 ): MessageCodec<M> {
   // MessageShape<GenMessage<M>> is M for every generated M, which the compiler cannot see.
   const shapeOf = (shape: unknown): M => shape as M;
   const registry = createRegistry(...filesOf(contract).flatMap((file) => [...nestedTypes(file)]));
   const layout = new WireLayouts(registry).of(schema);
-  const jsonOptions = { ignoreUnknownFields: true, registry, recursionLimit };
   return {
     typeName: schema.typeName,
-    create: (input) => shapeOf(create(schema, input)),
+    create: (input) => shapeOf(create(schema, input as never)),
     toBinary: (message) => toBinary(schema, message as never),
     fromBinary: (bytes) => {
       // protobuf-es reads a field of another wire type as garbage.
@@ -57,7 +51,20 @@ export function messageCodec<M extends Message>(
       if (excess !== undefined) throw new Error(`the message ${excess}`);
       return shapeOf(fromBinary(schema, bytes, { recursionLimit }));
     },
-    fromJson: (json) => shapeOf(fromJson(schema, json as JsonValue, jsonOptions)),
+  };
+}
+
+/**
+ * The codec of a JSON contract. `undefined` is sent as `null`. Nothing checks that a value is an
+ * `M`: that is the program's claim.
+ */
+export function jsonCodec<M>(typeName: string): MessageCodec<M> {
+  const decoder = new TextDecoder();
+  return {
+    typeName,
+    create: (input) => input as M,
+    toBinary: (value) => Buffer.from(JSON.stringify(value) ?? "null"),
+    fromBinary: (bytes) => JSON.parse(decoder.decode(bytes)) as M,
   };
 }
 

@@ -1,23 +1,15 @@
 /** Options of a Capability, their defaults and bounds, and what its function is given. */
-import type { Message } from "@bufbuild/protobuf";
-import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import type { CapabilitySettings } from "../../resources/settings/index.ts";
 import type { MessageInput } from "../contract/message-codec.ts";
+import type { ContractOptions } from "./contract-options.ts";
 import type { Optional } from "./demand-options.ts";
 
 /**
  * Options of a Capability. With a sidecar, the manifest sets `maxDemands` and the upper limit of
  * `concurrency`.
  */
-export interface CapabilityOptions<Req extends Message, Res extends Message>
-  extends Optional<Pick<CapabilitySettings, "concurrency" | "maxDemands">> {
-  /** The generated schema of the request message. */
-  readonly request: GenMessage<Req>;
-  /** The generated schema of the response message. */
-  readonly response: GenMessage<Res>;
-  /** @default the request message's name in kebab-case */
-  readonly name?: string;
-}
+export type CapabilityOptions<Req, Res> = ContractOptions<Req, Res> &
+  Optional<Pick<CapabilitySettings, "concurrency" | "maxDemands">>;
 
 /** What the function of a Capability gets besides the request. */
 export interface WorkContext {
@@ -46,7 +38,7 @@ export interface WorkContext {
  * Does the work of one item. If it throws, the item is tried again, unless the error is a
  * RejectError.
  */
-export type CapabilityFunction<Req extends Message, Res extends Message> = (
+export type CapabilityFunction<Req, Res> = (
   item: Req,
   context: WorkContext,
 ) => MessageInput<Res> | Promise<MessageInput<Res>>;

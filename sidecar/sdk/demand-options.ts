@@ -1,12 +1,11 @@
 /** Options of a Demand. */
-import type { Message } from "@bufbuild/protobuf";
-import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import {
   type DemandSettings,
   demandSettings,
   readSettings,
   type Settings,
 } from "../../resources/settings/index.ts";
+import type { ContractOptions } from "./contract-options.ts";
 import { SdkError } from "./sdk-error.ts";
 
 /** Settings that a program may leave out. */
@@ -15,21 +14,14 @@ export type Optional<T> = {
 };
 
 /**
- * Options of a Demand. With a sidecar, the manifest sets everything except `request`, `response`
- * and `name`, so that you can change it without a new program.
+ * Options of a Demand. With a sidecar, the manifest sets everything except the contract and
+ * `name`, so that you can change it without a new program.
  */
-export interface DemandOptions<Req extends Message, Res extends Message>
-  extends Optional<DemandSettings> {
-  /** The generated schema of the request message. */
-  readonly request: GenMessage<Req>;
-  /** The generated schema of the response message. */
-  readonly response: GenMessage<Res>;
-  /** @default the request message's name in kebab-case */
-  readonly name?: string;
-}
+export type DemandOptions<Req, Res> = ContractOptions<Req, Res> & Optional<DemandSettings>;
 
 /** The complete settings. @throws {SdkError} `INVALID_OPTION` naming field, value and bound. */
-export function resolveDemandSettings<Req extends Message, Res extends Message>({
+export function resolveDemandSettings<Req, Res>({
+  json: _json,
   request: _request,
   response: _response,
   name: _name,

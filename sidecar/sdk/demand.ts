@@ -1,32 +1,19 @@
 /** The producer's side: items go out, outcomes come back. */
-import type { Message } from "@bufbuild/protobuf";
-import type { AddOptions } from "../work/work-service.ts";
-import {
-  descriptorSetOf,
-  messageCodec,
-  type MessageCodec,
-  type MessageInput,
-} from "../contract/message-codec.ts";
+import { RecentMap } from "../../runtime/pure/recent-map.ts";
+import type { MessageCodec, MessageInput } from "../contract/message-codec.ts";
 import { Activity } from "./activity.ts";
 import { resolveGraceMs, type CloseOptions } from "./close-options.ts";
-import { checkName, defaultName } from "./default-name.ts";
+import { resolveProgramContract } from "./contract-options.ts";
 import { resolveDemandSettings, type DemandOptions } from "./demand-options.ts";
-import {
-  decodeOutcome,
-  systemOutcome,
-  type CarriedOutcome,
-  type Outcome,
-  type SystemError,
-} from "./outcome.ts";
+import { decodeOutcome, type Outcome, refusedOutcome, type SystemError } from "./outcome.ts";
+import { Producer, type WorkItemOptions } from "./producer.ts";
 import { thisProgram, type BackendHold, type Host } from "./program.ts";
 import { SdkError } from "./sdk-error.ts";
-import { TicketBook } from "./ticket-book.ts";
 import { TicketEntry, type Ticket } from "./ticket.ts";
-import type { AddAnswer, DemandLink, DemandSpec } from "./work-backend.ts";
+import type { DemandSpec } from "./work-backend.ts";
 import { errorText } from "../../runtime/error-text.ts";
 
-/** Options of an item. All durations are in ms from now. */
-export type WorkItemOptions = Omit<AddOptions, "submitter" | "origin">;
+export type { WorkItemOptions } from "./producer.ts";
 
 /** What a handler gets besides the request and the outcome. */
 export interface HandlerContext {
@@ -35,7 +22,7 @@ export interface HandlerContext {
 }
 
 /** Gets each outcome. If it throws, the SDK reports a warning. */
-export type OutcomeHandler<Req extends Message, Res extends Message> = (
+export type OutcomeHandler<Req, Res> = (
   item: Req,
   outcome: Outcome<Res>,
   context: HandlerContext,
@@ -47,17 +34,16 @@ const announceReminderMs = 2_000;
 /** After the grace of `close`, handlers of tickets that end by it get this long, ms. */
 const handlerGraceMs = 1_000;
 
-const closedOutcome = {
-  run: 0,
-  kind: "system",
-  system: {
-    code: "DEMAND_CLOSED",
-    message: "The program closed the Demand before the outcome arrived.",
-  },
-} as const satisfies CarriedOutcome;
+/** For so many items with an idempotency key, it is remembered that the handler has run. */
+const maxHandledKeyed = 10_000;
+
+const closedError: SystemError = {
+  code: "DEMAND_CLOSED",
+  message: "The program closed the Demand before the outcome arrived.",
+};
 
 /** Asks for work: its items wait in a queue until a worker takes them. */
-export class Demand<Req extends Message, Res extends Message> {
+export class Demand<Req = unknown, Res = unknown> {
   /** The name, as in manifests and in `spillway status`. */
   readonly name: string;
   /**
@@ -66,22 +52,17 @@ export class Demand<Req extends Message, Res extends Message> {
    */
   readonly announced: Promise<void>;
   readonly #announced = Promise.withResolvers<void>();
-  readonly #linked = Promise.withResolvers<DemandLink | undefined>();
   readonly #request: MessageCodec<Req>;
   readonly #response: MessageCodec<Res>;
   readonly #spec: DemandSpec;
   readonly #host: Host;
-  readonly #book = new TicketBook<TicketEntry<Req, Res>>();
+  readonly #producer: Producer<TicketEntry<Req, Res>>;
+  /** The last run that the handler has seen, by ticket. */
+  readonly #handledRuns = new RecentMap<string, number>(maxHandledKeyed);
   readonly #activity = new Activity();
-  readonly #closing = new AbortController();
   #handler: OutcomeHandler<Req, Res> | undefined;
   #hold: BackendHold | undefined;
-  #link: DemandLink | undefined;
   #accepting = true;
-  /** What waits to be handed over, or for the answer to that. */
-  readonly #adding = { count: 0, bytes: 0 };
-  /** Last add of each ordering key that is under way. */
-  readonly #chains = new Map<string, Promise<AddAnswer>>();
   #closed: Promise<void> | undefined;
   #reminder: NodeJS.Timeout | undefined;
 
@@ -90,20 +71,25 @@ export class Demand<Req extends Message, Res extends Message> {
    * @throws {SdkError} `INVALID_OPTION` naming the option, its value and its bound.
    */
   constructor(options: DemandOptions<Req, Res>, host: Host = thisProgram) {
-    const { request, response } = options;
-    this.#request = messageCodec(request, [request, response]);
-    this.#response = messageCodec(response, [request, response]);
-    this.name = checkName(options.name ?? defaultName(request.typeName));
+    const contract = resolveProgramContract(options);
+    this.#request = contract.request;
+    this.#response = contract.response;
+    this.name = contract.name;
     this.#spec = {
       name: this.name,
-      contract: {
-        request: request.typeName,
-        response: response.typeName,
-        descriptorSet: () => descriptorSetOf([request, response]),
-      },
+      contract: contract.spec,
       settings: resolveDemandSettings(options),
     };
     this.#host = host;
+    this.#producer = new Producer(this.#spec, {
+      onOpened: this.#announced.resolve,
+      onAccepted: (entry, ticket) => entry.taken(ticket),
+      onOutcome: (entry, outcome) => {
+        this.#settle(entry, decodeOutcome(this.#response, outcome), outcome.ticket);
+      },
+      onRefused: (entry, refusal, ticket) => this.#settle(entry, refusedOutcome(refusal), ticket),
+      onFailed: ({ message }) => this.#announced.reject(new SdkError("NODE_FAILED", message)),
+    });
     this.announced = this.#announced.promise;
     this.announced.catch(() => undefined);
   }
@@ -119,36 +105,32 @@ export class Demand<Req extends Message, Res extends Message> {
    * @throws {SdkError} `NOT_CONFIGURED`.
    */
   announce(): void {
-    if (this.#link !== undefined || !this.#accepting) {
+    if (this.#hold !== undefined || !this.#accepting) {
       return;
     }
     clearTimeout(this.#reminder);
-    const hold = this.#host.acquire();
-    this.#hold = hold;
-    this.#link = hold.backend.openDemand(this.#spec, {
-      onOutcome: (ticket, outcome) => this.#onOutcome(ticket, outcome),
-      openTickets: () => this.#book.openTickets(),
-    });
-    this.#linked.resolve(this.#link);
-    this.#link.announce().then(this.#announced.resolve, this.#announced.reject);
+    this.#hold = this.#host.acquire();
+    this.#producer.connect(this.#hold.backend.openDemand(this.#spec), this.#host.warn);
   }
 
   /**
    * Adds an item. It waits until `announce` was called. Items with the same `orderingKey` are sent
    * in the order of the calls.
-   * @param request a message, or a plain object with its fields.
+   * @param request a message, or a plain object with its fields. In a JSON contract, any value that
+   *   `JSON.stringify` takes.
    * @returns a ticket, at once. If the item is refused, its outcome has the kind `system`.
    */
   addWorkItem(request: MessageInput<Req>, options: WorkItemOptions = {}): Ticket<Res> {
-    if (this.#link === undefined) this.#remindOfAnnounce();
-    const entry = new TicketEntry<Req, Res>(this.#request.create(request));
+    if (this.#hold === undefined) this.#remindOfAnnounce();
+    const isKeyed = options.idempotencyKey !== undefined;
+    const entry = new TicketEntry<Req, Res>(this.#request.create(request), isKeyed, () => {
+      if (typeof added === "number") this.#producer.cancel(added);
+    });
     this.#activity.begin();
-    const bytes = this.#encode(entry.request);
-    if (bytes instanceof Uint8Array) {
-      void this.#submit(entry, bytes, options);
-    } else {
-      // Not in this turn: its handler would run before the caller has the ticket.
-      queueMicrotask(() => this.#settle(entry, bytes, undefined));
+    const added: number | SystemError = this.#add(entry, options);
+    if (typeof added !== "number") {
+      // Not at once: its handler would run before the caller has the ticket.
+      queueMicrotask(() => this.#settle(entry, refusedOutcome(added), undefined));
     }
     return entry.ticket;
   }
@@ -181,143 +163,44 @@ export class Demand<Req extends Message, Res extends Message> {
 
   async #close(graceMs: number): Promise<void> {
     clearTimeout(this.#reminder);
-    if (this.#link !== undefined) {
-      await this.#activity.whenIdle(graceMs);
-    }
-    this.#closing.abort();
-    this.#linked.resolve(undefined);
-    for (const [ticket, entry] of this.#book.takeAll()) {
-      this.#settle(entry, closedOutcome, ticket);
-    }
-    this.#announced.reject(new SdkError("CLOSED", closedOutcome.system.message));
-    await this.#link?.close();
+    if (this.#hold !== undefined) await this.#activity.whenIdle(graceMs);
+    this.#announced.reject(new SdkError("CLOSED", closedError.message));
+    await this.#producer.close(closedError);
     // The handlers of what was settled just now.
     await this.#activity.whenIdle(handlerGraceMs);
     await this.#hold?.release();
   }
 
-  #encode(request: Req): Uint8Array | CarriedOutcome {
+  /** @returns the number of the add, or why it is refused. */
+  #add(entry: TicketEntry<Req, Res>, options: WorkItemOptions): number | SystemError {
+    if (!this.#accepting) return closedError;
+    let bytes: Uint8Array;
     try {
-      return this.#request.toBinary(request);
+      bytes = this.#request.toBinary(entry.request);
     } catch (error) {
-      const reason = errorText(error);
-      return systemOutcome(
-        "INVALID_PAYLOAD",
-        `The item is not a valid ${this.#request.typeName}: ${reason}.`,
-      );
+      const message = `The item is not a valid ${this.#request.typeName}: ${errorText(error)}.`;
+      return { code: "INVALID_PAYLOAD", message };
     }
+    return this.#producer.add(entry, bytes, { ...options });
   }
 
-  /** Hands one item over and keeps its entry until the outcome comes. Never rejects. */
-  async #submit(
-    entry: TicketEntry<Req, Res>,
-    bytes: Uint8Array,
-    options: WorkItemOptions,
-  ): Promise<void> {
-    this.#adding.count += 1;
-    this.#adding.bytes += bytes.length;
-    this.#book.adding();
-    const answer = await this.#addInOrder(entry, bytes, options);
-    this.#adding.count -= 1;
-    this.#adding.bytes -= bytes.length;
-    if (!answer.ok) {
-      this.#book.refused();
-      const { code, message } = answer.refusal;
-      this.#settle(entry, systemOutcome(code, message), undefined);
-      return;
-    }
-    const { ticket } = answer;
-    const early = this.#book.added(ticket, entry);
-    entry.taken(ticket);
-    if (early !== undefined) {
-      this.#onOutcome(ticket, early);
-      return;
-    }
-    onAbort(entry.cancelled, () => void this.#link?.cancel(ticket));
-  }
-
-  #addInOrder(
-    entry: TicketEntry<Req, Res>,
-    bytes: Uint8Array,
-    options: WorkItemOptions,
-  ): Promise<AddAnswer> {
-    const refusal = this.#localRefusal();
-    if (refusal !== undefined) {
-      return Promise.resolve({ ok: false, refusal });
-    }
-    const key = options.orderingKey;
-    const add = (): Promise<AddAnswer> => this.#add(entry, bytes, options);
-    if (key === undefined) {
-      return add();
-    }
-    const answer = (this.#chains.get(key) ?? Promise.resolve()).then(add);
-    this.#chains.set(key, answer);
-    void answer.then(() => {
-      if (this.#chains.get(key) === answer) {
-        this.#chains.delete(key);
-      }
-    });
-    return answer;
-  }
-
-  async #add(
-    entry: TicketEntry<Req, Res>,
-    bytes: Uint8Array,
-    options: WorkItemOptions,
-  ): Promise<AddAnswer> {
-    const cancelled = Promise.withResolvers<"cancelled">();
-    onAbort(entry.cancelled, () => cancelled.resolve("cancelled"));
-    const link = await Promise.race([this.#linked.promise, cancelled.promise]);
-    if (link === "cancelled" || entry.cancelled.aborted) {
-      const message = "The item was cancelled before it was sent.";
-      return { ok: false, refusal: { code: "CANCELLED", message } };
-    }
-    if (link === undefined) {
-      return { ok: false, refusal: closedOutcome.system };
-    }
-    const answer = await link.add(bytes, options, this.#closing.signal);
-    return answer.ok || !this.#closing.signal.aborted
-      ? answer
-      : { ok: false, refusal: closedOutcome.system };
-  }
-
-  /** What this object itself refuses: it is closed, or too much waits to be handed over. */
-  #localRefusal(): SystemError | undefined {
-    const { maxItems, maxBytes } = this.#spec.settings.queue;
-    const { count, bytes } = this.#adding;
-    if (!this.#accepting) {
-      return closedOutcome.system;
-    }
-    if (count <= maxItems && bytes <= maxBytes) {
-      return undefined;
-    }
-    const message =
-      `${count} items with ${bytes} bytes wait to be sent. Allowed are queue.maxItems ` +
-      `${maxItems} and queue.maxBytes ${maxBytes}. Add fewer items at once.`;
-    return { code: "QUEUE_FULL", message };
-  }
-
-  #onOutcome(ticket: string, carried: CarriedOutcome): void {
-    const ended = this.#book.outcome(ticket, carried);
-    ended?.entries.forEach((entry, index) => {
-      // Two calls with one idempotency key are one item: the handler sees it once.
-      this.#settle(entry, carried, ticket, ended.firstTold && index === 0);
-    });
-  }
-
-  #settle(
-    entry: TicketEntry<Req, Res>,
-    carried: CarriedOutcome,
-    ticket: string | undefined,
-    tell = true,
-  ): void {
-    const outcome = decodeOutcome(this.#response, carried);
+  #settle(entry: TicketEntry<Req, Res>, outcome: Outcome<Res>, ticket: string | undefined): void {
     entry.settle(outcome);
-    if (!tell) {
+    if (this.#handler === undefined || this.#wasHandled(entry, outcome, ticket)) {
       this.#activity.end();
-      return;
-    }
-    void this.#tell(entry.request, outcome, ticket).finally(() => this.#activity.end());
+    } else void this.#tell(entry.request, outcome, ticket);
+  }
+
+  /** Two calls with one idempotency key are one item, and the handler sees each run of it once. */
+  #wasHandled(
+    entry: TicketEntry<Req, Res>,
+    { run }: Outcome<Res>,
+    ticket: string | undefined,
+  ): boolean {
+    if (!entry.isKeyed || ticket === undefined) return false;
+    const handledRun = this.#handledRuns.get(ticket) ?? -1;
+    this.#handledRuns.set(ticket, Math.max(run, handledRun));
+    return run <= handledRun;
   }
 
   async #tell(item: Req, outcome: Outcome<Res>, ticket: string | undefined): Promise<void> {
@@ -327,13 +210,6 @@ export class Demand<Req extends Message, Res extends Message> {
       const message = `The handler of the Demand ${this.name} threw an error for item ${ticket ?? "(refused)"}.`;
       this.#host.warn({ code: "HANDLER_FAILED", message, cause: error });
     }
-  }
-}
-
-function onAbort(signal: AbortSignal, listener: () => void): void {
-  if (signal.aborted) {
-    listener();
-  } else {
-    signal.addEventListener("abort", listener, { once: true });
+    this.#activity.end();
   }
 }

@@ -14,6 +14,11 @@ export { RejectError, RetryableError } from "./work-error.ts";
 export type { CapabilityFunction, CapabilityOptions, WorkContext } from "./capability-options.ts";
 export type { CloseOptions } from "./close-options.ts";
 export type { Config, Credentials, MulticastOptions } from "./config.ts";
+export type {
+  ContractOptions,
+  JsonContractOptions,
+  ProtobufContractOptions,
+} from "./contract-options.ts";
 export type { HandlerContext, OutcomeHandler, WorkItemOptions } from "./demand.ts";
 export type { DemandOptions } from "./demand-options.ts";
 export type { ApplicationError, Outcome, SystemError } from "./outcome.ts";

@@ -1,7 +1,5 @@
 /** How an item ended, as the producer sees it. */
-import type { Message } from "@bufbuild/protobuf";
-import type { ApplicationErrorView } from "../work/work-service.ts";
-import { assertNever } from "../../runtime/pure/ports.ts";
+import type { Outcome as OutcomeMessage } from "../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { MessageCodec } from "../contract/message-codec.ts";
 import { errorText } from "../../runtime/error-text.ts";
 
@@ -40,63 +38,29 @@ export type Outcome<Res> = {
   | { readonly kind: "system"; readonly system: SystemError }
 );
 
-/** A message as a backend got it. */
-export type EncodedMessage =
-  | { readonly encoding: "binary"; readonly bytes: Uint8Array }
-  | { readonly encoding: "json"; readonly json: unknown };
-
-/** An outcome before its result is decoded. */
-export type CarriedOutcome = { readonly run: number; readonly provider?: string } & (
-  | { readonly kind: "result"; readonly result: EncodedMessage }
-  | { readonly kind: "error"; readonly error: ApplicationErrorView }
-  | { readonly kind: "system"; readonly system: SystemError }
-);
-
-/** A system outcome of the SDK's own: the item never came into a queue, or left its sight. */
-export function systemOutcome(code: string, message: string, run = 0): CarriedOutcome {
-  return { run, kind: "system", system: { code, message } };
-}
-
-/** Decodes what was carried as bytes or JSON. @throws {Error} when it is no such message. */
-export function decodeMessage<M extends Message>(
-  codec: MessageCodec<M>,
-  message: EncodedMessage,
-): M {
-  return message.encoding === "binary"
-    ? codec.fromBinary(message.bytes)
-    : codec.fromJson(message.json);
+/** The outcome of an item that never came into a queue, or that the SDK no longer follows. */
+export function refusedOutcome(system: SystemError): Outcome<never> {
+  return { run: 0, kind: "system", system };
 }
 
 /** The typed outcome. A result that this program's contract cannot read is `INVALID_RESULT`. */
-export function decodeOutcome<Res extends Message>(
-  codec: MessageCodec<Res>,
-  carried: CarriedOutcome,
-): Outcome<Res> {
-  const from = {
-    run: carried.run,
-    provider: carried.provider,
-  };
-  switch (carried.kind) {
-    case "result":
-      try {
-        return { ...from, kind: "result", result: decodeMessage(codec, carried.result) };
-      } catch (error) {
-        const reason = errorText(error);
-        const message = `The result is not a valid ${codec.typeName}: ${reason}.`;
-        return { ...from, kind: "system", system: { code: "INVALID_RESULT", message } };
-      }
-    case "error": {
-      const { code, message, retryable, details } = carried.error;
-      return {
-        ...from,
-        kind: "error",
-        error: { code, message, retryable, details: parseDetails(details) },
-      };
-    }
-    case "system":
-      return { ...from, kind: "system", system: carried.system };
-    default:
-      return assertNever(carried);
+export function decodeOutcome<Res>(codec: MessageCodec<Res>, sent: OutcomeMessage): Outcome<Res> {
+  const { run, kind } = sent;
+  const provider = sent.provider || undefined;
+  if (kind.case === "error") {
+    const { code, message, retryable, details } = kind.value;
+    const error = { code, message, retryable, details: parseDetails(details) };
+    return { run, provider, kind: "error", error };
+  }
+  if (kind.case !== "result") {
+    const { code = "INTERNAL", message = "The outcome is of an unknown kind." } = kind.value ?? {};
+    return { run, provider, kind: "system", system: { code, message } };
+  }
+  try {
+    return { run, provider, kind: "result", result: codec.fromBinary(kind.value) };
+  } catch (error) {
+    const message = `The result is not a valid ${codec.typeName}: ${errorText(error)}.`;
+    return { run, provider, kind: "system", system: { code: "INVALID_RESULT", message } };
   }
 }
 

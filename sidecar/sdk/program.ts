@@ -2,7 +2,7 @@
 import { Config } from "./config.ts";
 import { EmbeddedBackend } from "./embedded-backend/index.ts";
 import { openNode } from "./embedded-backend/open-node.ts";
-import { SidecarBackend } from "./sidecar-backend/index.ts";
+import { sidecarBackend } from "./sidecar-backend/index.ts";
 import type { WarningListener } from "./warning.ts";
 import type { WorkBackend } from "./work-backend.ts";
 
@@ -49,7 +49,7 @@ export class Program implements Host {
   #open(): WorkBackend {
     const config = this.config.use();
     return config.mode === "sidecar"
-      ? new SidecarBackend({ socketPath: config.socketPath, warn: this.warn })
+      ? sidecarBackend(config.socketPath)
       : new EmbeddedBackend({ config, warn: this.warn, openNode });
   }
 }

@@ -1,5 +1,4 @@
 /** What `addWorkItem` returns at once. */
-import type { Message } from "@bufbuild/protobuf";
 import type { Outcome } from "./outcome.ts";
 import { SdkError } from "./sdk-error.ts";
 
@@ -7,7 +6,7 @@ import { SdkError } from "./sdk-error.ts";
  * An added item: promises of its id and its outcome. Write `await ticket.outcome`, not `await
  * ticket`. You need not await either promise.
  */
-export interface Ticket<Res extends Message> {
+export interface Ticket<Res> {
   /** Id of the item. Rejects with an SdkError `ITEM_REFUSED` if the item was refused. */
   readonly id: Promise<string>;
   /**
@@ -21,24 +20,23 @@ export interface Ticket<Res extends Message> {
 }
 
 /** The other side of a Ticket: what the Demand does with it. */
-export class TicketEntry<Req extends Message, Res extends Message> {
+export class TicketEntry<Req, Res> {
   readonly request: Req;
   readonly ticket: Ticket<Res>;
-  /** Aborts when `cancel` is called. */
-  readonly cancelled: AbortSignal;
+  /** It has an idempotency key, so other entries may have the same id. */
+  readonly isKeyed: boolean;
   readonly #id = Promise.withResolvers<string>();
   readonly #outcome = Promise.withResolvers<Outcome<Res>>();
 
-  constructor(request: Req) {
-    const abort = new AbortController();
+  constructor(request: Req, isKeyed: boolean, cancel: () => void) {
     this.request = request;
-    this.cancelled = abort.signal;
+    this.isKeyed = isKeyed;
     // A caller may use neither promise: a refused id must not become an unhandled rejection.
     this.#id.promise.catch(() => undefined);
     this.ticket = Object.freeze({
       id: this.#id.promise,
       outcome: this.#outcome.promise,
-      cancel: () => abort.abort(),
+      cancel,
     });
   }
 

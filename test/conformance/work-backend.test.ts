@@ -177,8 +177,11 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     });
     const ticket = demand().addWorkItem({ value: "a" });
     await said.promise;
-    expect(await node.item(await ticket.id)).toMatchObject({
-      value: { progress: { text: "120 of 500 pages" } },
+    await eventually(async () => {
+      expect(await node.item(await ticket.id)).toMatchObject({
+        value: { progress: { text: "120 of 500 pages" } },
+      });
+      return true;
     });
     goOn.resolve();
     expect(await ticket.outcome).toMatchObject({ kind: "result" });

@@ -1,121 +1,124 @@
-/** A WorkBackend that a test plays by hand: answers adds, tells outcomes, hands out items. */
-import type { AddOptions, LeaseVerb } from "../../sidecar/work/work-service.ts";
-import type { CarriedOutcome } from "../../sidecar/sdk/outcome.ts";
+/** A WorkBackend whose streams a test plays by hand: it answers adds, and sends outcomes and items. */
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import {
+  type Add,
+  type OutcomeSchema,
+  type ProduceCommand,
+  type ProduceEvent,
+  ProduceEventSchema,
+  type Settle,
+  type WorkCommand,
+  type WorkEvent,
+  WorkEventSchema,
+} from "../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { ClientStream, Endpoint, StreamListener } from "../../sidecar/sdk/client-stream.ts";
 import type { BackendHold, Host } from "../../sidecar/sdk/program.ts";
 import type { SdkWarning } from "../../sidecar/sdk/warning.ts";
-import type {
-  AddAnswer,
-  CapabilityLink,
-  CapabilityListener,
-  CapabilitySpec,
-  Delivery,
-  DemandLink,
-  DemandListener,
-  DemandSpec,
-  SettleAnswer,
-  WorkBackend,
-} from "../../sidecar/sdk/work-backend.ts";
+import type { WorkBackend } from "../../sidecar/sdk/work-backend.ts";
 
-/** An add that the test has yet to answer. */
-export interface HeldAdd {
-  readonly request: Uint8Array;
-  readonly options: AddOptions;
-  readonly answer: (answer: AddAnswer) => void;
+abstract class FakeEndpoint<Command, Event> implements Endpoint<Command, Event> {
+  closed = false;
+  /** How many streams were opened. */
+  streams = 0;
+  protected listener: StreamListener<Event> | undefined;
+
+  open(listener: StreamListener<Event>): ClientStream<Command> {
+    this.listener = listener;
+    this.streams += 1;
+    return {
+      send: (command) => queueMicrotask(() => this.listener === listener && this.take(command)),
+      flushed: () => Promise.resolve(),
+      halfClose: () => queueMicrotask(() => this.disconnect("ok")),
+      cancel: () => this.disconnect(),
+    };
+  }
+
+  async close(): Promise<void> {
+    this.closed = true;
+  }
+
+  /** Ends the current stream. */
+  disconnect(kind: "ok" | "unavailable" = "unavailable"): void {
+    const { listener } = this;
+    this.listener = undefined;
+    listener?.onEnd({ kind, code: "SIDECAR_UNREACHABLE", message: "the test ended it" });
+  }
+
+  protected abstract take(command: Command): void;
 }
 
-/** The Demand's end. */
-export class FakeDemandLink implements DemandLink {
-  readonly spec: DemandSpec;
-  readonly listener: DemandListener;
-  readonly adds: HeldAdd[] = [];
+/** The sidecar's end of a Demand. */
+export class FakeDemandLink extends FakeEndpoint<ProduceCommand, ProduceEvent> {
+  readonly adds: Add[] = [];
+  readonly watched: string[] = [];
   readonly cancelled: string[] = [];
-  closed = false;
-  /** Answers each add at once with `ticket-1`, `ticket-2`, …; off: they wait in `adds`. */
+  window = { windowCommands: 1_000, windowBytes: 1_000_000 };
+  /** Answers each add at once with `ticket-NUMBER`. */
   autoAnswer = true;
-  #next = 0;
+  readonly #numbers = new Map<string, Set<bigint>>();
 
-  constructor(spec: DemandSpec, listener: DemandListener) {
-    this.spec = spec;
-    this.listener = listener;
+  send(kind: MessageInitShape<typeof ProduceEventSchema>["kind"]): void {
+    this.listener?.onEvent(create(ProduceEventSchema, { kind }));
   }
 
-  async announce(): Promise<void> {}
+  accept(number: bigint, ticket = `ticket-${number}`): void {
+    this.#numbers.set(ticket, (this.#numbers.get(ticket) ?? new Set<bigint>()).add(number));
+    this.send({ case: "added", value: { number, ticket } });
+  }
 
-  add(request: Uint8Array, options: AddOptions, signal: AbortSignal): Promise<AddAnswer> {
-    const { promise, resolve } = Promise.withResolvers<AddAnswer>();
-    this.adds.push({ request, options, answer: resolve });
-    signal.addEventListener("abort", () =>
-      resolve({ ok: false, refusal: { code: "ABORTED", message: "aborted" } }),
-    );
-    if (this.autoAnswer) {
-      this.#next += 1;
-      resolve({ ok: true, ticket: `ticket-${this.#next}` });
+  /** Sends the outcome for each add that got this ticket. */
+  tell(ticket: string, kind: MessageInitShape<typeof OutcomeSchema>["kind"], provider = ""): void {
+    for (const number of this.#numbers.get(ticket) ?? []) {
+      this.send({ case: "outcome", value: { number, ticket, run: 1, provider, kind } });
     }
-    return promise;
   }
 
-  async cancel(ticket: string): Promise<void> {
-    this.cancelled.push(ticket);
-  }
-
-  async close(): Promise<void> {
-    this.closed = true;
-  }
-
-  tell(ticket: string, outcome: CarriedOutcome): void {
-    this.listener.onOutcome(ticket, outcome);
+  protected take({ kind }: ProduceCommand): void {
+    if (kind.case === "open") this.send({ case: "opened", value: this.window });
+    if (kind.case === "cancel") this.cancelled.push(kind.value);
+    if (kind.case === "watch") {
+      this.watched.push(kind.value.ticket);
+      this.accept(kind.value.number, kind.value.ticket);
+    }
+    if (kind.case !== "add") return;
+    this.adds.push(kind.value);
+    if (this.autoAnswer) this.accept(kind.value.number);
   }
 }
 
-/** The Capability's end. */
-export class FakeCapabilityLink implements CapabilityLink {
-  readonly spec: CapabilitySpec;
-  readonly listener: CapabilityListener;
-  readonly settled: { readonly lease: string; readonly verb: LeaseVerb }[] = [];
-  closed = false;
-  /** What `settle` answers. */
-  answer: SettleAnswer = { ok: true, cancelled: false };
-  readonly #waiting: ((delivery: Delivery | undefined) => void)[] = [];
+/** The sidecar's end of a Capability. */
+export class FakeCapabilityLink extends FakeEndpoint<WorkCommand, WorkEvent> {
+  readonly settled: Settle["kind"][] = [];
+  /** Of the current stream. */
+  credit = 0;
+  /** Answers `drain` at once. */
+  autoDrain = true;
+  #lastDelivery = 0n;
 
-  constructor(spec: CapabilitySpec, listener: CapabilityListener) {
-    this.spec = spec;
-    this.listener = listener;
+  send(kind: MessageInitShape<typeof WorkEventSchema>["kind"]): void {
+    this.listener?.onEvent(create(WorkEventSchema, { kind }));
   }
 
-  /** Slots that ask for an item. */
-  get credit(): number {
-    return this.#waiting.length;
+  /** Sends an item as soon as there is credit. @returns its delivery. */
+  async deliver(request: Uint8Array): Promise<bigint> {
+    while (this.credit === 0) await new Promise(setImmediate);
+    this.credit -= 1;
+    const delivery = ++this.#lastDelivery;
+    this.send({ case: "item", value: { delivery, ticket: `t${delivery}`, attempt: 1, request } });
+    return delivery;
   }
 
-  pull(signal: AbortSignal): Promise<Delivery | undefined> {
-    const { promise, resolve } = Promise.withResolvers<Delivery | undefined>();
-    if (signal.aborted) {
-      resolve(undefined);
-    } else {
-      this.#waiting.push(resolve);
-      signal.addEventListener("abort", () => {
-        this.#waiting.length = 0;
-        resolve(undefined);
-      });
+  protected take({ kind }: WorkCommand): void {
+    if (kind.case === "credit") this.credit += kind.value;
+    if (kind.case === "settle") this.settled.push(kind.value.kind);
+    if (kind.case === "open") {
+      this.credit = 0;
+      this.send({ case: "opened", value: {} });
     }
-    return promise;
-  }
-
-  async settle(lease: string, verb: LeaseVerb): Promise<SettleAnswer> {
-    this.settled.push({ lease, verb });
-    return this.answer;
-  }
-
-  async close(): Promise<void> {
-    this.closed = true;
-  }
-
-  /** Hands an item to the slot that has waited longest. @returns false when none waits. */
-  deliver(lease: string, bytes: Uint8Array, rest: Partial<Delivery> = {}): boolean {
-    const slot = this.#waiting.shift();
-    const request = { encoding: "binary", bytes } as const;
-    slot?.({ ticket: `ticket of ${lease}`, lease, attempt: 1, request, ...rest });
-    return slot !== undefined;
+    if (kind.case === "drain" && this.autoDrain) {
+      this.credit = 0;
+      this.send({ case: "drained", value: {} });
+    }
   }
 }
 
@@ -140,14 +143,14 @@ export class FakeHost implements Host, WorkBackend {
     };
   }
 
-  openDemand(spec: DemandSpec, listener: DemandListener): DemandLink {
-    const link = new FakeDemandLink(spec, listener);
+  openDemand(): FakeDemandLink {
+    const link = new FakeDemandLink();
     this.demandLinks.push(link);
     return link;
   }
 
-  openCapability(spec: CapabilitySpec, listener: CapabilityListener): CapabilityLink {
-    const link = new FakeCapabilityLink(spec, listener);
+  openCapability(): FakeCapabilityLink {
+    const link = new FakeCapabilityLink();
     this.capabilityLinks.push(link);
     return link;
   }

@@ -134,7 +134,8 @@ export class MemoryNode implements NodeService, WorkService {
     signal?: AbortSignal,
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
-    const known = this.#byKey.get(options.idempotencyKey ?? "");
+    const origin = options.origin && `${options.origin.producerId}/${options.origin.number}`;
+    const known = this.#byKey.get(options.idempotencyKey ?? origin ?? "");
     if (known !== undefined) {
       return Buffer.compare(known.request, request) === 0
         ? { ok: true, value: { ticket: known.ticket, state: known.state } }
@@ -161,7 +162,8 @@ export class MemoryNode implements NodeService, WorkService {
       notBeforeMs: 0,
     };
     this.#items.set(ticket, item);
-    if (options.idempotencyKey !== undefined) this.#byKey.set(options.idempotencyKey, item);
+    const key = options.idempotencyKey ?? origin;
+    if (key !== undefined) this.#byKey.set(key, item);
     this.#tellChange();
     return { ok: true, value: { ticket, state: item.state } };
   }

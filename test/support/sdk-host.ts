@@ -3,7 +3,7 @@ import { StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import type { AppServer } from "../../sidecar/http/app-server.ts";
 import { EmbeddedBackend } from "../../sidecar/sdk/embedded-backend/index.ts";
 import type { BackendHold, Host } from "../../sidecar/sdk/program.ts";
-import { SidecarBackend } from "../../sidecar/sdk/sidecar-backend/index.ts";
+import { sidecarBackend } from "../../sidecar/sdk/sidecar-backend/index.ts";
 import type { SdkWarning } from "../../sidecar/sdk/warning.ts";
 import type { WorkBackend } from "../../sidecar/sdk/work-backend.ts";
 import { descriptorSetOf } from "../../sidecar/contract/message-codec.ts";
@@ -66,7 +66,7 @@ export class TestSidecar {
 
 /** A program that uses a sidecar. */
 export function sidecarHost(socketPath: string): TestHost {
-  return new TestHost((warn) => new SidecarBackend({ socketPath, warn }));
+  return new TestHost(() => sidecarBackend(socketPath));
 }
 
 /** A program that works on this node directly. */

@@ -1,6 +1,5 @@
-/** The node of this process, as the SDK's links see it. */
+/** The node of this process, as the SDK sees it. */
 import type { NodeService } from "../../node/ports.ts";
-import type { WorkService } from "../../work/work-service.ts";
 import type { ResolvedConfig } from "../config.ts";
 import type { WarningListener } from "../warning.ts";
 import type { CapabilitySpec, DemandSpec } from "../work-backend.ts";
@@ -25,11 +24,3 @@ export interface EmbeddedNode {
 
 /** Starts the node. */
 export type OpenNode = (config: EmbeddedConfig, warn: WarningListener) => Promise<EmbeddedNode>;
-
-/** The node as a link sees it. */
-export interface NodeDoor {
-  /** The node, once it knows this link's object. */
-  open(): Promise<WorkService>;
-  /** This link's object is gone. */
-  leave(): Promise<void>;
-}

@@ -3,21 +3,13 @@
  * the first Demand or Capability starts, so a program that uses a sidecar never loads it.
  * Tests: test/conformance/work-backend.test.ts.
  */
+import { realTimers as timers } from "../../../runtime/clock.ts";
 import type { WorkService } from "../../work/work-service.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { WarningListener } from "../warning.ts";
-import type {
-  CapabilityLink,
-  CapabilityListener,
-  CapabilitySpec,
-  DemandLink,
-  DemandListener,
-  DemandSpec,
-  WorkBackend,
-} from "../work-backend.ts";
-import { EmbeddedCapabilityLink } from "./capability-link.ts";
-import { EmbeddedDemandLink } from "./demand-link.ts";
+import type { CapabilitySpec, DemandSpec, WorkBackend } from "../work-backend.ts";
 import type { EmbeddedConfig, EmbeddedNode, EmbeddedSpecs, OpenNode } from "./embedded-node.ts";
+import { LocalStream } from "./local-stream.ts";
 
 /** How a program's own node is made. */
 export interface EmbeddedBackendOptions {
@@ -26,7 +18,7 @@ export interface EmbeddedBackendOptions {
   readonly openNode: OpenNode;
 }
 
-/** All links of a program to its own node. */
+/** All streams of a program to its own node. */
 export class EmbeddedBackend implements WorkBackend {
   readonly #options: EmbeddedBackendOptions;
   readonly #demands = new Map<string, DemandSpec>();
@@ -39,21 +31,30 @@ export class EmbeddedBackend implements WorkBackend {
     this.#options = options;
   }
 
-  openDemand(spec: DemandSpec, listener: DemandListener): DemandLink {
+  openDemand(spec: DemandSpec): ReturnType<WorkBackend["openDemand"]> {
     register(this.#demands, spec, "Demand");
-    return new EmbeddedDemandLink(spec, listener, {
-      open: () => this.#configured(),
-      leave: () => this.#left(this.#demands, spec),
-    });
+    const ready = async () => {
+      const context = { work: await this.#configured(), timers, names: new Map() };
+      const { produceHandler } = await import("../../work/streams/produce-stream.ts");
+      return (stream: Parameters<typeof produceHandler>[0]) => produceHandler(stream, context);
+    };
+    return {
+      open: (listener) => new LocalStream(ready(), listener),
+      close: () => this.#left(this.#demands, spec),
+    };
   }
 
-  openCapability(spec: CapabilitySpec, listener: CapabilityListener): CapabilityLink {
+  openCapability(spec: CapabilitySpec): ReturnType<WorkBackend["openCapability"]> {
     register(this.#capabilities, spec, "Capability");
-    return new EmbeddedCapabilityLink(spec, listener, {
-      open: () => this.#configured(),
-      leave: () => this.#left(this.#capabilities, spec),
-      warn: this.#options.warn,
-    });
+    const ready = async () => {
+      const context = { work: await this.#configured(), timers };
+      const { workHandler } = await import("../../work/streams/work-stream.ts");
+      return (stream: Parameters<typeof workHandler>[0]) => workHandler(stream, context);
+    };
+    return {
+      open: (listener) => new LocalStream(ready(), listener),
+      close: () => this.#left(this.#capabilities, spec),
+    };
   }
 
   async close(): Promise<void> {

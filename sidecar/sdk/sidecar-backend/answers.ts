@@ -3,10 +3,8 @@
  * every field is looked at before it is used.
  */
 import { assertNever } from "../../../runtime/pure/ports.ts";
-import { parseDuration } from "../../../runtime/duration.ts";
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
-import type { CarriedOutcome, EncodedMessage, SystemError } from "../outcome.ts";
-import type { Delivery } from "../work-backend.ts";
+import type { SystemError } from "../outcome.ts";
 import type { HttpAnswer } from "./sidecar-http.ts";
 
 /** Levels of nesting of JSON: two for each level of a payload, inside those of an item. */
@@ -31,82 +29,11 @@ export function listOf(value: unknown, name: string): readonly unknown[] {
   return Array.isArray(found) ? found : [];
 }
 
-function count(value: unknown, name: string): number | undefined {
-  const found = field(value, name);
-  return typeof found === "number" && Number.isFinite(found) ? found : undefined;
-}
-
 /** A problem+json answer as a refusal. */
 export function refusalOf(status: number, json: unknown): SystemError {
   return {
     code: text(json, "code") ?? "INTERNAL",
     message: text(json, "detail") ?? `The sidecar answered with HTTP status ${status}.`,
-  };
-}
-
-/** The outcome in an item, undefined while it has none. */
-export function outcomeOf(item: unknown): CarriedOutcome | undefined {
-  const outcome = field(item, "outcome");
-  if (outcome === undefined) {
-    return undefined;
-  }
-  const provider = text(item, "provider");
-  const from = {
-    run: count(outcome, "run") ?? 1,
-    provider,
-  };
-  const error = field(outcome, "error");
-  if (error !== undefined) {
-    return { ...from, kind: "error", error: applicationErrorOf(error) };
-  }
-  const system = field(outcome, "system");
-  if (system !== undefined) {
-    const code = text(system, "code") ?? "INTERNAL";
-    return { ...from, kind: "system", system: { code, message: text(system, "message") ?? "" } };
-  }
-  // Binary where the sidecar no longer has the contract that the result belongs to.
-  const base64 = text(outcome, "resultProtobuf");
-  const result: EncodedMessage =
-    base64 === undefined
-      ? { encoding: "json", json: field(outcome, "result") }
-      : { encoding: "binary", bytes: Buffer.from(base64, "base64") };
-  return { ...from, kind: "result", result };
-}
-
-function applicationErrorOf(error: unknown): {
-  code: string;
-  message: string;
-  retryable: boolean;
-  details: string;
-} {
-  const details = field(error, "details");
-  return {
-    code: text(error, "code") ?? "",
-    message: text(error, "message") ?? "",
-    retryable: field(error, "retryable") === true,
-    details: details === undefined || details === "" ? "" : JSON.stringify(details),
-  };
-}
-
-/** The item that a pull was answered with, as protobuf; undefined when there was none. */
-export function deliveryOf(answer: HttpAnswer): Delivery | undefined {
-  if (answer.kind !== "answered" || answer.message === undefined) {
-    return undefined;
-  }
-  const { headers, message } = answer;
-  const { "spillway-ticket": ticket, "spillway-lease": lease, traceparent } = headers;
-  if (answer.status !== 200 || typeof ticket !== "string" || typeof lease !== "string") {
-    return undefined;
-  }
-  const attempt = Number(headers["spillway-attempt"]);
-  const deadline = parseDuration(String(headers["spillway-deadline"] ?? ""));
-  return {
-    ticket,
-    lease,
-    attempt: Number.isInteger(attempt) ? attempt : 1,
-    request: { encoding: "binary", bytes: message },
-    ...(deadline.ok ? { deadlineMs: deadline.valueMs } : {}),
-    ...(typeof traceparent === "string" ? { traceparent } : {}),
   };
 }
 

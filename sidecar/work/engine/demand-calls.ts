@@ -2,7 +2,6 @@
  * What the application asks of a queue: add, cancel, redrive, and the line of adds that wait for
  * room.
  */
-import { retryKeyPrefix } from "../../../runtime/pure/retry-key.ts";
 import { AddLine, type WaitingAdd } from "./add-line.ts";
 import type { AddOrigin, DeadSelection, DemandInput, DemandReply } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
@@ -191,8 +190,8 @@ export class DemandCalls {
       this.#state.store.receipts.add(options.origin, item.ticket, slot, nowMs);
     }
     this.#state.counters.added += 1;
-    const hasOwnKey = options.idempotencyKey?.startsWith(retryKeyPrefix) === false;
-    if (hasOwnKey || options.orderingKey !== undefined) this.#state.lastKeyedMs = nowMs;
+    const key = options.idempotencyKey ?? options.orderingKey;
+    if (key !== undefined) this.#state.lastKeyedMs = nowMs;
     this.#replyAdded(add, item, true);
   }
 

@@ -1,5 +1,4 @@
 /** Programs whose generated code is older or newer than the contract that their sidecar has. */
-import { createServer, request as httpRequest } from "node:http";
 import { join } from "node:path";
 import type { Message } from "@bufbuild/protobuf";
 import { createFileRegistry, fromBinary } from "@bufbuild/protobuf";
@@ -56,8 +55,8 @@ afterEach(async () => {
 });
 
 /** A worker that gives back what it got. */
-function worker<W>({ messages }: ReturnType<typeof version<W>>, socketPath = sidecar.socketPath) {
-  const host = sidecarHost(socketPath);
+function worker<W>({ messages }: ReturnType<typeof version<W>>) {
+  const host = sidecarHost(sidecar.socketPath);
   const seen: Photo<W>[] = [];
   const capability = new Capability(
     messages,
@@ -121,37 +120,6 @@ test("a producer hears the same when the contract changes under it", async () =>
   node.changeContract(numbers.descriptorSet);
   const { outcome } = demand.addWorkItem({ url: "a", width: "7" });
   expect(await outcome).toMatchObject({ kind: "system", system: differs });
-});
-
-/** Passes calls on as a sidecar did that knew nothing of contracts. */
-function olderSidecar(socketPath: string): string {
-  const path = join(temporaryFolder(), "older.sock");
-  const server = createServer((incoming, answer) => {
-    const { url: called = "", method, headers } = incoming;
-    if (called.endsWith("/contract")) {
-      answer.writeHead(404).end();
-      return;
-    }
-    const passed = httpRequest({ socketPath, path: called, method, headers }, (response) => {
-      const { "spillway-contract": _, ...known } = response.headers;
-      answer.writeHead(response.statusCode ?? 500, known);
-      answer.flushHeaders();
-      response.pipe(answer);
-    });
-    answer.on("close", () => passed.destroy());
-    passed.on("error", () => answer.destroy());
-    incoming.pipe(passed);
-  });
-  server.listen(path);
-  closing.push(async () => void server.close());
-  return path;
-}
-
-test("a sidecar that cannot tell its contract gives items as before", async () => {
-  const { seen } = worker(numbers, olderSidecar(sidecar.socketPath));
-  const { outcome } = producer(numbers).demand.addWorkItem({ url: "a", width: 7 });
-  expect(await outcome).toMatchObject({ kind: "result" });
-  expect(seen).toHaveLength(1);
 });
 
 test("programs without a sidecar are told whose code does not fit, and the field", async () => {

@@ -129,12 +129,6 @@ describe("a Demand", () => {
     await sidecar.start(node);
     expect(await demand().addWorkItem({ value: "a" }).id).toBe("t1");
   });
-
-  test("refuses options that HTTP cannot carry, without a call", async () => {
-    await sidecar.start(textNode());
-    const { outcome } = demand().addWorkItem({ value: "a" }, { orderingKey: "a\nb" });
-    expect(await outcome).toMatchObject({ system: { code: "INVALID_ARGUMENT" } });
-  });
 });
 
 describe("an add whose connection is cut", () => {
@@ -145,7 +139,7 @@ describe("an add whose connection is cut", () => {
       const upstream = createConnection(target);
       let isAdd = false;
       client.on("data", (chunk: Buffer) => {
-        isAdd ||= chunk.includes("/items");
+        isAdd ||= chunk.includes("cut here");
         upstream.write(chunk);
       });
       upstream.on("data", (chunk: Buffer) => {
@@ -175,7 +169,7 @@ describe("an add whose connection is cut", () => {
     const { server, cuts } = cuttingProxy(sidecar.socketPath, path);
     const proxied = sidecarHost(path);
     const queue = demand(proxied);
-    const ticket = queue.addWorkItem({ value: "a" });
+    const ticket = queue.addWorkItem({ value: "cut here" });
     expect(await ticket.id).toBe("t1");
     expect(cuts()).toBe(1);
     expect(node.demands()[0]?.counts).toMatchObject({ ready: 1 });

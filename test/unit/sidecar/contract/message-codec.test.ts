@@ -1,9 +1,5 @@
 import { fromBinary } from "@bufbuild/protobuf";
-import {
-  AnySchema,
-  FileDescriptorSetSchema,
-  StringValueSchema as Text,
-} from "@bufbuild/protobuf/wkt";
+import { FileDescriptorSetSchema, StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import { describe, expect, test } from "vitest";
 import { NodeConfigSchema } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { descriptorSetOf, messageCodec } from "../../../../sidecar/contract/message-codec.ts";
@@ -21,25 +17,13 @@ describe("messageCodec", () => {
     expect(() => messageCodec(Text).fromBinary(Uint8Array.of(0x08, 0))).toThrow("another type");
   });
 
-  test("reads an Any of a type that the files of the contract declare", () => {
-    const json = { "@type": `type.googleapis.com/${Text.typeName}`, value: "a" };
-    const { value } = messageCodec(AnySchema, [AnySchema, Text]).fromJson(json);
-    expect(fromBinary(Text, value).value).toBe("a");
-  });
-
   test("takes a message as it is", () => {
     const message = codec.create({ nodeId: "a" });
     expect(codec.create(message)).toBe(message);
   });
 
-  test("leaves out JSON fields that it does not know", () => {
-    expect(codec.fromJson({ nodeId: "a", newer: 1 })).toEqual(codec.create({ nodeId: "a" }));
-  });
-
   test("throws at what is no such message", () => {
-    expect(() => codec.fromJson({ nodeId: 1 })).toThrow(/node_id/);
     expect(() => codec.fromBinary(new Uint8Array([0xff]))).toThrow();
-    expect(() => messageCodec(Text).fromJson(7)).toThrow();
   });
 });
 

@@ -1,4 +1,4 @@
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, toBinary } from "@bufbuild/protobuf";
 import {
   type StringValue,
   StringValueSchema as Text,
@@ -20,38 +20,44 @@ function open(work: CapabilityFunction<StringValue, StringValue>, concurrency = 
   return { host, capability, link: host.capabilityLinks[0] as FakeCapabilityLink };
 }
 
-/** Does one item with a function. @returns the verb that ended it. */
+/** Does one item with a function. @returns how it was settled. */
 async function ends(work: CapabilityFunction<StringValue, StringValue>, request = bytes("a")) {
   const opened = open(work);
-  opened.link.deliver("lease-1", request);
+  await opened.link.deliver(request);
   await eventually(() => expect(opened.link.settled).toHaveLength(1));
-  return { ...opened, verb: opened.link.settled[0]?.verb };
+  return { ...opened, settlement: opened.link.settled[0] };
 }
 
 describe("an attempt ends as", () => {
   test("a failed attempt that may be tried again, when anything is thrown", async () => {
-    const { verb, host } = await ends(() => {
+    const { settlement, host } = await ends(() => {
       throw new TypeError("x is undefined");
     });
     const error = { code: "TypeError", message: "x is undefined", retryable: true, details: "" };
-    expect(verb).toEqual({ verb: "fail", error });
+    expect(settlement).toMatchObject({ case: "fail", value: { error } });
     expect(host.warnings).toMatchObject([{ code: "ATTEMPT_FAILED" }]);
   });
 
   test("a reject, when a RejectError is thrown", async () => {
-    const { verb, host } = await ends(() => {
+    const { settlement, host } = await ends(() => {
       throw new RejectError("NOT_AN_IMAGE", "It is text.", { details: { head: "hello" } });
     });
     const error = { code: "NOT_AN_IMAGE", message: "It is text.", retryable: false };
-    expect(verb).toEqual({ verb: "reject", error: { ...error, details: '{"head":"hello"}' } });
+    expect(settlement).toMatchObject({
+      case: "reject",
+      value: { ...error, details: '{"head":"hello"}' },
+    });
     expect(host.warnings).toEqual([]);
   });
 
   test("a failed attempt with its delay, when a RetryableError is thrown", async () => {
-    const { verb } = await ends(() => {
+    const { settlement } = await ends(() => {
       throw new RetryableError("BUSY", "Later.", { delayMs: 500 });
     });
-    expect(verb).toMatchObject({ verb: "fail", delayMs: 500, error: { code: "BUSY" } });
+    expect(settlement).toMatchObject({
+      case: "fail",
+      value: { delayMs: 500, error: { code: "BUSY" } },
+    });
   });
 
   test("a failed attempt, when the result does not fit its message", async () => {
@@ -59,149 +65,120 @@ describe("an attempt ends as", () => {
     const work = () => ({ value: -1 });
     await using capability = new Capability({ request: Text, response: Count }, work, host);
     const [link] = host.capabilityLinks;
-    link?.deliver("lease-1", bytes("a"));
+    await link?.deliver(bytes("a"));
     await eventually(() => expect(link?.settled).toHaveLength(1));
     const error = { retryable: true, message: expect.stringContaining("value") };
-    expect(link?.settled[0]?.verb).toMatchObject({ verb: "fail", error });
+    expect(link?.settled[0]).toMatchObject({ case: "fail", value: { error } });
     expect(capability.name).toBe("string-value");
   });
 
   test("a failed attempt, told once, when this program cannot read the item", async () => {
-    const { verb, link, host } = await ends(
+    const { settlement, link, host } = await ends(
       () => {
         throw new Error("called");
       },
       new Uint8Array([0xff]),
     );
     const error = { code: "CONTRACT_MISMATCH", retryable: true };
-    expect(verb).toMatchObject({ verb: "fail", error });
-    await eventually(() => expect(link.deliver("lease-2", new Uint8Array([0xff]))).toBe(true));
+    expect(settlement).toMatchObject({ case: "fail", value: { error } });
+    await link.deliver(new Uint8Array([0xff]));
     await eventually(() => expect(link.settled).toHaveLength(2));
     expect(host.warnings).toMatchObject([{ code: "CONTRACT_MISMATCH" }]);
   });
 
-  test("a reject, when the result is refused as too large", async () => {
-    const { link } = open(() => ({ value: "a" }));
-    link.answer = { ok: false, code: "PAYLOAD_TOO_LARGE", message: "too large" };
-    link.deliver("lease-1", bytes("a"));
-    await eventually(() => expect(link.settled).toHaveLength(2));
-    expect(link.settled[1]?.verb).toMatchObject({
-      verb: "reject",
-      error: { code: "PAYLOAD_TOO_LARGE" },
-    });
+  test("a reject, when the result fits no message", async () => {
+    const { settlement } = await ends(() => ({ value: "x".repeat(16 * 2 ** 20) }));
+    expect(settlement).toMatchObject({ case: "reject", value: { code: "PAYLOAD_TOO_LARGE" } });
   });
 });
 
 describe("slots", () => {
   test("ask for as many items as are free, never more", async () => {
-    const done = Promise.withResolvers<void>();
-    const { link } = open(async (item) => {
-      await done.promise;
-      return item;
-    }, 3);
+    const done = Promise.withResolvers<StringValue>();
+    const { link } = open(() => done.promise, 3);
+    await link.deliver(bytes("a"));
+    await link.deliver(bytes("b"));
+    expect(link.credit).toBe(1);
+    done.resolve(create(Text));
     await eventually(() => expect(link.credit).toBe(3));
-    link.deliver("lease-1", bytes("a"));
-    link.deliver("lease-2", bytes("b"));
-    await eventually(() => expect(link.credit).toBe(1));
-    done.resolve();
+  });
+
+  test("stay filled by functions whose stream has ended, until they return", async () => {
+    const done = Promise.withResolvers<StringValue>();
+    const { link } = open(() => done.promise, 3);
+    await link.deliver(bytes("a"));
+    link.disconnect();
+    await eventually(() => expect([link.streams, link.credit]).toEqual([2, 2]));
+    done.resolve(create(Text));
     await eventually(() => expect(link.credit).toBe(3));
+    expect(link.settled).toEqual([]);
   });
 });
 
-describe("the context", () => {
-  test("aborts its signal when the lease ends; its error is no failure, only its end is told", async () => {
+describe("a cancellation", () => {
+  test("aborts the signal, and the error that follows is no failure", async () => {
     const { link, host } = open(async (_item, { signal }) => {
-      await new Promise((_resolve, reject) => {
-        signal.addEventListener("abort", () => reject(signal.reason as Error));
-      });
-      return { value: "never" };
+      await new Promise((resolve) => signal.addEventListener("abort", resolve));
+      throw signal.reason;
     });
-    link.deliver("lease-1", bytes("a"));
-    await eventually(() => expect(link.credit).toBe(0));
-    link.listener.onLeaseEnded("lease-1", "The producer cancelled the item.");
+    const delivery = await link.deliver(bytes("a"));
+    link.send({ case: "cancellation", value: { delivery } });
     await eventually(() => expect(link.credit).toBe(1));
-    expect(link.settled).toMatchObject([{ lease: "lease-1", verb: { verb: "release" } }]);
+    expect(link.settled).toMatchObject([{ case: "release" }]);
     expect(host.warnings).toEqual([]);
   });
 
-  test("frees the node's slot of an ended lease only once the function has ended", async () => {
-    const done = Promise.withResolvers<StringValue>();
-    const { link } = open(() => done.promise);
-    link.deliver("lease-1", bytes("a"));
-    await eventually(() => expect(link.credit).toBe(0));
-    link.listener.onLeaseEnded("lease-1", "The producer cancelled the item.");
+  test("leaves the slot filled until the function returns, and a result is still sent", async () => {
+    const done = Promise.withResolvers<void>();
+    const { link } = open(async (_item, context) => {
+      await done.promise;
+      return { value: String(context.signal.aborted) };
+    });
+    const delivery = await link.deliver(bytes("a"));
+    link.send({ case: "cancellation", value: { delivery } });
     await new Promise(setImmediate);
     expect([link.settled, link.credit]).toEqual([[], 0]);
-    link.answer = { ok: false, code: "STALE_LEASE", message: "The lease has ended." };
-    done.reject(new RejectError("STOPPED", "Told to."));
-    await eventually(() => expect(link.credit).toBe(1));
-    expect(link.settled).toMatchObject([{ lease: "lease-1", verb: { verb: "release" } }]);
-  });
-
-  test("frees the slot too after a heartbeat was answered with cancelled", async () => {
-    const { link } = open(async (_item, { heartbeat, signal }) => {
-      await heartbeat();
-      throw signal.reason;
-    });
-    link.answer = { ok: true, cancelled: true };
-    link.deliver("lease-1", bytes("a"));
-    await eventually(() => expect(link.settled).toHaveLength(2));
-    expect(link.settled.map(({ verb }) => verb.verb)).toEqual(["heartbeat", "release"]);
-  });
-
-  test("still tells a result after the lease ended: the queue may take it", async () => {
-    const done = Promise.withResolvers<void>();
-    const { link } = open(async (item) => {
-      await done.promise;
-      return item;
-    });
-    link.deliver("lease-1", bytes("a"));
-    await eventually(() => expect(link.credit).toBe(0));
-    link.listener.onLeaseEnded("lease-1", "lost");
     done.resolve();
-    await eventually(() => expect(link.settled).toMatchObject([{ verb: { verb: "complete" } }]));
+    await eventually(() =>
+      expect(link.settled).toEqual([{ case: "complete", value: bytes("true") }]),
+    );
   });
+});
 
-  test("aborts its signal when a heartbeat is answered with cancelled", async () => {
-    const { link } = open(async (_item, { signal, heartbeat }) => {
-      await heartbeat("half");
-      return { value: String(signal.aborted) };
-    });
-    link.answer = { ok: true, cancelled: true };
-    link.deliver("lease-1", bytes("a"));
-    await eventually(() => expect(link.settled).toHaveLength(2));
-    const [heartbeat, complete] = link.settled.map(({ verb }) => verb);
-    expect(heartbeat).toEqual({ verb: "heartbeat", progress: "half" });
-    expect(complete?.verb === "complete" && fromBinary(Text, complete.result).value).toBe("true");
-  });
+test("a settlement that the sidecar refuses is reported with its ticket", async () => {
+  const { link, host } = await ends((item) => item);
+  link.send({ case: "refused", value: { ticket: "t1", refusal: { code: "STALE_LEASE" } } });
+  expect(host.warnings).toMatchObject([
+    { code: "RESULT_LOST", message: expect.stringContaining("t1") },
+  ]);
 });
 
 describe("close", () => {
   test("takes nothing more and lets what runs finish", async () => {
-    const done = Promise.withResolvers<void>();
-    const { capability, link, host } = open(async (item) => {
-      await done.promise;
-      return item;
-    });
-    link.deliver("lease-1", bytes("a"));
-    await eventually(() => expect(link.credit).toBe(0));
+    const done = Promise.withResolvers<StringValue>();
+    const { capability, link, host } = open(() => done.promise);
+    await link.deliver(bytes("a"));
     const closing = capability.close();
-    done.resolve();
+    done.resolve(create(Text));
     await closing;
-    expect(link.settled).toMatchObject([{ verb: { verb: "complete" } }]);
+    expect(link.settled).toMatchObject([{ case: "complete" }]);
     expect([link.closed, link.credit, host.holdCount]).toEqual([true, 0, 0]);
   });
 
-  test("gives back after the grace what still runs, aborting its signal", async () => {
-    let aborted = false;
+  test("gives back after the grace what still runs or arrives, aborting its signal", async () => {
+    const signals: AbortSignal[] = [];
     const { capability, link } = open((_item, { signal }) => {
-      signal.addEventListener("abort", () => (aborted = true));
+      signals.push(signal);
       return new Promise(() => undefined);
-    });
-    link.deliver("lease-1", bytes("a"));
-    await eventually(() => expect(link.credit).toBe(0));
-    await capability.close({ graceMs: 10 });
-    expect(link.settled).toMatchObject([{ lease: "lease-1", verb: { verb: "release" } }]);
-    expect(aborted).toBe(true);
+    }, 2);
+    link.autoDrain = false;
+    await link.deliver(bytes("a"));
+    const closing = capability.close({ graceMs: 0 });
+    await eventually(() => expect(link.settled).toHaveLength(1));
+    await link.deliver(bytes("b"));
+    link.send({ case: "drained", value: {} });
+    await closing;
+    expect(link.settled).toMatchObject([{ case: "release" }, { case: "release" }]);
+    expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
   });
 });

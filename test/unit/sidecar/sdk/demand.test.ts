@@ -23,8 +23,8 @@ function bytes(value: string): Uint8Array {
   return toBinary(Text, create(Text, { value }));
 }
 
-function result(value: string, run = 1) {
-  return { run, kind: "result", result: { encoding: "binary", bytes: bytes(value) } } as const;
+function result(value: string) {
+  return { case: "result", value: bytes(value) } as const;
 }
 
 function openDemand(host = new FakeHost()) {
@@ -83,7 +83,7 @@ describe("the ticket", () => {
     const ticket = demand.addWorkItem({ value: "a" });
     await eventually(() => expect(link.adds).toHaveLength(1));
     const refusal = { code: "QUEUE_FULL", message: "10000 items wait; add fewer." };
-    link.adds[0]?.answer({ ok: false, refusal });
+    link.send({ case: "refused", value: { number: 1n, refusal } });
     expect(await ticket.outcome).toEqual({ run: 0, kind: "system", system: refusal });
     await expect(ticket.id).rejects.toMatchObject({ code: "ITEM_REFUSED", refusal });
     expect(told).toMatchObject([{ item: "a", ticket: undefined, outcome: { kind: "system" } }]);
@@ -127,19 +127,60 @@ describe("items", () => {
     await ticket.id;
     const [add] = host.demandLinks[0]?.adds ?? [];
     expect(fromBinary(Text, add?.request ?? new Uint8Array()).value).toBe("a");
-    expect(add?.options).toEqual(options);
+    expect(add).toMatchObject(options);
   });
 
-  test("of one ordering key are handed over one after the other", async () => {
+  test.each([
+    { priority: -1 },
+    { delayMs: NaN },
+    { deadlineMs: Infinity },
+    { orderingKey: "\ud800" },
+  ])(
+    "with options that no message can carry are refused, and others go on (%o)",
+    async (options) => {
+      const { demand } = announced();
+      const refused = demand.addWorkItem({ value: "a" }, options);
+      expect(await refused.outcome).toMatchObject({ system: { code: "INVALID_ARGUMENT" } });
+      expect(await demand.addWorkItem({ value: "b" }).id).toBe("ticket-1");
+    },
+  );
+
+  test.each([
+    { windowCommands: 2, windowBytes: 1_000 },
+    { windowCommands: 1_000, windowBytes: 7 },
+  ])("go out in order, as the window allows (%o)", async (window) => {
+    const { demand, link } = announced();
+    Object.assign(link, { window, autoAnswer: false });
+    for (const value of ["a", "b", "c", "larger than the window"]) demand.addWorkItem({ value });
+    const sent = async () => {
+      await new Promise(setImmediate);
+      return link.adds.map(({ number }) => Number(number));
+    };
+    expect(await sent()).toEqual([1, 2]);
+    link.accept(1n);
+    expect(await sent()).toEqual([1, 2, 3]);
+    link.accept(2n);
+    link.accept(3n);
+    expect(await sent()).toEqual([1, 2, 3, 4]);
+  });
+
+  test("are watched or repeated on the next stream, and only accepted ones are confirmed", async () => {
     const { demand, link } = announced();
     link.autoAnswer = false;
-    demand.addWorkItem({ value: "a1" }, { orderingKey: "a" });
-    demand.addWorkItem({ value: "a2" }, { orderingKey: "a" });
-    demand.addWorkItem({ value: "b1" }, { orderingKey: "b" });
-    const values = () => link.adds.map(({ request }) => fromBinary(Text, request).value);
-    await eventually(() => expect(values()).toEqual(["a1", "b1"]));
-    link.adds[0]?.answer({ ok: true, ticket: "t" });
-    await eventually(() => expect(values()).toEqual(["a1", "b1", "a2"]));
+    const tickets = ["a", "b", "c"].map((value) => demand.addWorkItem({ value }));
+    await eventually(() => expect(link.adds).toHaveLength(3));
+    link.accept(1n);
+    link.accept(3n);
+    link.adds.length = 0;
+    link.disconnect();
+    tickets[0]?.cancel();
+    demand.addWorkItem({ value: "d" });
+    await eventually(() => expect(link.adds).toHaveLength(2));
+    expect([link.watched, link.cancelled]).toEqual([["ticket-1", "ticket-3"], ["ticket-1"]]);
+    expect(link.adds).toMatchObject([
+      { number: 2n, repeat: true, confirmedThrough: 1n },
+      { number: 4n, repeat: false, confirmedThrough: 1n },
+    ]);
   });
 
   test("beyond the local bound are refused, not kept", async () => {
@@ -164,23 +205,12 @@ describe("the handler", () => {
     expect(told).toMatchObject([{ item: "a", ticket: id }]);
   });
 
-  test("sees an outcome that came before the add was answered", async () => {
-    const { demand, link, told } = announced();
-    link.autoAnswer = false;
-    const ticket = demand.addWorkItem({ value: "a" });
-    await eventually(() => expect(link.adds).toHaveLength(1));
-    link.tell("early", result("A"));
-    link.adds[0]?.answer({ ok: true, ticket: "early" });
-    expect(await ticket.outcome).toMatchObject({ result: { value: "A" } });
-    expect(told).toHaveLength(1);
-  });
-
   test("sees one item once, though two calls with one idempotency key share it", async () => {
     const { demand, link, told } = announced();
     link.autoAnswer = false;
     const tickets = [1, 2].map(() => demand.addWorkItem({ value: "a" }, { idempotencyKey: "k" }));
     await eventually(() => expect(link.adds).toHaveLength(2));
-    link.adds.forEach(({ answer }) => answer({ ok: true, ticket: "same" }));
+    link.adds.forEach(({ number }) => link.accept(number, "same"));
     await Promise.all(tickets.map(({ id }) => id));
     link.tell("same", result("A"));
     await Promise.all(tickets.map(({ outcome }) => outcome));
@@ -202,7 +232,7 @@ describe("the handler", () => {
     const { demand, link } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
     const error = { code: "NO", message: "no", retryable: false, details: '{"why":1}' };
-    link.tell(await ticket.id, { run: 1, kind: "error", error, provider: "node-b" });
+    link.tell(await ticket.id, { case: "error", value: error }, "node-b");
     expect(await ticket.outcome).toEqual({
       run: 1,
       provider: "node-b",
@@ -214,8 +244,7 @@ describe("the handler", () => {
   test("gets INVALID_RESULT for bytes that are no response message", async () => {
     const { demand, link } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
-    const bad = { encoding: "binary", bytes: new Uint8Array([0xff]) } as const;
-    link.tell(await ticket.id, { run: 1, kind: "result", result: bad });
+    link.tell(await ticket.id, { case: "result", value: new Uint8Array([0xff]) });
     expect(await ticket.outcome).toMatchObject({ system: { code: "INVALID_RESULT" } });
   });
 });

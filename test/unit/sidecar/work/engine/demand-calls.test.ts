@@ -1,9 +1,8 @@
 /** "Backpressure to the producer", "Idempotency key"; bounds of what is added. */
 import { describe, expect, test } from "vitest";
-import { retryKeyPrefix } from "../../../../../runtime/pure/retry-key.ts";
 import { DemandRig, rigTickets } from "../../../../support/demand-rig.ts";
 
-test("a queue reports the program's keys for 5 minutes, but not those that the SDK makes", () => {
+test("a queue reports the program's keys for 5 minutes", () => {
   const usesKeysAfter = (options: Parameters<DemandRig["add"]>[0], afterMs = 0) => {
     const rig = new DemandRig({});
     rig.add(options);
@@ -12,7 +11,6 @@ test("a queue reports the program's keys for 5 minutes, but not those that the S
   expect(usesKeysAfter({ idempotencyKey: "order-1" })).toBe(true);
   expect(usesKeysAfter({ orderingKey: "ann" })).toBe(true);
   expect(usesKeysAfter({ orderingKey: "ann" }, 300_000)).toBe(false);
-  expect(usesKeysAfter({ idempotencyKey: `${retryKeyPrefix}1` })).toBe(false);
   expect(usesKeysAfter({})).toBe(false);
 });
 

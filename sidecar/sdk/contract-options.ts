@@ -1,0 +1,90 @@
+/** The contract in the options of a Demand or a Capability, and what the SDK makes of it. */
+import type { Message } from "@bufbuild/protobuf";
+import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
+import { contractNames, isJsonName, jsonNameForm } from "../../runtime/pure/contract-names.ts";
+import {
+  descriptorSetOf,
+  jsonCodec,
+  messageCodec,
+  type MessageCodec,
+} from "../contract/message-codec.ts";
+import { checkName, defaultName } from "./default-name.ts";
+import { SdkError } from "./sdk-error.ts";
+import type { ContractSpec } from "./work-backend.ts";
+
+/** Requests and results are JSON values. Nothing checks them against the type arguments. */
+export interface JsonContractOptions {
+  /** The name in `contract: { json: NAME }`. A Demand and a Capability match by it. */
+  readonly json: string;
+  /** Only in a protobuf contract. */
+  readonly request?: undefined;
+  /** Only in a protobuf contract. */
+  readonly response?: undefined;
+  /** Name of the Demand or Capability. @default the contract's name in kebab-case */
+  readonly name?: string;
+}
+
+/** Requests and results are protobuf messages. */
+export interface ProtobufContractOptions<Req, Res> {
+  /** The generated schema of the request message. */
+  readonly request: GenMessage<Req & Message>;
+  /** The generated schema of the response message. */
+  readonly response: GenMessage<Res & Message>;
+  /** Only in a JSON contract. */
+  readonly json?: undefined;
+  /** Name of the Demand or Capability. @default the request message's name in kebab-case */
+  readonly name?: string;
+}
+
+/** Either `json`, or `request` and `response`. */
+export type ContractOptions<Req, Res> = JsonContractOptions | ProtobufContractOptions<Req, Res>;
+
+/** What a Demand or a Capability works with. */
+export interface ProgramContract<Req, Res> {
+  /** Of the Demand or Capability. */
+  readonly name: string;
+  readonly request: MessageCodec<Req>;
+  readonly response: MessageCodec<Res>;
+  readonly spec: ContractSpec;
+}
+
+/** @throws {SdkError} `INVALID_OPTION`. */
+export function resolveProgramContract<Req, Res>(
+  options: ContractOptions<Req, Res>,
+): ProgramContract<Req, Res> {
+  const { json, request, response, name } = options;
+  if (json !== undefined && request === undefined && response === undefined) {
+    return jsonContract(json, name);
+  }
+  if (json !== undefined || request === undefined || response === undefined) {
+    const message = "The options must have either json, or request and response. Pass one of them.";
+    throw new SdkError("INVALID_OPTION", message);
+  }
+  return {
+    name: checkName(name ?? defaultName(request.typeName)),
+    request: messageCodec<Req>(request, [request, response]),
+    response: messageCodec<Res>(response, [request, response]),
+    spec: {
+      request: request.typeName,
+      response: response.typeName,
+      descriptorSet: () => descriptorSetOf([request, response]),
+    },
+  };
+}
+
+function jsonContract<Req, Res>(json: string, name: string | undefined): ProgramContract<Req, Res> {
+  if (!isJsonName(json)) {
+    const { form, maxLength } = jsonNameForm;
+    const shown = JSON.stringify(json).slice(0, 80);
+    const message = `json is ${shown}. Use ${form}, with at most ${maxLength} characters.`;
+    throw new SdkError("INVALID_OPTION", message);
+  }
+  const names = contractNames({ json });
+  return {
+    // In `mail.v2`, `mail` is not a package.
+    name: checkName(name ?? defaultName(json.replaceAll(".", "-"))),
+    request: jsonCodec(names.request),
+    response: jsonCodec(names.response),
+    spec: { ...names, descriptorSet: () => new Uint8Array() },
+  };
+}

@@ -1,0 +1,97 @@
+/** A stream to a handler in this process. Commands and events are passed as objects. */
+import { setImmediate as nextTick } from "node:timers/promises";
+import { errorText } from "../../../runtime/error-text.ts";
+import { BatchQueue } from "../../http/grpc/batch-queue.ts";
+import type { ServerStream, StreamHandler } from "../../http/grpc/stream.ts";
+import type { Refusal } from "../../http/refusal.ts";
+import type { ClientStream, ClientStreamEnd, StreamListener } from "../client-stream.ts";
+
+/** Makes the handler of a stream. */
+export type HandlerFactory<Command, Event> = (
+  stream: ServerStream<Event>,
+) => StreamHandler<Command, Event>;
+
+/** Both ends of one stream. */
+export class LocalStream<Command, Event> implements ClientStream<Command> {
+  readonly #listener: StreamListener<Event>;
+  readonly #commands = new BatchQueue<Command>(() => this.#passCommands());
+  /**
+   * Events wait for the next tick. By then the queue has heard that an attempt began, so it counts
+   * even if the program crashes at once.
+   */
+  readonly #events = new BatchQueue<Event>(() => this.#passEvents());
+  #handler: StreamHandler<Command, Event> | undefined;
+  #isEnded = false;
+
+  /** @param ready resolves when the node has started, and rejects if it cannot. */
+  constructor(ready: Promise<HandlerFactory<Command, Event>>, listener: StreamListener<Event>) {
+    this.#listener = listener;
+    ready.then(
+      (createHandler) => this.#start(createHandler),
+      (error: unknown) => {
+        this.#end({ kind: "failed", code: "NODE_FAILED", message: errorText(error) });
+      },
+    );
+  }
+
+  send(command: Command): void {
+    if (!this.#isEnded) this.#commands.push(command);
+  }
+
+  async flushed(): Promise<void> {
+    this.#passCommands();
+    await nextTick();
+  }
+
+  halfClose(): void {
+    this.#passCommands();
+    if (!this.#isEnded) this.#handler?.onHalfClose();
+  }
+
+  cancel(): void {
+    this.#end({ kind: "unavailable", code: "CLOSED", message: "this program closed the stream" });
+  }
+
+  #start(createHandler: HandlerFactory<Command, Event>): void {
+    if (this.#isEnded) return;
+    this.#handler = createHandler({
+      // This process has the events in memory either way.
+      isFull: false,
+      send: (event) => {
+        if (!this.#isEnded) this.#events.push(event);
+      },
+      end: (refusal) => this.#endByHandler(refusal),
+    });
+    this.#passCommands();
+  }
+
+  #passCommands(): void {
+    if (this.#handler !== undefined && !this.#isEnded) {
+      this.#handler.onCommands(this.#commands.takeAll());
+    }
+  }
+
+  #passEvents(): void {
+    const events = this.#events.takeAll();
+    if (!this.#isEnded) this.#handler?.onSent(events);
+    for (const event of events) this.#listener.onEvent(event);
+  }
+
+  #endByHandler(refusal: Refusal | undefined): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#handler?.onClose([]);
+    const { code = "", detail: message = "" } = refusal ?? {};
+    setImmediate(() => {
+      this.#passEvents();
+      this.#listener.onEnd({ kind: refusal === undefined ? "ok" : "refused", code, message });
+    });
+  }
+
+  #end(end: ClientStreamEnd): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#handler?.onClose(this.#events.takeAll());
+    this.#listener.onEnd(end);
+  }
+}
