@@ -8,6 +8,7 @@ import { resolveProgramContract } from "./contract-options.ts";
 import { resolveSettings } from "./demand-options.ts";
 import { capabilitySettings } from "../../resources/settings/index.ts";
 import { thisProgram, type BackendHold, type Host } from "./program.ts";
+import { startSpan } from "./tracing.ts";
 import { sizeFault } from "./work-backend.ts";
 import { cut, failureOf, RejectError, RetryableError } from "./work-error.ts";
 import { type Attempt, type Settlement, Worker } from "./worker.ts";
@@ -52,7 +53,7 @@ export class Capability<Req = unknown, Res = unknown> {
     this.#hold = host.acquire();
     this.#worker = new Worker(spec, {
       endpoint: this.#hold.backend.openCapability(spec),
-      run: (attempt) => this.#attempt(attempt),
+      run: (attempt) => this.#tracedAttempt(attempt),
       warn: host.warn,
     });
   }
@@ -76,6 +77,17 @@ export class Capability<Req = unknown, Res = unknown> {
   async #close(graceMs: number): Promise<void> {
     await this.#worker.close(graceMs);
     await this.#hold.release();
+  }
+
+  #tracedAttempt(attempt: Attempt): Promise<Settlement> {
+    const { ticket, traceparent } = attempt.item;
+    const span = startSpan("process", this.name, traceparent);
+    if (span === undefined) return this.#attempt(attempt);
+    return span.run(async () => {
+      const settlement = await this.#attempt(attempt);
+      span.end(ticket, errorCodeOf(settlement));
+      return settlement;
+    });
   }
 
   /** Runs the function on one item. Never rejects. */
@@ -139,6 +151,11 @@ function contextOf(attempt: Attempt): WorkContext {
     traceparent,
     heartbeat: (progress) => attempt.heartbeat(progress && cut(progress, apiLimits.progressLength)),
   };
+}
+
+function errorCodeOf(settlement: Settlement): string | undefined {
+  if (settlement.case === "reject") return settlement.value.code;
+  return settlement.case === "fail" ? settlement.value.error?.code : undefined;
 }
 
 function uint32Of(value: number | undefined): number | undefined {

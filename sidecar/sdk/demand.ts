@@ -10,6 +10,7 @@ import { Producer, type WorkItemOptions } from "./producer.ts";
 import { thisProgram, type BackendHold, type Host } from "./program.ts";
 import { SdkError } from "./sdk-error.ts";
 import { TicketEntry, type Ticket } from "./ticket.ts";
+import { startSpan } from "./tracing.ts";
 import type { DemandSpec } from "./work-backend.ts";
 import { errorText } from "../../runtime/error-text.ts";
 
@@ -127,7 +128,16 @@ export class Demand<Req = unknown, Res = unknown> {
       if (typeof added === "number") this.#producer.cancel(added);
     });
     this.#activity.begin();
-    const added: number | SystemError = this.#add(entry, options);
+    const span = startSpan("send", this.name, options.traceparent);
+    if (span !== undefined) {
+      entry.ticket.id.then(
+        (ticket) => span.end(ticket, undefined),
+        (error: unknown) =>
+          span.end(undefined, error instanceof SdkError ? error.refusal?.code : "INTERNAL"),
+      );
+    }
+    const traced = span === undefined ? options : { ...options, traceparent: span.traceparent };
+    const added: number | SystemError = this.#add(entry, traced);
     if (typeof added !== "number") {
       // Not at once: its handler would run before the caller has the ticket.
       queueMicrotask(() => this.#settle(entry, refusedOutcome(added), undefined));

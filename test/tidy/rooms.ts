@@ -106,7 +106,14 @@ const sidecarRooms: readonly Room[] = [
       "sidecar/sessions",
       "sidecar/node",
     ],
-    ["@bufbuild/protobuf", "undici", "eventsource-parser", "express-session", "@fastify/session"],
+    [
+      "@bufbuild/protobuf",
+      "undici",
+      "eventsource-parser",
+      "express-session",
+      "@fastify/session",
+      "@opentelemetry/api",
+    ],
   ),
   room(
     "sidecar/control",
