@@ -106,14 +106,7 @@ const sidecarRooms: readonly Room[] = [
       "sidecar/sessions",
       "sidecar/node",
     ],
-    [
-      "@bufbuild/protobuf",
-      "undici",
-      "eventsource-parser",
-      "express-session",
-      "@fastify/session",
-      "@opentelemetry/api",
-    ],
+    ["@bufbuild/protobuf", "express-session", "@fastify/session", "@opentelemetry/api"],
   ),
   room(
     "sidecar/control",
