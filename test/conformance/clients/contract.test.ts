@@ -1,0 +1,196 @@
+/**
+ * The contract suite: what every client promises, through real sidecars. The same tests run for
+ * plain HTTP, the TypeScript SDK and the Python client. To add a client, write a driver.
+ */
+import { spawn } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { type Sidecars, startSidecars } from "../../bench/sidecars.ts";
+import { eventually } from "../../support/eventually.ts";
+import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
+import { hasPython, needsPython } from "../../support/python.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+import type { Driver, DriverEvent, ItemOptions, Task } from "./driver.ts";
+import { startHttpDriver } from "./http-driver.ts";
+import { startPythonDriver } from "./python-driver.ts";
+import { startSdkDriver } from "./sdk-driver.ts";
+
+const clients = [
+  { name: "http", start: startHttpDriver, suite: describe },
+  { name: "typescript", start: startSdkDriver, suite: describe },
+  { name: "python", start: startPythonDriver, suite: skipUnless(hasPython(), needsPython) },
+];
+const concurrency = 4;
+const hourMs = 3_600_000;
+const stateHome = mkdtempSync(join(tmpdir(), "spillway-clients-"));
+let sidecars: Sidecars | undefined;
+
+function named(manifest: typeof demandManifest, name: string, spec: Json): Json {
+  return manifest((it) => {
+    it.metadata.name = name;
+    Object.assign(it.spec, { contract: { json: name } }, spec);
+  });
+}
+
+beforeAll(async () => {
+  const manifests = clients.flatMap(({ name }) => [
+    named(demandManifest, name, { retry: { maxAttempts: 3, backoff: { initial: "50ms" } } }),
+    named(capabilityManifest, name, { concurrency }),
+    named(demandManifest, `${name}-unserved`, { queue: { maxItems: 1 } }),
+  ]);
+  const env = { ...process.env, XDG_STATE_HOME: stateHome };
+  sidecars = await startSidecars(
+    (command, args) => spawn(command, args, { env, stdio: ["ignore", "ignore", "inherit"] }),
+    { programs: ["web", "worker"], manifests },
+  );
+});
+
+afterAll(async () => {
+  await sidecars?.close();
+  rmSync(stateHome, { recursive: true, force: true });
+});
+
+for (const { name, start, suite } of clients) {
+  suite(name, () => {
+    const events: DriverEvent[] = [];
+    let driver: Driver;
+
+    beforeAll(async () => {
+      const [producerSocket = "", workerSocket = ""] = sidecars?.socketPaths ?? [];
+      const report = (event: DriverEvent): void => void events.push(event);
+      driver = await start({ producerSocket, workerSocket, name, concurrency, report });
+    });
+
+    afterAll(() => driver.close());
+
+    async function add(task: Task, options: ItemOptions = {}, demand = name): Promise<string> {
+      const added = await driver.add(demand, task, options);
+      if ("refused" in added) throw new Error(`the item was refused with ${added.refused}`);
+      return added.ticket;
+    }
+
+    const eventsOf = (type: DriverEvent["type"], ...tickets: string[]): DriverEvent[] =>
+      events.filter((it) => it.type === type && tickets.includes(it.ticket));
+    const seen = (type: DriverEvent["type"], ticket: string): Promise<DriverEvent> =>
+      eventually(() => eventsOf(type, ticket)[0], { what: `the event ${type}` });
+
+    test.each([
+      ["null", null],
+      ["an empty string", ""],
+      ["1 MiB", "aé😀z".repeat(2 ** 17)],
+    ])("a result comes back: %s", async (_what, result) => {
+      expect(await driver.outcome(await add({ result }))).toEqual({ result });
+    });
+
+    test("each of 100 items runs once and gets its own outcome once", async () => {
+      const tasks = Array.from({ length: 100 }, (_, result) => ({ result }));
+      const tickets = await Promise.all(tasks.map((task) => add(task)));
+      expect(await Promise.all(tickets.map((it) => driver.outcome(it)))).toEqual(tasks);
+      // Outcomes are reported in order, so a duplicate would come before that of a later item.
+      await seen("outcome", await add({}));
+      for (const type of ["started", "outcome"] as const) {
+        const reported = eventsOf(type, ...tickets).map((it) => it.ticket);
+        expect(reported.toSorted()).toEqual(tickets.toSorted());
+      }
+    });
+
+    test("a rejection arrives with code, message and details, and is not retried", async () => {
+      const reject = { code: "NO_RATE", message: "No rate for €.", details: { tried: [1, null] } };
+      const ticket = await add({ reject });
+      expect(await driver.outcome(ticket)).toEqual({ error: { ...reject, retryable: false } });
+      expect(eventsOf("started", ticket)).toHaveLength(1);
+    });
+
+    test("a failed attempt is retried, and the attempt number grows", async () => {
+      const ticket = await add({ failures: 2, result: "at last" });
+      expect(await driver.outcome(ticket)).toEqual({ result: "at last" });
+      expect(eventsOf("started", ticket).map((it) => it.attempt)).toEqual([1, 2, 3]);
+    });
+
+    test("the error of the last allowed attempt is the outcome", async () => {
+      const outcome = await driver.outcome(await add({ failures: 3 }));
+      expect(outcome).toMatchObject({ error: { code: "NOT_YET", retryable: true } });
+    });
+
+    test("an idempotency key gives the same ticket, and the item runs once", async () => {
+      const again = (): Promise<string> => add({ result: 1 }, { idempotencyKey: "same" });
+      const [ticket, second] = await Promise.all([again(), again()]);
+      await driver.outcome(ticket);
+      expect([second, await again()]).toEqual([ticket, ticket]);
+      expect(await driver.outcome(ticket)).toEqual({ result: 1 });
+      expect(eventsOf("started", ticket)).toHaveLength(1);
+    });
+
+    test("an idempotency key with another request is refused", async () => {
+      const options = { idempotencyKey: "conflict" };
+      await add({ result: 1 }, options);
+      const added = await driver.add(name, { result: 2 }, options);
+      expect(added).toEqual({ refused: "IDEMPOTENCY_CONFLICT" });
+    });
+
+    test("an ordering key keeps the order, also across retries", async () => {
+      const options = { orderingKey: "account" };
+      const first = await add({ hang: true }, options);
+      const second = await add({ failures: 2 }, options);
+      const third = await add({}, options);
+      await seen("started", first);
+      await driver.cancel(first);
+      await driver.outcome(third);
+      const started = eventsOf("started", first, second, third).map((it) => it.ticket);
+      expect(started).toEqual([first, second, second, second, third]);
+    });
+
+    test("an item expires at its deadline", async () => {
+      const ticket = await add({ hang: true }, { deadlineMs: 200 });
+      expect(await driver.outcome(ticket)).toEqual({ system: "DEADLINE_EXCEEDED" });
+    });
+
+    test("cancel ends a waiting item, and no worker gets it", async () => {
+      const ticket = await add({}, { delayMs: hourMs });
+      await driver.outcome(await add({}));
+      await driver.cancel(ticket);
+      expect(await driver.outcome(ticket)).toEqual({ system: "CANCELLED" });
+      expect(eventsOf("started", ticket)).toEqual([]);
+    });
+
+    test("cancel ends a running item, and its worker hears of it", async () => {
+      const ticket = await add({ hang: true });
+      await seen("started", ticket);
+      expect(eventsOf("cancelled", ticket)).toEqual([]);
+      await driver.cancel(ticket);
+      expect(await driver.outcome(ticket)).toEqual({ system: "CANCELLED" });
+      await seen("cancelled", ticket);
+    });
+
+    test("a full queue refuses an item, and accepts one when it has room again", async () => {
+      const demand = `${name}-unserved`;
+      const ticket = await add({}, {}, demand);
+      expect(await driver.add(demand, {}, {})).toEqual({ refused: "QUEUE_FULL" });
+      await driver.cancel(ticket);
+      await driver.outcome(ticket);
+      expect(await driver.add(demand, {}, {})).toHaveProperty("ticket");
+    });
+
+    test.each<[string, ItemOptions]>([
+      ["a priority above 9", { priority: 10 }],
+      ["a negative priority", { priority: -1 }],
+      ["an empty key", { idempotencyKey: "" }],
+      ["a key that is too long", { orderingKey: "k".repeat(257) }],
+      ["a delay of 8 days", { delayMs: 8 * 24 * hourMs }],
+      ["a deadline before the delay", { delayMs: 2_000, deadlineMs: 1_000 }],
+    ])("an invalid option is refused: %s", async (_what, options) => {
+      expect(await driver.add(name, {}, options)).toEqual({ refused: "INVALID_ARGUMENT" });
+    });
+
+    test("an unknown Demand is refused", async () => {
+      expect(await driver.add("unknown", {}, {})).toEqual({ refused: "UNKNOWN_DEMAND" });
+    });
+
+    test("traceparent reaches the worker", async () => {
+      const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+      expect(await seen("started", await add({}, { traceparent }))).toMatchObject({ traceparent });
+    });
+  });
+}

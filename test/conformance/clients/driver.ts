@@ -1,0 +1,61 @@
+/**
+ * What the contract suite needs from a client. A driver is a producer and a worker at once, and
+ * only translates: it does not retry, check or reorder anything.
+ */
+
+/** The request of an item. It tells the worker what to do. */
+export interface Task {
+  /** The attempts up to this number fail. @default 0 */
+  readonly failures?: number;
+  /** The worker rejects the item with this error. */
+  readonly reject?: { readonly code: string; readonly message: string; readonly details: unknown };
+  /** The worker waits until it hears that the item was cancelled. */
+  readonly hang?: true;
+  /** Otherwise this is the result. @default null */
+  readonly result?: unknown;
+}
+
+/** The options of an add, under the names of the TypeScript SDK. */
+export interface ItemOptions {
+  readonly idempotencyKey?: string;
+  readonly orderingKey?: string;
+  readonly priority?: number;
+  readonly delayMs?: number;
+  readonly deadlineMs?: number;
+  readonly traceparent?: string;
+}
+
+/** The id of the item, or the code with which it was refused. */
+export type Added = { readonly ticket: string } | { readonly refused: string };
+
+/** A result, the worker's error, or the code of a system error. */
+export type Ending =
+  | { readonly result: unknown }
+  | { readonly error: unknown }
+  | { readonly system: string };
+
+/** The worker has started an attempt or heard of its cancellation, or the producer got an outcome. */
+export interface DriverEvent {
+  readonly type: "started" | "cancelled" | "outcome";
+  readonly ticket: string;
+  readonly attempt?: number;
+  readonly traceparent?: string | undefined;
+}
+
+/** Where a driver runs. Each Demand has a JSON contract with its own name. */
+export interface DriverSetup {
+  readonly producerSocket: string;
+  readonly workerSocket: string;
+  /** Of the Capability that the driver serves, and of the Demand whose outcomes it reports. */
+  readonly name: string;
+  readonly concurrency: number;
+  readonly report: (event: DriverEvent) => void;
+}
+
+/** One client. */
+export interface Driver {
+  add(demand: string, task: Task, options: ItemOptions): Promise<Added>;
+  outcome(ticket: string): Promise<Ending>;
+  cancel(ticket: string): Promise<void>;
+  close(): Promise<void>;
+}

@@ -1,0 +1,70 @@
+/** The contract suite's driver for the TypeScript SDK. */
+import { once } from "node:events";
+import { Capability } from "../../../sidecar/sdk/capability.ts";
+import type { WorkContext } from "../../../sidecar/sdk/capability-options.ts";
+import { Demand } from "../../../sidecar/sdk/demand.ts";
+import type { Outcome } from "../../../sidecar/sdk/outcome.ts";
+import type { Ticket } from "../../../sidecar/sdk/ticket.ts";
+import { RejectError, RetryableError } from "../../../sidecar/sdk/work-error.ts";
+import { sidecarHost } from "../../support/sdk-host.ts";
+import type { Driver, DriverSetup, Ending, Task } from "./driver.ts";
+
+/** Starts a producer and a worker in this process. */
+export async function startSdkDriver(setup: DriverSetup): Promise<Driver> {
+  const { name, concurrency, report } = setup;
+  const [producer, worker] = [sidecarHost(setup.producerSocket), sidecarHost(setup.workerSocket)];
+  const capability = new Capability<Task>(
+    { json: name, concurrency },
+    (task, context) => work(task, context, report),
+    worker,
+  );
+  const demands = new Map<string, Demand>();
+  const tickets = new Map<string, Ticket<unknown>>();
+  const open = (json: string): Demand => {
+    const demand = new Demand({ json }, producer);
+    demand.handler((_task, _outcome, { ticket = "" }) => report({ type: "outcome", ticket }));
+    demand.announce();
+    demands.set(json, demand);
+    return demand;
+  };
+  const ticketOf = (id: string): Ticket<unknown> => tickets.get(id) as Ticket<unknown>;
+  return {
+    async add(demand, task, options) {
+      const ticket = (demands.get(demand) ?? open(demand)).addWorkItem(task, options);
+      const id = await ticket.id.catch(() => undefined);
+      if (id === undefined) {
+        const outcome = await ticket.outcome;
+        return { refused: outcome.kind === "system" ? outcome.system.code : outcome.kind };
+      }
+      tickets.set(id, ticket);
+      return { ticket: id };
+    },
+    outcome: async (id) => endingOf(await ticketOf(id).outcome),
+    cancel: async (id) => ticketOf(id).cancel(),
+    async close() {
+      await Promise.all([capability, ...demands.values()].map((it) => it.close({ graceMs: 0 })));
+      await Promise.all([producer.close(), worker.close()]);
+    },
+  };
+}
+
+async function work(
+  { failures = 0, reject, hang, result = null }: Task,
+  { ticket, attempt, traceparent, signal }: WorkContext,
+  report: DriverSetup["report"],
+): Promise<unknown> {
+  report({ type: "started", ticket, attempt, traceparent });
+  if (attempt <= failures) throw new RetryableError("NOT_YET", "Try again.");
+  if (reject) throw new RejectError(reject.code, reject.message, { details: reject.details });
+  if (hang) {
+    if (!signal.aborted) await once(signal, "abort");
+    report({ type: "cancelled", ticket });
+    signal.throwIfAborted();
+  }
+  return result;
+}
+
+function endingOf(outcome: Outcome<unknown>): Ending {
+  if (outcome.kind === "result") return { result: outcome.result };
+  return outcome.kind === "error" ? { error: outcome.error } : { system: outcome.system.code };
+}
