@@ -1,4 +1,4 @@
-/** Counts the commands of a stream that are pending, which limits what a program can make it hold. */
+/** Counts the pending commands of a stream, which limits what a program can make it hold. */
 import { apiLimits } from "../limits.ts";
 import type { Refusal } from "../refusal.ts";
 

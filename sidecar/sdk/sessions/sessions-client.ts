@@ -2,7 +2,7 @@
  * A program's side of the `Sessions` stream (sessions.proto): one response for each command.
  *
  * A call *waits* until a stream is open and its window has space, and is then *pending* until its
- * event arrives. Reads, deletes and revocations may wait for a gateway, so they have one half of the
+ * event arrives. Reads, deletes and revocations may wait for a gateway, so they have half of the
  * window, and writes and touches the other.
  *
  * A stream is opened only while calls wait. If it ends, the changes that were pending fail, because

@@ -50,7 +50,7 @@ export interface SessionsContext {
 
 type EventKind = MessageInitShape<typeof SessionEventSchema>["kind"];
 
-/** A read from the pod's table copies its value at once, before the stream can be seen to be full. */
+/** A read from the pod's table copies its value before the stream can be seen to be full. */
 const readsPerTick = 16;
 
 /** A whole window of such values is no larger than one of writes, so they are never dropped. */
