@@ -270,7 +270,7 @@ export class Producer<Item> {
     if (kind === "failed") this.#listener.onFailed({ code, message });
     const unreachable = {
       code: "SIDECAR_UNREACHABLE",
-      message: `The sidecar could not be reached for ${unreachableLimitMs / 1_000} s: ${message}.`,
+      message: `The sidecar could not be reached for ${unreachableLimitMs / 1_000} s (${message}).`,
     };
     for (const add of this.#adds.values()) {
       const isLate = nowMs - Math.max(add.addedAtMs, this.#lostAtMs) >= unreachableLimitMs;

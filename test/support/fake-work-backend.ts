@@ -1,4 +1,4 @@
-/** A WorkBackend whose streams a test plays by hand: it answers adds, and sends outcomes and items. */
+/** A WorkBackend whose streams a test plays by hand. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type Add,

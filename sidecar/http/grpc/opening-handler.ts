@@ -10,7 +10,7 @@ import type { ServerStream, StreamHandler } from "./stream.ts";
 /** Serves a stream that has been opened. */
 export interface OpenStreamHandler<Command, Event>
   extends Omit<StreamHandler<Command, Event>, "onCommands"> {
-  /** Handles a command after the first. @returns the status that ends the stream, if it must end. */
+  /** Handles a command after the first. @returns a status if the stream must end. */
   onCommand(command: Command): Refusal | undefined;
 }
 

@@ -50,7 +50,7 @@ export const settlementSchemas = {
   heartbeat: closedObject({
     progress: {
       type: "string",
-      maxLength: 256,
+      maxLength: apiLimits.progressLength,
       description:
         "One line such as `120 of 500 pages`. `spillway explain` and `spillway status` show it.",
     },

@@ -17,14 +17,12 @@
  *
  * Source of the numbering: D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, §6.3.
  */
-import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type Add,
   type OpenProducer,
-  type OutcomeSchema,
+  type Outcome,
   type ProduceCommand,
   type ProduceEvent,
-  ProduceEventSchema,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Timers } from "../../../runtime/index.ts";
 import { keyFault } from "../../../runtime/pure/item-key.ts";
@@ -39,7 +37,6 @@ import {
 import type { ServerStream, StreamHandler } from "../../http/grpc/stream.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../../http/refusal.ts";
-import { resultOf } from "../item-pages.ts";
 import type { AddOptions, ItemView, WorkService } from "../work-service.ts";
 import { smallResultBytes } from "../worker-backpressure.ts";
 import { OpenTickets } from "./open-tickets.ts";
@@ -112,7 +109,10 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       this.onClose();
       return { ok: false, refusal: refused };
     }
-    this.#send({ case: "opened", value: this.#window.size });
+    this.#send({
+      case: "opened",
+      value: { $typeName: "spillway.app.v1.ProducerOpened", ...this.#window.size },
+    });
     return { ok: true, value: this };
   }
 
@@ -215,7 +215,14 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
         const { ticket, state } = result.value;
         this.#accept(number, ticket, repeat || !openStates.has(state));
       } else {
-        this.#send({ case: "refused", value: { number, refusal: refusalMessage(result.refusal) } });
+        this.#send({
+          case: "refused",
+          value: {
+            $typeName: "spillway.app.v1.AddRefused",
+            number,
+            refusal: refusalMessage(result.refusal),
+          },
+        });
       }
     });
     return undefined;
@@ -244,31 +251,34 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   }
 
   #accept(number: bigint, ticket: string, mayHaveEnded: boolean): undefined {
-    this.#send({ case: "added", value: { number, ticket } });
+    this.#send({ case: "added", value: { $typeName: "spillway.app.v1.Added", number, ticket } });
     this.#tickets.add(number, ticket, mayHaveEnded);
     return undefined;
   }
 
   #sendOutcome(number: bigint, ticket: string, found: Result<ItemView>): void {
-    if (!found.ok) {
-      const kind = { case: "system", value: refusalMessage(found.refusal) } as const;
-      this.#send({ case: "outcome", value: { number, ticket, run: 1, kind } });
-      return;
-    }
-    const item = found.value;
-    const { outcome, provider = "" } = item;
-    const value = { number, ticket, run: outcome?.run, provider, kind: kindOf(item) };
-    const resultBytes = resultOf(item).length;
+    const item = found.ok ? found.value : undefined;
+    const outcome = item?.outcome;
+    const value: Outcome = {
+      $typeName: "spillway.app.v1.Outcome",
+      number,
+      ticket,
+      run: outcome?.run ?? 1,
+      provider: item?.provider ?? "",
+      kind: kindOf(found),
+    };
+    const resultBytes = outcome?.kind === "result" ? outcome.result.length : 0;
     const textBytes =
       outcome?.kind === "error" ? 3 * (outcome.error.message + outcome.error.details).length : 0;
     const event = this.#send({ case: "outcome", value }, resultBytes + textBytes);
-    if (resultBytes <= smallResultBytes) return;
+    if (item === undefined || resultBytes <= smallResultBytes) return;
     this.#unread.set(event, item);
     this.#context.work.countReader(item, 1);
   }
 
-  #send(kind: MessageInitShape<typeof ProduceEventSchema>["kind"], sizeBytes = 0): ProduceEvent {
-    const event = create(ProduceEventSchema, { kind });
+  #send(kind: ProduceEvent["kind"], sizeBytes = 0): ProduceEvent {
+    // Without `create`, which costs as much as the encoding.
+    const event: ProduceEvent = { $typeName: "spillway.app.v1.ProduceEvent", kind };
     this.#stream.send(event, sizeBytes);
     return event;
   }
@@ -293,10 +303,15 @@ const invalidTicket: Refusal = {
   detail: "The ticket of a watch is too long. Send the ticket of `added`.",
 };
 
-function kindOf({ outcome }: ItemView): MessageInitShape<typeof OutcomeSchema>["kind"] {
-  if (outcome === undefined) return undefined;
+function kindOf(found: Result<ItemView>): Outcome["kind"] {
+  if (!found.ok) return { case: "system", value: refusalMessage(found.refusal) };
+  const { outcome } = found.value;
+  if (outcome === undefined) return { case: undefined };
   if (outcome.kind === "result") return { case: "result", value: outcome.result };
   return outcome.kind === "error"
-    ? { case: "error", value: outcome.error }
-    : { case: "system", value: outcome.system };
+    ? { case: "error", value: { $typeName: "spillway.app.v1.ApplicationError", ...outcome.error } }
+    : {
+        case: "system",
+        value: { $typeName: "spillway.app.v1.Refusal", ...outcome.system, retryAfterMs: 0 },
+      };
 }

@@ -220,8 +220,18 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
       const id = BigInt(this.#lastDelivery);
       const delivery: Delivery = { lease, ticket, unsubscribe: undefined, isCancelled: false };
       this.#deliveries.set(this.#lastDelivery, delivery);
-      const value = { delivery: id, ticket, attempt, request, deadlineMs, traceparent };
-      this.#send({ case: "item", value }, request.length);
+      // Without `create`, which costs as much as the encoding.
+      const value = {
+        $typeName: "spillway.app.v1.Item",
+        delivery: id,
+        ticket,
+        attempt,
+        request,
+        deadlineMs,
+        traceparent,
+      } as const;
+      const kind = { case: "item", value } as const;
+      this.#stream.send({ $typeName: "spillway.app.v1.WorkEvent", kind }, request.length);
       delivery.unsubscribe = this.#work.onLeaseEnded(lease, (reason) => {
         delivery.isCancelled = true;
         this.#send({ case: "cancellation", value: { delivery: id, reason } });
@@ -299,8 +309,8 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     void this.#work.settle(lease, { verb: "release", reason });
   }
 
-  #send(kind: MessageInitShape<typeof WorkEventSchema>["kind"], sizeBytes = 0): void {
-    this.#stream.send(create(WorkEventSchema, { kind }), sizeBytes);
+  #send(kind: MessageInitShape<typeof WorkEventSchema>["kind"]): void {
+    this.#stream.send(create(WorkEventSchema, { kind }));
   }
 }
 

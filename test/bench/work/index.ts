@@ -42,6 +42,7 @@ const plans: Readonly<Record<BenchSize, { rounds: number; durationMs: number; wa
   };
 
 const embedded = "spillway, embedded";
+const onOneCore = [embedded, "nats jetstream", "bullmq"];
 const allSystems: Readonly<Record<string, WorkSystem | ForeignSystem>> = {
   ...systems,
   ...foreignSystems,
@@ -68,9 +69,14 @@ export const runBench: BenchRun = async (size, progress) => {
   const placements: readonly Placement[] = canPin ? ["free", "one core"] : ["free"];
   const rows: BenchRow[] = [];
   for (const placement of placements) {
-    rows.push(...(await measure({ size, placement, names, flights }, progress)));
+    // Only the engine is compared on one core.
+    const some = placement === "free" ? names : names.filter((name) => onOneCore.includes(name));
+    rows.push(...(await measure({ size, placement, names: some, flights }, progress)));
   }
   const ratios = [...programRatios(rows), ...placements.flatMap((it) => embeddedRatios(rows, it))];
+  const large = await measureLarge(size, names, progress);
+  rows.push(...large.rows);
+  ratios.push(...large.ratios);
   const durable = [embedded, ...namesOf(durableSystems, progress)];
   const plan = { size, placement: "free", names: durable, flights: durableFlights } as const;
   const lasting = await measure(plan, progress);
@@ -88,6 +94,24 @@ export const runBench: BenchRun = async (size, progress) => {
   progress("100,000 waiting items");
   return { rows: [...rows, handOver], ratios: [...ratios, goal, ...depthRatios()] };
 };
+
+/** Requests and results of 1 MiB. The ratio of the rates is that of the bytes a second. */
+async function measureLarge(
+  size: BenchSize,
+  all: readonly string[],
+  progress: (line: string) => void,
+) {
+  const [ours, rival] = ["spillway, SDK", "nats jetstream"];
+  const names = all.filter((name) => name === ours || name === rival);
+  const plan = { size, placement: "free", names, flights: [8], sizeBytes: 1_048_576 } as const;
+  const measured = await measure(plan, progress);
+  const rate = (system: string): number => rateOf(measured, caseName(8, "free"), system);
+  const goal = ratio(`SDK ÷ ${rival}, 1 MiB, 8 in flight`, rate(ours) / rate(rival), ">= 0.7");
+  return {
+    rows: measured.map((row) => ({ ...row, case: `1 MiB, ${row.case}` })),
+    ratios: Number.isNaN(goal.value) ? [] : [goal],
+  };
+}
 
 /** What 100,000 waiting items cost. */
 function depthRatios() {
@@ -116,6 +140,7 @@ async function measure(
     readonly placement: Placement;
     readonly names: readonly string[];
     readonly flights: readonly number[];
+    readonly sizeBytes?: number;
   },
   progress: (line: string) => void,
 ): Promise<BenchRow[]> {
@@ -124,8 +149,9 @@ async function measure(
   const all: Running[] = [];
   const rows = new Rows();
   try {
-    for (const name of names) all.push(await startSystem(name, placement));
-    for (const { producer } of all) await run(producer, { inFlight: 64, durationMs: warmUpMs });
+    for (const name of names) all.push(await startSystem(name, placement, plan.sizeBytes));
+    const warmUp = { inFlight: Math.min(64, Math.max(...plan.flights)), durationMs: warmUpMs };
+    for (const { producer } of all) await run(producer, warmUp);
     for (let round = 1; round <= rounds; round += 1) {
       progress(`${placement}: round ${String(round)} of ${String(rounds)}`);
       for (const inFlight of plan.flights) {
@@ -176,7 +202,11 @@ function caseName(inFlight: number, placement: Placement): string {
   return `${String(inFlight)} in flight, ${placement}`;
 }
 
-async function startSystem(name: string, placement: Placement): Promise<Running> {
+async function startSystem(
+  name: string,
+  placement: Placement,
+  sizeBytes?: number,
+): Promise<Running> {
   const system = allSystems[name];
   if (system === undefined) throw new Error(`no system ${name}`);
   const [program = "", ...first] =
@@ -193,7 +223,7 @@ async function startSystem(name: string, placement: Placement): Promise<Running>
     return [child, await nextMessage<Setup>(child, name)];
   };
   try {
-    const setup = JSON.stringify(prepared.setup);
+    const setup = JSON.stringify({ ...prepared.setup, sizeBytes });
     const [producer, address] = await start("produce", setup);
     if ("assist" in system) await start("assist", setup, JSON.stringify(address));
     await start("provide", setup, JSON.stringify(address));

@@ -1,3 +1,5 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import {
   AckPolicy,
   jetstream,
@@ -21,15 +23,12 @@ const stream = "work";
 export const natsSystem = (storage: "Memory" | "File"): WorkSystem => ({
   missing: () => missingProgram(program),
   prepare: (spawn) =>
-    startServer(spawn, program, (port, folder) => [
-      "-a",
-      "127.0.0.1",
-      "-p",
-      String(port),
-      "-js",
-      "-sd",
-      folder,
-    ]),
+    startServer(spawn, program, (port, folder) => {
+      // The default of 1 MiB includes the headers.
+      const config = join(folder, "nats.conf");
+      writeFileSync(config, "max_payload: 2MB\n");
+      return ["-c", config, "-a", "127.0.0.1", "-p", String(port), "-js", "-sd", folder];
+    }),
   async produce(setup) {
     const connection = await open(setup);
     await (await jetstreamManager(connection)).streams.add({

@@ -3,7 +3,7 @@
  * `… provide SETUP ADDRESS` or `… assist SETUP ADDRESS`. The parent asks the producer for a run by
  * a message and gets its figures back.
  */
-import { payloadBytes, type Producer, type Setup } from "./system.ts";
+import { payloadBytes as usualBytes, type Producer, type Setup } from "./system.ts";
 import { durableSystems, systems } from "./systems.ts";
 
 /** What the parent asks of the producer's process. */
@@ -21,9 +21,7 @@ export interface RunAnswer {
   readonly trip?: { readonly medianMs: number; readonly p99Ms: number };
 }
 
-/**
- * A payload of `sizeBytes`, at most 129, that is also a message with one field `bytes body = 1`.
- */
+/** A payload. Up to 129 bytes, it is also a message with one field `bytes body = 1`. */
 function payload(sizeBytes: number): Uint8Array {
   const bytes = new Uint8Array(sizeBytes).fill(0x61);
   bytes.set([0x0a, sizeBytes - 2]);
@@ -33,6 +31,7 @@ function payload(sizeBytes: number): Uint8Array {
 const [, , name = "", role = "", setup = "", address = ""] = process.argv;
 const system = systems[name] ?? durableSystems[name];
 if (system === undefined) throw new Error(`no system ${name}`);
+const { sizeBytes: payloadBytes = usualBytes } = JSON.parse(setup) as Setup;
 process.on("disconnect", () => process.exit(0));
 if (role !== "produce") {
   const [shared, where] = [JSON.parse(setup) as Setup, JSON.parse(address) as Setup];

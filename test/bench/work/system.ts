@@ -8,6 +8,8 @@ export interface Setup {
   /** Where the server between them listens, if there is one. */
   readonly port?: number;
   readonly detail?: string;
+  /** Of a request and of a result. @default payloadBytes */
+  readonly sizeBytes?: number;
 }
 
 /** What the parent prepares before the two processes start. */
