@@ -34,7 +34,7 @@ export type Ending =
   | { readonly error: unknown }
   | { readonly system: string };
 
-/** The worker has started an attempt or heard of its cancellation, or the producer got an outcome. */
+/** What the worker or the producer has seen. */
 export interface DriverEvent {
   readonly type: "started" | "cancelled" | "outcome";
   readonly ticket: string;
