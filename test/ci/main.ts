@@ -26,6 +26,7 @@ const moreSteps = [
   "npm run torture -- table --kills 300",
   "npm run torture -- table --kills 40 --own-pids",
   "npm run torture -- sessions --sessions 20000",
+  "npm run torture -- streams --kills 40",
   "npm run torture -- operations",
   // This only checks that the benchmarks run. Their speed on a shared machine means little.
   ...["table", "transport", "sidecar", "work", "control", "operator", "pods", "sessions"].map(

@@ -2,13 +2,14 @@
 import { parseArgs } from "node:util";
 import { runOperations } from "./operations.ts";
 import { tortureSessions } from "./sessions.ts";
+import { tortureStreams } from "./streams.ts";
 import { tortureTable } from "./table.ts";
 import { tortureThumbnails } from "./thumbnails.ts";
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,
   options: {
-    kills: { type: "string", default: "30" },
+    kills: { type: "string" },
     count: { type: "string", default: "20000000" },
     uploads: { type: "string", default: "200" },
     sessions: { type: "string", default: "100000" },
@@ -16,7 +17,7 @@ const { positionals, values } = parseArgs({
     "own-pids": { type: "boolean", default: false },
   },
 });
-const [kills, seed] = [Number(values.kills), Number(values.seed)];
+const [kills, seed] = [Number(values.kills ?? 30), Number(values.seed)];
 
 async function thumbnails(): Promise<boolean> {
   const report = await tortureThumbnails({
@@ -88,9 +89,30 @@ async function sessions(): Promise<boolean> {
   return sum === 0 && killed > 0;
 }
 
+async function streams(): Promise<boolean> {
+  const report = await tortureStreams(Number(values.kills ?? 200), seed);
+  const { wrong, counts, folder } = report;
+  for (const it of wrong.slice(0, 20)) process.stdout.write(`wrong: ${it}\n`);
+  if (wrong.length > 0) process.stdout.write(`The logs are in ${folder}\n`);
+  for (const [demand, { acknowledged, repeated, orphaned, lost }] of counts) {
+    process.stdout.write(
+      `${demand}: ${acknowledged} adds acknowledged (${repeated} across a kill of their sidecar, ` +
+        `${orphaned} of a program that was killed before the outcome), ${lost} reported lost\n`,
+    );
+  }
+  const victims = [...report.kills].map(([victim, count]) => `${victim} ${count}`).toSorted();
+  const total = [...report.kills.values()].reduce((sum, count) => sum + count, 0);
+  process.stdout.write(`${total} kills (${victims.join(", ")}), ${wrong.length} wrong\n`);
+  // Kills that meet no add in flight would show nothing.
+  const isMet = counts.size > 0 && [...counts.values()].every(({ repeated }) => repeated > 0);
+  if (!isMet) process.stdout.write("Not every Demand had an add in flight. Use more kills.\n");
+  return isMet && wrong.length === 0;
+}
+
 const tortures: Readonly<Record<string, () => Promise<boolean>>> = {
   operations,
   sessions,
+  streams,
   table,
   thumbnails,
 };
@@ -100,6 +122,7 @@ if (torture === undefined) {
     "usage: npm run torture -- thumbnails [--kills N] [--uploads N] [--seed N]\n" +
       "       npm run torture -- table [--kills N] [--seed N] [--own-pids]\n" +
       "       npm run torture -- sessions [--sessions N] [--seed N]\n" +
+      "       npm run torture -- streams [--kills N] [--seed N]\n" +
       "       npm run torture -- operations [--count N] [--seed N]\n",
   );
   process.exit(2);

@@ -1,0 +1,56 @@
+import { expect, test } from "vitest";
+import { checkHistory, type LogEntry } from "./streams-check.ts";
+
+interface Story {
+  /** What the producer got. */
+  readonly outcomes?: readonly string[];
+  /** What the sidecar says of each ticket. Workers have seen them all, and the producer `t1`. */
+  readonly stored?: Readonly<Record<string, string>>;
+  readonly killed?: "program" | "sidecar";
+}
+
+async function faultsOf(demand: string, story: Story): Promise<number> {
+  const { outcomes = ["a"], stored = { t1: "a" }, killed } = story;
+  const [payload, ticket, program, socketPath] = [`${demand}/p/0`, "t1", "p", "socket"];
+  const endOf = (end = "") => (end.length === 1 ? `${payload} ${end}` : end);
+  const entries: LogEntry[] = [
+    { type: "added", payload, ticket, demand, program, socketPath, sentAtMs: 1, addedAtMs: 2 },
+    ...Object.keys(stored).map((it) => ({ type: "delivered", payload, ticket: it }) as const),
+    ...outcomes.map((end) => ({ type: "outcome", payload, ticket, end: endOf(end) }) as const),
+    { type: "finished", program: killed === "program" ? "next" : program, socketPath },
+  ];
+  const sidecarKills = [{ socketPath, atMs: killed === "sidecar" ? 3 : 0 }];
+  const retained = new Map(Object.entries(stored).map(([it, end]) => [it, endOf(end)]));
+  const history = {
+    entries,
+    sidecarKills,
+    retained,
+    endOf: async (it: string) => endOf(stored[it]),
+  };
+  return (await checkHistory(history)).wrong.length;
+}
+
+const lost = { outcomes: ["QUEUE_LOST"], stored: { t1: "QUEUE_LOST" } };
+const lostTwin = { stored: { t1: "a", t2: "QUEUE_LOST" }, killed: "sidecar" } as const;
+
+test.each<[string, string, Story]>([
+  ["one result", "disk", {}],
+  ["a result that a killed program missed", "disk", { outcomes: [], killed: "program" }],
+  ["a loss with the sidecar", "memory", { ...lost, killed: "sidecar" }],
+  ["a second ticket after the first was lost", "memory", lostTwin],
+])("the checker accepts %s (%s)", async (_name, demand, story) => {
+  expect(await faultsOf(demand, story)).toBe(0);
+});
+
+test.each<[string, string, Story]>([
+  ["a missing outcome", "disk", { outcomes: [] }],
+  ["two outcomes", "disk", { outcomes: ["a", "a"] }],
+  ["an outcome that has changed", "disk", { stored: { t1: "b" } }],
+  ["an item that is stuck", "disk", { outcomes: [], stored: { t1: "leased" }, killed: "program" }],
+  ["a loss", "disk", { ...lost, killed: "sidecar" }],
+  ["a loss without a kill", "memory", lost],
+  ["a doubled add", "memory", { stored: { t1: "a", t2: "b" }, killed: "sidecar" }],
+  ["a second ticket after the first was lost", "disk", lostTwin],
+])("the checker finds %s (%s)", async (_name, demand, story) => {
+  expect(await faultsOf(demand, story)).toBe(1);
+});
