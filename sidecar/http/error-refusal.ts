@@ -1,7 +1,7 @@
 /** What fastify and Node refuse by themselves, as refusals of the closed list. */
 import type { FastifyError, FastifyRequest } from "fastify";
 import { ApiError } from "./api-error.ts";
-import { unsupportedMediaType } from "./payload.ts";
+import { unsupportedMediaType } from "./media-type.ts";
 import type { Refusal } from "./refusal.ts";
 
 type Breach = NonNullable<FastifyError["validation"]>[number];

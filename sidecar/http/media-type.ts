@@ -1,5 +1,6 @@
 /** Media types of payloads, and which one a client wants. */
 import type { FastifyRequest } from "fastify";
+import type { Refusal } from "./refusal.ts";
 
 /** Media type of a binary payload. */
 export const protobufMediaType = "application/x-protobuf";
@@ -25,4 +26,12 @@ export function preferredProtobufType(request: FastifyRequest): string | undefin
   const wanted = (request.headers.accept ?? "").split(",").map(mediaTypeOf);
   const first = wanted.find((type) => known.includes(type));
   return first === jsonMediaType ? undefined : first;
+}
+
+/** The refusal of a body that is neither JSON nor protobuf. */
+export function unsupportedMediaType(contentType: string): Refusal {
+  const shown =
+    contentType === "" ? "no Content-Type" : `Content-Type ${contentType.slice(0, 100)}`;
+  const detail = `The body has ${shown}; send ${jsonMediaType} or ${protobufMediaType}.`;
+  return { code: "UNSUPPORTED_MEDIA_TYPE", detail };
 }

@@ -8,6 +8,7 @@ import {
   mediaTypeOf,
   protobufMediaType,
   registeredProtobufMediaType,
+  unsupportedMediaType,
 } from "./media-type.ts";
 import type { Refusal, Result } from "./refusal.ts";
 
@@ -112,13 +113,5 @@ export async function turnAfter(payload: Uint8Array): Promise<void> {
 /** The refusal of a client that sends or asks for protobuf where the contract is a JSON one. */
 export function notProtobuf({ typeName }: PayloadCodec): Refusal {
   const detail = `The contract ${typeName} has no protobuf form. Use ${jsonMediaType}.`;
-  return { code: "UNSUPPORTED_MEDIA_TYPE", detail };
-}
-
-/** The refusal of a body that is neither JSON nor protobuf. */
-export function unsupportedMediaType(contentType: string): Refusal {
-  const shown =
-    contentType === "" ? "no Content-Type" : `Content-Type ${contentType.slice(0, 100)}`;
-  const detail = `The body has ${shown}; send ${jsonMediaType} or ${protobufMediaType}.`;
   return { code: "UNSUPPORTED_MEDIA_TYPE", detail };
 }
