@@ -85,6 +85,15 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(values).toEqual([0, large.length]);
   });
 
+  test("sends large results while large items arrive", async () => {
+    capability((item) => item, 8);
+    const queue = demand();
+    const value = "x".repeat(2 ** 20);
+    const outcomes = Array.from({ length: 16 }, () => queue.addWorkItem({ value }).outcome);
+    const kinds = (await Promise.all(outcomes)).map(({ kind }) => kind);
+    expect(new Set(kinds)).toEqual(new Set(["result"]));
+  });
+
   test("gets 200 outcomes for 200 items, each once", async () => {
     capability(({ value }) => ({ value }), 8);
     const told: string[] = [];

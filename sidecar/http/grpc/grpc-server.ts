@@ -15,9 +15,14 @@ import type { StreamBook } from "../event-stream.ts";
 import { apiLimits } from "../limits.ts";
 import { type Refusal, shuttingDown } from "../refusal.ts";
 import type { CallComponents, StreamRoute } from "./server-call.ts";
-import { sessionOptions, trailersOf, windowBytes } from "./wire.ts";
+import { maxSessionMemory, trailersOf } from "./wire.ts";
 
 const preface = Buffer.from("PRI ");
+
+/** With HTTP/2's default window of 64 KiB, a large payload would wait for each piece. */
+const windowBytes = 4 * 1_048_576;
+
+const sessionOptions = { settings: { initialWindowSize: windowBytes }, maxSessionMemory };
 
 /** What a server serves, and to whom. */
 export interface GrpcServerOptions {

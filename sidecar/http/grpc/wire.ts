@@ -3,7 +3,7 @@
  * cost more than twice as much CPU time.
  * Source: grpc.io, "gRPC over HTTP2".
  */
-import type { IncomingHttpHeaders, OutgoingHttpHeaders, SessionOptions } from "node:http2";
+import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { unescape } from "node:querystring";
 import type { Writable } from "node:stream";
 import { problemStatus, type Refusal } from "../refusal.ts";
@@ -11,15 +11,8 @@ import { problemStatus, type Refusal } from "../refusal.ts";
 /** The largest message in either direction. */
 export const maxMessageBytes = 16 * 1_048_576;
 
-/** With HTTP/2's default window of 64 KiB, a large payload would wait for each piece. */
-export const windowBytes = 4 * 1_048_576;
-
-/** For both ends of a connection. */
-export const sessionOptions: SessionOptions = {
-  settings: { initialWindowSize: windowBytes, maxFrameSize: 1_048_576 },
-  // In MB. Node resets new streams above it, and its default is less than one message.
-  maxSessionMemory: 1_024,
-};
+/** In MB. Node resets new streams above it, and its default is less than one message. */
+export const maxSessionMemory = 1_024;
 
 /** A flag for compression, and the length. */
 const prefixBytes = 5;

@@ -11,10 +11,9 @@ import { BatchQueue } from "../../http/grpc/batch-queue.ts";
 import type { StreamMethod } from "../../http/grpc/stream.ts";
 import {
   endOf,
+  maxSessionMemory,
   MessageReader,
-  sessionOptions,
   type StreamEnd,
-  windowBytes,
   writeMessage,
 } from "../../http/grpc/wire.ts";
 import type { ClientStream, Endpoint, StreamListener } from "../client-stream.ts";
@@ -65,13 +64,13 @@ class GrpcStream<Command, Event> implements ClientStream<Command> {
     this.#listener = listener;
     const fail = (error: unknown): void => this.#end(unavailable(errorText(error)));
     this.#socket = socket.on("error", fail);
+    // The receive window stays at 64 KiB, which fits the socket's buffer. Node does not read while
+    // it is writing, so with a larger one both ends can wait for each other forever.
     this.#session = connect("http://localhost", {
-      ...sessionOptions,
+      maxSessionMemory,
       createConnection: () => this.#socket,
     });
-    this.#session.on("error", fail).once("connect", () => {
-      if (!this.#session.destroyed) this.#session.setLocalWindowSize(windowBytes);
-    });
+    this.#session.on("error", fail);
     const headers = { ":method": "POST", ":path": method.path, te: "trailers" };
     this.#stream = this.#session.request({ ...headers, "content-type": "application/grpc" });
     const readStatus = (received: IncomingHttpHeaders): void => {
