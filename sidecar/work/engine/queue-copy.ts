@@ -14,7 +14,10 @@ const underWayBytes = 2_097_152;
 /** While so many messages have no answer, the changes of further turns go together. */
 const messagesUnderWay = 2;
 
-/** Callers wait for each answer. After so many slow ones in a row another pod is asked. */
+/**
+ * Callers wait for each answer. After so many slow ones in a row another pod is asked. Messages
+ * that were in flight together count once: one pause delays them all, and it may be this pod's own.
+ */
 const slow = { answerMs: 1_000, inARow: 2 } as const;
 
 /** What an item takes beside its payloads and what is said of it, bytes. */
@@ -38,6 +41,8 @@ export class QueueCopy {
   readonly #underWay = new Map<number, Told>();
   #underWayBytes = 0;
   #slowAnswers = 0;
+  /** When the last slow answer was counted. */
+  #slowAtMs = -Infinity;
   readonly #beganTurn: number;
 
   /** @param began all items, and the turn after which they were so. */
@@ -132,7 +137,11 @@ export class QueueCopy {
     const { bytes = 0, atMs = nowMs } = this.#underWay.get(call) ?? {};
     this.#underWayBytes -= bytes;
     this.#underWay.delete(call);
-    this.#slowAnswers = nowMs - atMs > slow.answerMs ? this.#slowAnswers + 1 : 0;
+    if (nowMs - atMs <= slow.answerMs) this.#slowAnswers = 0;
+    else if (atMs >= this.#slowAtMs) {
+      this.#slowAnswers += 1;
+      this.#slowAtMs = nowMs;
+    }
   }
 
   /** Whether its pod holds up the queue. While the copy is not whole nobody waits for it. */

@@ -5,6 +5,7 @@ import {
   ClaimSchema,
   GiveSchema,
   ItemSchema,
+  KeptSchema,
   OfferedSchema,
   RecordSchema,
   RecordsSchema,
@@ -336,6 +337,17 @@ test("a pod that loses each copy gets none for a while, unless this one is endin
   }
   expect(asked([...said, ...turn(30_000)], "offer")).toEqual([]);
   expect(asked(turn(30_001, { type: "stopping" }), "offer")).toHaveLength(1);
+});
+
+test("one pause that delays several messages keeps the backup, and two in a row lose it", () => {
+  const { whole, turn } = lasting("copy");
+  const kept = { case: "kept", value: create(KeptSchema) } as const;
+  turn(1, answerTo(turn(0, { type: "pods", pods: [{ nodeId: "web-1" }] }), willing));
+  const answers = [turn(2, add(1)), turn(3, add(2))].map((sent) => answerTo(sent, kept));
+  turn(1_200, ...answers);
+  expect(whole.isRedundant).toBe(true);
+  turn(2_400, answerTo(turn(1_200, add(3)), kept));
+  expect(whole.isRedundant).toBe(false);
 });
 
 test("a pod that is about to drop items tells nobody that it has them", () => {
