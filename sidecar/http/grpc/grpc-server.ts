@@ -15,6 +15,7 @@ import type { StreamBook } from "../event-stream.ts";
 import { apiLimits } from "../limits.ts";
 import { type Refusal, shuttingDown } from "../refusal.ts";
 import type { CallComponents, StreamRoute } from "./server-call.ts";
+import { StrangerGate } from "./stranger-gate.ts";
 import { maxSessionMemory, trailersOf } from "./wire.ts";
 
 const preface = Buffer.from("PRI ");
@@ -95,19 +96,24 @@ export class GrpcServer {
   }
 
   #serveHttp2(socket: Socket): void {
-    if (!this.#options.isPublic) this.#admission.keep(socket);
+    const gate = this.#options.isPublic ? new StrangerGate(socket) : undefined;
+    if (gate === undefined) this.#admission.keep(socket);
     // The HTTP/1.1 server allows half-open sockets. The streams of a dead program would stay open.
     socket.allowHalfOpen = false;
-    const session = performServerHandshake(socket, sessionOptions);
+    const session = performServerHandshake(gate ?? socket, sessionOptions);
     this.#sessions.set(socket, session);
     socket.once("close", () => this.#sessions.delete(socket));
     session.setLocalWindowSize(4 * windowBytes);
     session.on("error", () => socket.destroy());
     session.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       stream.on("error", () => undefined);
-      if (stream.closed || stream.destroyed) return;
+      const refusal = this.#options.guard(headers.authorization);
+      const hasToken = refusal?.code !== "UNAUTHENTICATED";
+      gate?.countCall(hasToken);
+      if (hasToken) this.#admission.keep(socket);
+      if (socket.destroyed || stream.closed || stream.destroyed) return;
       try {
-        this.#serveCall(socket, stream, headers);
+        this.#serveCall(stream, headers, refusal);
       } catch (error) {
         this.#components.logger.error({ err: error }, "a stream could not be opened");
         session.destroy();
@@ -115,7 +121,11 @@ export class GrpcServer {
     });
   }
 
-  #serveCall(socket: Socket, stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+  #serveCall(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    refusal: Refusal | undefined,
+  ): void {
     const isGrpc = headers["content-type"]?.startsWith("application/grpc") === true;
     if (!isGrpc || headers[":method"] !== "POST") {
       // HTTP Version Not Supported: the HTTP interface is served with HTTP/1.1 only.
@@ -124,14 +134,10 @@ export class GrpcServer {
       return;
     }
     const route = this.#options.routes.find(({ path }) => path === headers[":path"]);
-    const refusal = this.#options.guard(headers.authorization);
-    if (refusal?.code !== "UNAUTHENTICATED") this.#admission.keep(socket);
     if (refusal !== undefined || route === undefined) {
       const status = trailersOf(refusal ?? this.#unknownMethod());
       stream.respond({ "content-type": "application/grpc", ...status }, { endStream: true });
       stream.resume();
-      // Else a stranger could open any number of streams.
-      if (refusal?.code === "UNAUTHENTICATED") stream.session?.close();
       return;
     }
     const end = route.serve(stream, this.#components);

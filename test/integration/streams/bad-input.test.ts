@@ -1,4 +1,5 @@
 /** Bad input ends its own stream with a status that says why, and harms nothing else. */
+import { createHook } from "node:async_hooks";
 import { once } from "node:events";
 import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from "node:http2";
 import { createConnection } from "node:net";
@@ -210,6 +211,28 @@ test("the port serves a stream only with the token", async () => {
   }
   expect(rig.counts()).toMatchObject({ ready: 0 });
   await call("secret").nth("added");
+});
+
+test("a stranger on the port cannot make the sidecar open thousands of streams", async () => {
+  const rig = await streamRig();
+  let calls = 0;
+  const server = await appServerOf(rig.web.node.service, {}, { token: "secret" });
+  onTestFinished(() => server.close(0));
+  const { host, port } = await server.listenOnPort({ host: "127.0.0.1", port: 0 });
+  const hook = createHook({ init: (_id, type) => void (calls += Number(type === "HTTP2STREAM")) });
+  hook.enable();
+  onTestFinished(() => void hook.disable());
+  const frame = (type: number, flags: number, id: number, body: readonly number[]): Buffer =>
+    Buffer.from([0, 0, body.length, type, flags, 0, 0, id >> 8, id & 255, ...body]);
+  // `GET /`, by the static table of HPACK.
+  const get = [0x82, 0x86, 0x84, 0x01, 1, 0x61];
+  const requests = Array.from({ length: 4_000 }, (_, index) => frame(1, 4, 2 * index + 1, get));
+  const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+  const socket = createConnection(port, host).on("error", () => undefined);
+  socket.resume().write(Buffer.concat([preface, frame(4, 0, 0, []), ...requests]));
+  await new Promise((resolve) => socket.once("close", resolve));
+  expect(calls).toBeGreaterThan(0);
+  expect(calls).toBeLessThan(100);
 });
 
 test("HTTP/1.1 and gRPC share the socket, also if their first bytes come one by one", async () => {
