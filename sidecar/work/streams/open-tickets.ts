@@ -36,6 +36,9 @@ export class OpenTickets {
   readonly #unmatched = new Map<string, OutcomeEvent>();
   readonly #toLookUp = new Set<string>();
   readonly #toPoll = new Set<string>();
+  /** Tickets whose queue has not heard their `cancel` yet. */
+  readonly #toCancel = new Set<string>();
+  #demand = "";
   #name: string | undefined;
   #lookups = 0;
   #cancelPoll: (() => void) | undefined;
@@ -60,6 +63,7 @@ export class OpenTickets {
     const subscribed = work.subscribeOutcomes(demand, options, (event) => this.#onEvent(event));
     if (!subscribed.ok) return subscribed.refusal;
     this.#unsubscribe = subscribed.value;
+    this.#demand = demand;
     this.#name = name;
     if (name === undefined) return undefined;
     const earlier = work.subscribeOutcomes(demand, { submitter: name, afterId: "0" }, (event) =>
@@ -80,6 +84,16 @@ export class OpenTickets {
     this.#toLookUp.add(ticket);
     if (early === undefined) this.resume();
     else this.#onEvent(early);
+  }
+
+  /** Cancels an item. If it is open here, that is repeated while its queue cannot be reached. */
+  async cancel(ticket: string): Promise<void> {
+    const cancelled = await this.#components.work.cancel(ticket);
+    const isHeard =
+      cancelled.ok || cancelled.refusal.code === "ALREADY_ENDED" || isFinal(cancelled.refusal);
+    if (isHeard || !this.#numbers.has(ticket)) return;
+    this.#toCancel.add(ticket);
+    this.#pollLater(ticket);
   }
 
   /** Continues the lookups. Call it when the stream may no longer be full. */
@@ -125,14 +139,20 @@ export class OpenTickets {
   async #lookUp(ticket: string): Promise<void> {
     const { work } = this.#components;
     this.#lookups += 1;
+    if (this.#toCancel.delete(ticket)) await this.cancel(ticket);
     const found = await work.item(ticket);
     this.#lookups -= 1;
     if (found.ok ? found.value.outcome !== undefined : isFinal(found.refusal)) {
       this.#report(ticket, found);
-    } else if (this.#numbers.has(ticket) && !(found.ok && work.hasItem(ticket))) {
+    } else if (this.#numbers.has(ticket) && !this.#isSubscribedTo(found)) {
       this.#pollLater(ticket);
     }
     this.resume();
+  }
+
+  #isSubscribedTo(found: Result<ItemView>): boolean {
+    if (!found.ok || found.value.demand !== this.#demand) return false;
+    return this.#components.work.hasItem(found.value.ticket);
   }
 
   #pollLater(ticket: string): void {
@@ -148,6 +168,7 @@ export class OpenTickets {
   #report(ticket: string, found: Result<ItemView>): void {
     const numbers = this.#numbers.get(ticket) ?? [];
     this.#numbers.delete(ticket);
+    if (this.#toCancel.size > 0) this.#toCancel.delete(ticket);
     for (const number of numbers) this.#components.onOutcome(number, ticket, found);
   }
 }

@@ -129,7 +129,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       }
       case "cancel":
         // Whether it came in time is told by the item's outcome.
-        void this.#context.work.cancel(kind.value);
+        void this.#tickets.cancel(kind.value);
         return undefined;
       case "acknowledge":
         this.#context.work.acknowledge(this.#open.demand, kind.value);

@@ -82,6 +82,17 @@ describe("a Demand", () => {
     expect(await ticket.outcome).toMatchObject({ system: { code: "CANCELLED" } });
   });
 
+  test("cancels an item also if its queue cannot be reached at first", async () => {
+    const node = textNode();
+    await sidecar.start(node);
+    const ticket = demand().addWorkItem({ value: "a" });
+    await ticket.id;
+    const away = { ok: false, refusal: { code: "QUEUE_AWAY", detail: "" } } as const;
+    vi.spyOn(node, "cancel").mockResolvedValueOnce(away).mockResolvedValueOnce(away);
+    ticket.cancel();
+    expect(await ticket.outcome).toMatchObject({ system: { code: "CANCELLED" } });
+  });
+
   test("that cannot reach its sidecar says so, with the path, within seconds", async () => {
     const lost = sidecarHost("/nowhere/app.sock");
     demand(lost);
