@@ -36,7 +36,7 @@ class Proxy:
     """Stands between a client and its sidecar, to lose responses and to cut connections."""
 
     def __init__(self, path: str, target: str) -> None:
-        self.path, self._target = path, target
+        self.path, self.target = path, target
         self.drops_responses = self.refuses = False
         self._sockets: list[socket.socket] = []
         self._listener = socket.create_server(path, family=socket.AF_UNIX)
@@ -62,7 +62,7 @@ class Proxy:
                     client.close()
                     continue
                 sidecar = socket.socket(socket.AF_UNIX)
-                sidecar.connect(self._target)
+                sidecar.connect(self.target)
                 self._sockets += [client, sidecar]
                 for ends in ((client, sidecar, False), (sidecar, client, True)):
                     threading.Thread(target=self._copy, args=ends, daemon=True).start()

@@ -161,6 +161,27 @@ def test_an_add_whose_response_was_lost_is_not_doubled_and_tickets_survive(rig: 
         cancelled.result()
 
 
+def test_an_add_that_may_exist_is_not_refused_with_its_next_stream(
+    rig: Rig, caplog: pytest.LogCaptureFixture
+) -> None:
+    proxy = rig.proxy(rig.producer_socket)
+    demand = rig.demand(socket=proxy.path)
+    seen: list[str] = []
+    rig.work(seen.append, concurrency=1)
+    demand.add("earlier").result()
+    proxy.drops_responses = True
+    with ThreadPoolExecutor(1) as pool:
+        unanswered = pool.submit(demand.add, "unanswered")
+        eventually(lambda: "unanswered" in seen)
+        # That sidecar has no such Demand.
+        proxy.target = rig.worker_socket
+        proxy.cut()
+        eventually(lambda: "UNKNOWN_DEMAND" in caplog.text)
+        proxy.target = rig.producer_socket
+        unanswered.result().result()
+    assert seen == ["earlier", "unanswered"]
+
+
 def test_an_add_without_a_sidecar_logs_why_and_is_given_up(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -194,7 +194,8 @@ class Producer(Stream):
         self._down_reason = error.message
         self._window, self._pending, self._pending_bytes = pb.ProducerOpened(), {}, 0
         if is_refusal:
-            for entry in list(self._unanswered.values()):
+            # Only the queue can say whether it has an add that was sent, so that one waits.
+            for entry in [it for it in self._unanswered.values() if not it.was_sent]:
                 self._end(entry, SpillwayError(error.code, error.message))
         # Watches go first, because adds can fill the window for as long as the queue is full.
         watches = [entry for entry in self._entries.values() if entry.ticket]

@@ -24,6 +24,7 @@ from spillway._errors import SpillwayError
 log = logging.getLogger("spillway")
 
 _MAX_MESSAGE_BYTES = 16 * 2**20
+_MAX_MESSAGE_COMMANDS = 1_000
 MAX_COMMAND_BYTES = _MAX_MESSAGE_BYTES - 64
 """Leaves space for the fields around a command."""
 
@@ -119,6 +120,8 @@ class Stream(ABC):
                 batch = [self._outbox.popleft()]
                 size_bytes = len(batch[0])
                 while self._outbox and size_bytes + len(self._outbox[0]) <= _MAX_MESSAGE_BYTES:
+                    if len(batch) == _MAX_MESSAGE_COMMANDS:
+                        break
                     batch.append(self._outbox.popleft())
                     size_bytes += len(batch[-1])
             yield b"".join(batch)

@@ -88,6 +88,8 @@ class _WorkStream(Stream):
         self._slots = self._credit = self._running = self._thread_count = 0
         # The attempts of the open stream that are not settled, by delivery.
         self._unsettled: dict[int, Attempt] = {}
+        # Only the latest text of each attempt waits, because a loop may report for every row.
+        self._progress: dict[int, str] = {}
         self._is_drained = self._is_grace_over = False
         self._idle = threading.Condition(self.lock)
         self._queue: SimpleQueue[Attempt | None] = SimpleQueue()
@@ -100,8 +102,8 @@ class _WorkStream(Stream):
         delivery = attempt._item.delivery
         with self.lock:
             if self._unsettled.get(delivery) is attempt:
-                heartbeat = pb.Heartbeat(delivery=delivery, progress=progress)
-                self._send(pb.WorkRequest(commands=[{"heartbeat": heartbeat}]))
+                self._progress[delivery] = progress
+                self._sendable.notify()
 
     def drain(self) -> None:
         with self.lock:
@@ -130,6 +132,10 @@ class _WorkStream(Stream):
             self._queue.put(None)
 
     def _fill(self) -> bool:
+        while self._progress:
+            delivery, progress = self._progress.popitem()
+            heartbeat = pb.Heartbeat(delivery=delivery, progress=progress)
+            self._send(pb.WorkRequest(commands=[{"heartbeat": heartbeat}]))
         if self._stopping.is_set():
             return not self._is_drained or bool(self._unsettled)
         if (free := self._slots - self._running - self._credit) > 0:
@@ -173,6 +179,7 @@ class _WorkStream(Stream):
         for attempt in self._unsettled.values():
             attempt._cancel()
         self._unsettled.clear()
+        self._progress.clear()
         self._credit = 0
 
     def _start_threads(self, attempts: list[Attempt]) -> None:
