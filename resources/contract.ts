@@ -131,7 +131,7 @@ const immutableJson = {
 /** The name of a JSON contract, or two messages and where they are defined. */
 export const contractField = z
   .strictObject({
-    // What waits and what is connected was made for these names.
+    // Queued items and open connections depend on these names.
     json: formField(jsonNameForm, {
       description:
         "Name of a JSON contract, in place of the other fields. Requests and results are any JSON values. A Demand and a Capability match if they have the same name here. It cannot be changed later.",

@@ -47,7 +47,7 @@ export type PayloadResult<T> =
 export interface PayloadCodec {
   /** Full name of the message, or `json:NAME`. */
   readonly typeName: string;
-  /** What a binary payload is: an encoded message, or JSON text in UTF-8. */
+  /** The format of a stored payload: an encoded message, or JSON text in UTF-8. */
   readonly encoding: "protobuf" | "json";
   /** @param json UTF-8. @returns a checked binary payload. */
   encodeJsonText(json: Uint8Array): PayloadResult<Uint8Array>;

@@ -15,7 +15,7 @@ export interface ResolvedContract {
   readonly response: PayloadCodec;
   /** Canonical hash, 32 bytes; equal on both sides of a link. */
   readonly hash: Uint8Array;
-  /** What it was resolved from. Empty for a JSON contract. */
+  /** The encoded FileDescriptorSet of both messages. Empty for a JSON contract. */
   readonly descriptorSet: Uint8Array;
 }
 

@@ -62,7 +62,7 @@ export class Producer<Item> {
   #backlogStart = 0;
   /** The adds without a ticket. */
   readonly #unaccepted = { count: 0, bytes: 0 };
-  /** What is left of the window. It is empty while no stream is open. */
+  /** The unused part of the window. `commands` is 0 while no stream is open. */
   readonly #credit = { commands: 0, bytes: 0, windowBytes: 0 };
   #reconnector: Reconnector<ProduceCommand, ProduceEvent> | undefined;
   #lastNumber = 0;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { checkHistory, type LogEntry } from "./streams-check.ts";
 
 interface Story {
-  /** What the producer got. */
+  /** The outcomes that the producer received. */
   readonly outcomes?: readonly string[];
   /** What the sidecar says of each ticket. Workers have seen them all, and the producer `t1`. */
   readonly stored?: Readonly<Record<string, string>>;

@@ -101,7 +101,7 @@ async function addEntries(
     wait = new AbortController();
     const at = `items[${String(index)}]`;
     items.push(await addEntry(context, { ...target, at, wait, socket }, entry));
-    // Whoever would read the rest of the answers is gone; those added stay added.
+    // The client has disconnected. Items that were already added stay in the queue.
     if (isGone) break;
   }
   return items;
