@@ -1,6 +1,7 @@
 import asyncio
 import signal
 import threading
+from collections.abc import Iterator
 from queue import SimpleQueue
 from typing import Any
 
@@ -8,6 +9,8 @@ import pytest
 from rig import WAIT_SECONDS, Rig, eventually, next_line
 
 from spillway import Attempt, RejectError, RetryableError, WorkerError, current_attempt
+from spillway._worker import _WorkStream
+from spillway.app.v1.work_pb2 import WorkRequest
 
 
 def test_what_a_function_raises_reaches_the_producer(rig: Rig) -> None:
@@ -83,6 +86,42 @@ def test_a_plain_function_reports_progress_and_sees_a_cancellation(rig: Rig) -> 
     eventually(lambda: "page 3 of 7" in rig.explain(ticket.id))
     ticket.cancel()
     demand.add(False).result()
+
+
+def test_only_the_latest_progress_of_each_attempt_waits_for_a_busy_stream(
+    rig: Rig, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sent: list[str] = []
+    may_send, requests = threading.Event(), _WorkStream._requests
+
+    def stall_at_progress(stream: _WorkStream, generation: int) -> Iterator[bytes]:
+        for message in requests(stream, generation):
+            for command in WorkRequest.FromString(message).commands:
+                if command.HasField("heartbeat"):
+                    sent.append(command.heartbeat.progress)
+                    may_send.wait(WAIT_SECONDS)
+            yield message
+
+    monkeypatch.setattr(_WorkStream, "_requests", stall_at_progress)
+    running: SimpleQueue[Attempt] = SimpleQueue()
+
+    def work(_: None) -> None:
+        running.put(current_attempt())
+        current_attempt().cancelled.wait()
+
+    rig.work(work)
+    demand = rig.demand()
+    demand.add(None)
+    demand.add(None)
+    first, second = running.get(), running.get()
+    first.progress("start")
+    eventually(lambda: sent)
+    for row in range(100):
+        first.progress(f"first {row}")
+        second.progress(f"second {row}")
+    may_send.set()
+    eventually(lambda: {"first 99", "second 99"} <= set(sent))
+    assert sorted(sent) == ["first 99", "second 99", "start"]
 
 
 def test_a_cancellation_cancels_an_async_function(rig: Rig) -> None:
