@@ -6,12 +6,15 @@ import sys
 import tempfile
 from pathlib import Path
 
+import pytest
 from rig import REPOSITORY, cli_command
 
 # A block whose last words before it are "`NAME`:" is that file.
 BLOCK = re.compile(r"(?:`([\w.]+)`:\n\n)?```(\w+)\n(.*?)```", re.DOTALL)
 
 
+# It starts the sidecars once for each example.
+@pytest.mark.timeout(180)
 def test_the_page_does_what_it_shows() -> None:
     blocks = BLOCK.findall((REPOSITORY / "docs/python.md").read_text())
     assert blocks[-1][1] == "text"

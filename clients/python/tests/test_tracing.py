@@ -53,6 +53,15 @@ def test_an_add_and_each_attempt_have_a_span_in_the_callers_trace(rig: Rig) -> N
         assert span.status.status_code == StatusCode.ERROR
         assert (span.attributes or {})["error.type"] == code
 
+    exporter.clear()
+    for ticket in demand.add_many([1, 2]):
+        ticket.result()
+    spans = exporter.get_finished_spans()
+    (batch,) = [span for span in spans if span.kind == SpanKind.PRODUCER]
+    assert (batch.attributes or {})["messaging.batch.message_count"] == 2
+    parents = [span.parent and span.parent.span_id for span in spans if span.name == process.name]
+    assert parents == [batch.context.span_id] * 4
+
 
 def test_without_opentelemetry_a_traceparent_is_passed_on(rig: Rig) -> None:
     traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"

@@ -7,10 +7,11 @@ to the logger `spillway`.
 
 from spillway._contract import Contract, JsonContract, ProtobufContract
 from spillway._demand import AddOptions, AsyncDemand, AsyncTicket, Demand, Outcome, Ticket
-from spillway._errors import RejectError, RetryableError, SpillwayError, WorkerError
+from spillway._errors import AddManyError, RejectError, RetryableError, SpillwayError, WorkerError
 from spillway._worker import Attempt, Worker, current_attempt
 
 __all__ = [
+    "AddManyError",
     "AddOptions",
     "AsyncDemand",
     "AsyncTicket",

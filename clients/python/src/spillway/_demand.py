@@ -5,13 +5,13 @@ import atexit
 import inspect
 import os
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Generic, Self, TypedDict, Unpack, cast
+from typing import Any, Generic, Self, TypedDict, TypeVar, Unpack, cast
 
 from spillway._contract import Contract, Request, Result
-from spillway._errors import SpillwayError, decode_error, to_ms
+from spillway._errors import AddManyError, SpillwayError, decode_error, to_ms
 from spillway._producer import Entry, Producer, closed_error
 from spillway._stream import MAX_COMMAND_BYTES, socket_path
 from spillway._tracing import span
@@ -19,7 +19,7 @@ from spillway.app.v1 import work_pb2 as pb
 
 
 class AddOptions(TypedDict, total=False):
-    """The keyword arguments of `add`. None is the same as leaving one out."""
+    """The keyword arguments of `add` and `add_many`. None is the same as leaving one out."""
 
     idempotency_key: str | None
     """Adds with the same key and request are one item. At most 256 characters."""
@@ -136,6 +136,9 @@ class AsyncTicket(_Ticket[Result]):
         return self._outcome()
 
 
+_AnyTicket = TypeVar("_AnyTicket", bound=_Ticket[Any])
+
+
 class _Demand(Generic[Request, Result]):
     def __init__(
         self,
@@ -201,21 +204,61 @@ class _Demand(Generic[Request, Result]):
         """Sends an add. The block waits for its response."""
         with span("send", self.name, options.pop("traceparent", None)) as traced:
             entry = self._entry(request, options, traced.traceparent)
-            producer = self._producer()
-            producer.add(entry)
-            try:
+            with self._sending([entry]) as producer:
                 yield producer, entry
-            except BaseException:
-                # The caller was interrupted, and will never have the ticket.
-                producer.cancel(entry)
-                raise
             if not entry.ticket:
                 raise cast(SpillwayError, entry.end)
             traced.ticket = entry.ticket
 
+    @contextmanager
+    def _adding_many(
+        self,
+        requests: Iterable[Request],
+        each: Callable[[Request], AddOptions] | None,
+        options: AddOptions,
+        ticket_class: type[_AnyTicket],
+    ) -> Iterator[list[_AnyTicket]]:
+        """Sends adds. The block waits for their responses."""
+        if isinstance(requests, str | Mapping):
+            raise TypeError(f"requests must be a list of requests, not a {type(requests).__name__}")
+        with span("send", self.name, options.pop("traceparent", None)) as traced:
+            entries: list[Entry] = []
+            for request in requests:
+                own = options if each is None else options | each(request)
+                try:
+                    entry = self._entry(request, own, own.get("traceparent") or traced.traceparent)
+                except SpillwayError as refusal:
+                    entry = Entry(None, 0)
+                    entry.end = refusal
+                entries.append(entry)
+            traced.batch_size = len(entries)
+            with self._sending([it for it in entries if not it.has_ended()]) as producer:
+                decode = self._contract.decode_result
+                tickets = [ticket_class(producer, entry, decode) for entry in entries]
+                yield tickets
+            if errors := [cast(SpillwayError, it.end) for it in entries if not it.ticket]:
+                count = f"{len(errors)} of {len(entries)} items have no ticket."
+                error = AddManyError(errors[0].code, f"{count} The first: {errors[0].message}")
+                error.retry_after_seconds = errors[0].retry_after_seconds
+                error.results = [it if it.id else it._entry.end for it in tickets]
+                raise error
+
+    @contextmanager
+    def _sending(self, entries: list[Entry]) -> Iterator[Producer]:
+        producer = self._producer()
+        producer.add(entries)
+        try:
+            yield producer
+        except BaseException:
+            # The caller was interrupted, and will never have the tickets. The last goes first, so
+            # that the space of a cancelled item is not taken by one that has not been sent.
+            for entry in reversed(entries):
+                producer.cancel(entry)
+            raise
+
     def _entry(self, request: Request, options: AddOptions, traceparent: str | None) -> Entry:
         if unknown := options.keys() - AddOptions.__optional_keys__:
-            raise TypeError(f"add() got an unexpected keyword argument {unknown.pop()!r}")
+            raise TypeError(f"An add has no option {unknown.pop()!r}")
         try:
             payload = self._contract.encode_request(request)
         except Exception as cause:
@@ -256,6 +299,34 @@ class Demand(_Demand[Request, Result]):
             producer.wait(entry, entry.is_answered, None)
         return Ticket(producer, entry, self._contract.decode_result)
 
+    def add_many(
+        self,
+        requests: Iterable[Request],
+        *,
+        each: Callable[[Request], AddOptions] | None = None,
+        **options: Unpack[AddOptions],
+    ) -> list[Ticket[Result]]:
+        """Adds an item for each request, in order, and returns their tickets in that order.
+
+        It is several times faster than a loop of `add`, because the items travel together. It is
+        not a transaction: the queue accepts or refuses each item separately. If the call is
+        interrupted, all its items are cancelled.
+
+        Args:
+            requests: Any number of them. All are read and encoded before the first is sent.
+            each: Returns the options of one item, such as its `idempotency_key`. They override
+                `options`.
+            **options: For every item.
+
+        Raises:
+            AddManyError: At least one item has no ticket. Its `results` has the other tickets.
+        """
+        with self._adding_many(requests, each, options, Ticket) as tickets:
+            # The last response usually comes last, so this thread wakes only once.
+            for it in reversed(tickets):
+                it._producer.wait(it._entry, it._entry.is_answered, None)
+        return tickets
+
     def close(self, grace_seconds: float = 0) -> None:
         """Waits up to `grace_seconds` for open outcomes, and disconnects.
 
@@ -279,6 +350,19 @@ class AsyncDemand(_Demand[Request, Result]):
         with self._adding(request, options) as (producer, entry):
             await producer.wait_async(entry, entry.is_answered)
         return AsyncTicket(producer, entry, self._contract.decode_result)
+
+    async def add_many(
+        self,
+        requests: Iterable[Request],
+        *,
+        each: Callable[[Request], AddOptions] | None = None,
+        **options: Unpack[AddOptions],
+    ) -> list[AsyncTicket[Result]]:
+        """Adds items like `Demand.add_many`. If this call is cancelled, so are all of them."""
+        with self._adding_many(requests, each, options, AsyncTicket) as tickets:
+            for it in reversed(tickets):
+                await it._producer.wait_async(it._entry, it._entry.is_answered)
+        return tickets
 
     async def close(self, grace_seconds: float = 0) -> None:
         """Disconnects like `Demand.close`."""

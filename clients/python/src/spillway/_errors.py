@@ -43,6 +43,17 @@ class WorkerError(SpillwayError):
     details: Any = None
 
 
+class AddManyError(SpillwayError):
+    """`add_many` has no ticket for some of its items. `code` is that of the first of them.
+
+    Attributes:
+        results: For each request, in order, its ticket or the `SpillwayError` that `add` would
+            have raised. The items with a ticket continue.
+    """
+
+    results: list[Any]
+
+
 class RejectError(_CodedError):
     """Raise this in a worker if the work can never succeed. The item is given up at once.
 

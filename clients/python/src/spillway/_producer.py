@@ -26,11 +26,11 @@ _PATIENCE_SECONDS = 5
 class Entry:
     """One add, from the call until its outcome."""
 
-    def __init__(self, add: pb.Add, size_bytes: int) -> None:
-        self.add: pb.Add | None = add
+    def __init__(self, add: pb.Add | None, size_bytes: int) -> None:
+        self.add = add
         self.size_bytes = size_bytes
         self.number = 0
-        self.created_at = time.monotonic()
+        self.waiting_since = time.monotonic()
         self.was_sent = False
         self.is_cancelled = False
         self.ticket = ""
@@ -72,13 +72,14 @@ class Producer(Stream):
         self._thread.start()
         threading.Thread(target=self._watch_adds, name=f"spillway {title}", daemon=True).start()
 
-    def add(self, entry: Entry) -> None:
+    def add(self, entries: list[Entry]) -> None:
         with self.lock:
             if self._is_closed:
                 raise closed_error()
-            self._last_number = entry.number = self._last_number + 1
-            self._entries[entry.number] = self._unanswered[entry.number] = entry
-            self._backlog.append(entry)
+            for entry in entries:
+                self._last_number = entry.number = self._last_number + 1
+                self._entries[entry.number] = self._unanswered[entry.number] = entry
+            self._backlog += entries
             self._sendable.notify()
 
     def cancel(self, entry: Entry) -> None:
@@ -155,7 +156,9 @@ class Producer(Stream):
                 entry.add.number = entry.number
                 entry.add.repeat = entry.was_sent
                 entry.add.confirmed_through = next(iter(self._unanswered)) - 1
-                entry.was_sent = True
+                if not entry.was_sent:
+                    # The time behind other adds of a long list is no reason for a warning.
+                    entry.was_sent, entry.waiting_since = True, time.monotonic()
                 request.commands.add(add=entry.add)
             self._outbox.append(request.SerializeToString())
             request.Clear()
@@ -218,15 +221,16 @@ class Producer(Stream):
             with self.lock:
                 now = time.monotonic()
                 for entry in [] if self._is_open else list(self._unanswered.values()):
-                    if now - max(entry.created_at, self._down_since) >= UNREACHABLE_LIMIT_SECONDS:
+                    since = max(entry.waiting_since, self._down_since)
+                    if now - since >= UNREACHABLE_LIMIT_SECONDS:
                         self._end(entry, self._unreachable_error(entry))
                 oldest = next(iter(self._unanswered.values()), None)
                 reason = self._down_reason
                 if self._is_open:
                     reason = "The queue may be full, with `overflow: Wait`. Run `spillway status`."
-            if oldest and now >= max(warn_at, oldest.created_at + _PATIENCE_SECONDS):
+            if oldest and now >= max(warn_at, oldest.waiting_since + _PATIENCE_SECONDS):
                 warn_at = now + REMINDER_SECONDS
-                waited = now - oldest.created_at
+                waited = now - oldest.waiting_since
                 log.warning("An add to the %s has waited %.0f s. %s", self.title, waited, reason)
 
     def _unreachable_error(self, entry: Entry) -> SpillwayError:

@@ -22,6 +22,7 @@ class Span:
     def __init__(self, traceparent: str | None) -> None:
         self.traceparent = traceparent
         self.ticket: str | None = None
+        self.batch_size: int | None = None
 
 
 @contextmanager
@@ -57,3 +58,5 @@ def span(operation: str, name: str, traceparent: str | None) -> Iterator[Span]:
         finally:
             if facts.ticket is not None:
                 current.set_attribute("messaging.message.id", facts.ticket)
+            if facts.batch_size is not None:
+                current.set_attribute("messaging.batch.message_count", facts.batch_size)
