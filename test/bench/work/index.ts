@@ -6,6 +6,8 @@
  * and 256 items in flight, up to 256 at once at the worker. The rows "SDK" and "HTTP" are programs
  * with real sidecars, as in a pod. In the row "HTTP" the producer makes one request for each item,
  * and the worker completes its items with its next pull. The rows "Python" have real sidecars too.
+ * In "Python threads" and "celery", one thread adds one item at a time. In "Python add_many" and
+ * "celery, group", it adds all items in flight with one call, and waits for all their results.
  * The rows "embedded" are the engine alone. Every system is warmed up. Rounds visit the systems in
  * turn, so that a slow moment of the machine meets all of them, and the medians are reported. CPU
  * time is that of all processes of a system: programs, and sidecars or the server. All of this runs
@@ -266,6 +268,8 @@ function programRatios(rows: readonly BenchRow[]) {
     ["HTTP", 64, "bullmq", ">= 1.5"],
     ["Python asyncio", 64, "celery", ">= 3"],
     ["Python threads", 64, "celery", ">= 3"],
+    ["Python add_many", 64, "celery", ">= 3"],
+    ["Python add_many", 64, "celery, group", ">= 3"],
   ] as const;
   return goals
     .map(([client, inFlight, rival, goal]) => {

@@ -40,6 +40,15 @@ def run_plain(add, in_flight, until):
     return trips
 
 
+def run_batches(call_all, in_flight, until):
+    """One thread adds `in_flight` items with one call, waits for all their results, and repeats."""
+    trips, payloads = [], [PAYLOAD] * in_flight
+    while (added_at := time.perf_counter()) < until:
+        assert call_all(payloads) == payloads
+        trips += [time.perf_counter() - added_at] * in_flight
+    return trips
+
+
 async def run_tasks(demand, in_flight, until):
     trips = []
 
@@ -96,11 +105,18 @@ def run_spillway():
         produce(lambda *plan: asyncio.run(run_tasks(demand, *plan)))
     else:
         demand = spillway.Demand("work", contract, socket=producer_socket)
-        produce(lambda *plan: run_plain(lambda: demand.add(PAYLOAD).result, *plan))
+
+        def call_all(payloads):
+            return [ticket.result() for ticket in demand.add_many(payloads)]
+
+        if system.endswith("add_many"):
+            produce(lambda *plan: run_batches(call_all, *plan))
+        else:
+            produce(lambda *plan: run_plain(lambda: demand.add(PAYLOAD).result, *plan))
 
 
 def run_celery():
-    from celery import Celery
+    from celery import Celery, group
 
     url = f"redis://127.0.0.1:{setup['port']}"
     app = Celery(broker=url, backend=url)
@@ -116,8 +132,15 @@ def run_celery():
         warnings.filterwarnings("ignore", "You're running the worker with superuser")
         # On 2 cores this pool was faster than prefork and than threads, and is only one process.
         provide(lambda: app.worker_main(["--quiet", "worker", "--pool=solo", *quiet]))
+    elif system.endswith("group"):
+
+        def call_all(payloads):
+            # With the default interval, `get` sleeps for 0.5 s in each batch.
+            return group(map(task.s, payloads))().get(interval=0.001)
+
+        produce(lambda *plan: run_batches(call_all, *plan))
     else:
         produce(lambda *plan: run_plain(lambda: task.delay(PAYLOAD).get, *plan))
 
 
-run_celery() if system == "celery" else run_spillway()
+run_celery() if system.startswith("celery") else run_spillway()
