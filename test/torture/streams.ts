@@ -179,7 +179,7 @@ class Campaign {
     await writeFile(join(this.#folder, "project/stop"), "");
     const sockets = this.#producerSockets();
     const wrong: string[] = [];
-    await this.#awaitEnd(sockets).catch((error: unknown) => wrong.push(String(error)));
+    await this.#awaitBacklog(sockets).catch((error: unknown) => wrong.push(String(error)));
     const [socketPath = ""] = sockets;
     const entries = this.#entries();
     const findings = await checkHistory({
@@ -191,6 +191,17 @@ class Campaign {
     const output = readFileSync(join(this.#folder, "up.log"), "utf8").split("\n");
     wrong.push(...output.filter((line) => /\berror\b|ended \(exit code/i.test(line)));
     return { counts: findings.counts, wrong: [...wrong, ...findings.wrong] };
+  }
+
+  /** The backlog grows with the number of kills, so only a wait without progress is a failure. */
+  async #awaitBacklog(sockets: readonly string[]): Promise<void> {
+    const entriesBefore = this.#entries().length;
+    try {
+      await this.#awaitEnd(sockets);
+    } catch (error) {
+      if (this.#entries().length === entriesBefore) throw error;
+      await this.#awaitBacklog(sockets);
+    }
   }
 
   /** Waits until the producers have all their outcomes, and no queue has an unfinished item. */
