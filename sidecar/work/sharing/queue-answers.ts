@@ -111,6 +111,8 @@ export class QueueAnswers implements LinkOwner {
     const answer = await this.#carryOut(call);
     const host = this.#demands.hosts.get(this.#demand);
     if (answer !== notHere || host === undefined) return answer;
+    // A takeover may have brought the item here since the lookup.
+    if (this.#demands.item(call.ticket).ok) return refusedAs(inTransit);
     if (host.hasDropped(ticket)) return refusedAs(droppedOutcome());
     const doubt = doubtOf(host, this.#components.directory.queuesOf(this.#demand));
     return doubt === undefined ? notHere : refusedAs(doubt);
