@@ -44,7 +44,7 @@ import { explanationViewOf } from "./explanation-view.ts";
 import { type HostComponents, hostPump } from "./host-components.ts";
 import { demandViewOf, itemViewOf, type TwoClocks } from "./item-view.ts";
 import type { LinkId, LinkOwner } from "../peers/links.ts";
-import { tellLoss, tellTakeOver, warnOfLoss } from "./lost-items.ts";
+import { tellLoss, tellTakeOver, warnOfLoss, warnOfLostBackup } from "./lost-items.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { PendingCalls, refusalOf } from "./pending-calls.ts";
 import { QueueOnDisk } from "./queue-on-disk.ts";
@@ -226,10 +226,11 @@ export class DemandHost implements LinkOwner {
   /** The queue as the API shows it. */
   view(): DemandView {
     const snapshot = this.#queue.snapshot(this.#components.clock.nowMs());
-    const { copy, isStopping } = this.#lasting;
+    const { copy, isRedundant, isStopping } = this.#lasting;
     return {
       ...demandViewOf(snapshot, this.contract.work),
-      ...(copy !== undefined && { copy }),
+      // The replica of a lost pod that waits here would be lost with this pod too.
+      ...(copy !== undefined && { copy: { ...copy, isWhole: isRedundant } }),
       ...(isStopping && { isEnding: true }),
     };
   }
@@ -542,6 +543,9 @@ export class DemandHost implements LinkOwner {
       case "takenOver":
         tellTakeOver(this.name, effect, this.#components);
         if (effect.type === "takenOver") this.outcomes.moved();
+        break;
+      case "backupLost":
+        warnOfLostBackup(this.name, effect, this.#components);
         break;
       case "drained":
         this.#drained.resolve();

@@ -43,3 +43,22 @@ export function tellTakeOver(
       : "another pod continues these items, because this pod seemed to have ended",
   );
 }
+
+const backupLossReasons = {
+  slow: "it responds too slowly, and every add waits for it",
+  noResponse: "it does not respond, or the connection was lost",
+  refused: "it refused the changes, for example because it has too little memory",
+  takenOver: "it has taken over the queue, because this pod seemed to have ended",
+} as const;
+
+/** A queue with durability `Copy` has given up its replica at another pod. */
+export function warnOfLostBackup(
+  demand: string,
+  { peer, cause }: Extract<LastingEffect, { readonly type: "backupLost" }>,
+  { logger }: Components,
+): void {
+  logger.warn(
+    { demand, peer, reason: backupLossReasons[cause] },
+    "gave up the copy of a queue in another pod. Until there is a new one, a crash loses its items",
+  );
+}

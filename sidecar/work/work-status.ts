@@ -4,7 +4,7 @@ export interface CopyStatus {
   readonly nodeId: string;
   /** Items that it has. */
   readonly items: number;
-  /** It has all of them, or had. */
+  /** It has every acknowledged change, and the items that the queue has taken over. */
   readonly isWhole: boolean;
 }
 

@@ -21,6 +21,7 @@ import {
   type KnownPods,
   type PayloadCheck,
   Tickets,
+  type WorkPeer,
 } from "../../sidecar/work/engine/index.ts";
 import type { WorkContract } from "../../sidecar/contract/work-contract.ts";
 import { queueOptions, type PartialDemandOptions } from "./engine-options.ts";
@@ -56,16 +57,18 @@ export class DemandRig {
   constructor(
     options: PartialDemandOptions = {},
     extra: {
+      readonly self?: WorkPeer;
       readonly random?: number;
       readonly results?: PayloadCheck;
       readonly judgeContracts?: ContractJudge;
     } = {},
   ) {
+    const { self = { nodeId: "web-0", incarnation: 7 } } = extra;
     this.queue = new DemandQueue(
       { name: "thumbs", contract: rigContract, options: queueOptions(options) },
       {
-        self: { nodeId: "web-0", incarnation: 7 },
-        tickets: rigTickets("web-0", 7),
+        self,
+        tickets: rigTickets(self.nodeId, self.incarnation),
         random: { next: () => extra.random ?? 0.5 },
         digestOf: (request) => request.join(),
         ...(extra.results !== undefined && { results: extra.results }),

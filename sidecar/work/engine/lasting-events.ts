@@ -71,6 +71,9 @@ export type LastingInput =
       readonly memory: MemoryLevel;
     };
 
+/** Why a queue has given up a replica. */
+export type BackupLossCause = "slow" | "noResponse" | "refused" | "takenOver";
+
 /** Everything it asks the outside to do. */
 export type LastingEffect =
   | DemandEffect
@@ -93,6 +96,8 @@ export type LastingEffect =
   | { readonly type: "tellEnding" }
   /** Another pod goes on: this queue is over. */
   | { readonly type: "handedOver"; readonly to: NodeId }
+  /** With durability `Copy`: the queue no longer uses its replica at this pod. */
+  | { readonly type: "backupLost"; readonly peer: NodeId; readonly cause: BackupLossCause }
   /** Items of a pod that was lost go on here. */
   | { readonly type: "tookOver"; readonly from: NodeId; readonly items: number }
   /** This pod was taken for ended, and another one has items of its queue. */

@@ -85,7 +85,14 @@ export class LastingQueue {
     this.queue = queue;
     this.#isStateKept = isStateKept;
     this.#disk = new DiskChanges(queue);
-    this.#place = new SecondPlace(queue, random, this.#ask);
+    this.#place = new SecondPlace(queue, {
+      random,
+      ask: this.#ask,
+      onLost: (peer, cause) => {
+        // A pod that is ending reports it if no other one takes its items.
+        if (!this.#isStopping) this.#out.push({ type: "backupLost", peer, cause });
+      },
+    });
     this.#others = new OtherQueues(queue, self, this.#ask);
     this.#lookups = new RepeatLookups({
       queue,
@@ -111,7 +118,7 @@ export class LastingQueue {
    * lost pods had.
    */
   get isRedundant(): boolean {
-    return this.#place.copy !== undefined && this.#others.lostPods().length === 0;
+    return this.copy?.isWhole === true && !this.#others.hasOrphans;
   }
 
   /** Whether an item that no queue has now may still turn up. Nobody may call it lost then. */
@@ -126,7 +133,8 @@ export class LastingQueue {
 
   /** Where there is a copy, or will be one; undefined: nowhere. */
   get copy(): CopyState | undefined {
-    return this.#place.state();
+    const state = this.#place.state();
+    return state && this.#others.isAdopting ? { ...state, isWhole: false } : state;
   }
 
   /** Unfinished items that no other pod has confirmed, and that the next start will not find. */
@@ -348,7 +356,9 @@ export class LastingQueue {
   /** Pods that have ended, and this one where others took it for ended. */
   #settleLosses(nowMs: number): void {
     // Nobody may rely on a queue that goes on here before a copy of this one has it.
-    this.#said.push(...this.#others.goOn(nowMs));
+    const adopted = this.#others.goOn(nowMs);
+    this.#said.push(...adopted);
+    if (adopted.length > 0) this.#place.adopted();
     if (this.#taken === undefined) return;
     const { by, claim } = this.#taken;
     claim.ask(this.#ask, nowMs);
@@ -431,7 +441,7 @@ export class LastingQueue {
       this.#given = undefined;
       const others = this.#others.nodeIds.filter((it) => it !== to.nodeId);
       if (answer === undefined) this.#askWhoHas(to.nodeId, others, nowMs);
-      this.#place.lose(to, nowMs);
+      this.#place.lose(to, answer === undefined ? "noResponse" : "refused", nowMs);
       this.#goOn(nowMs);
     }
   }

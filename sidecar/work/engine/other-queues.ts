@@ -97,6 +97,11 @@ export class OtherQueues {
     return this.#arriving.length > 0 || this.#claims.size > 0 || this.lostPods().length > 0;
   }
 
+  /** Whether a queue is being taken in, which takes several turns if it is large. */
+  get isAdopting(): boolean {
+    return this.#arriving.length > 0;
+  }
+
   /** The other pods of the Demand. */
   get nodeIds(): readonly NodeId[] {
     return this.#pods.map(({ nodeId }) => nodeId);
@@ -160,7 +165,10 @@ export class OtherQueues {
     return [...this.#claims.values()].some(({ claim }) => claim.answered(call, answer, nowMs));
   }
 
-  /** Goes on with queues: of pods that have ended, as far as nobody else has their items. */
+  /**
+   * Goes on with queues: of pods that have ended, as far as nobody else has their items.
+   * @returns effects only if the last items of a queue were taken in now.
+   */
   goOn(nowMs: number): readonly LastingEffect[] {
     for (const [key, { owner, claim }] of this.#claims) {
       claim.ask(this.#ask, nowMs);

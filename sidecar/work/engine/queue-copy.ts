@@ -1,4 +1,15 @@
-/** A copy of a queue at another pod, as the queue's own pod sees it: what is told and known. */
+/**
+ * A replica of a queue at another pod, as the primary sees it. It has three phases:
+ *
+ * 1. Filling. The items that the queue had at the start are sent. That may take seconds, so replies
+ *    do not wait, and the replica lacks changes that programs have heard of.
+ * 2. Catching up, from the message with the last of these items. Replies now wait for the replica,
+ *    while the changes that were made during the first phase are sent.
+ * 3. Complete (`isWhole`), once those are confirmed too.
+ *
+ * Invariant: a complete replica has every change that a reply has reported. Only such a replica is
+ * taken over, replaces an older one, or is shown as complete.
+ */
 import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { DemandQueue } from "./demand-queue.ts";
@@ -44,6 +55,9 @@ export class QueueCopy {
   /** When the last slow answer was counted. */
   #slowAtMs = -Infinity;
   readonly #beganTurn: number;
+  #lastTurn = 0;
+  /** The turn in which the filling ended. Replies of earlier turns may not have waited. */
+  #filledTurn: number | undefined;
 
   /** @param began all items, and the turn after which they were so. */
   constructor(
@@ -54,11 +68,17 @@ export class QueueCopy {
     this.number = number;
     this.#beganTurn = began.turn;
     this.changed(began.sequences, began.turn);
+    if (began.sequences.length === 0) this.#filledTurn = began.turn;
   }
 
-  /** Whether it had everything at some moment. It is kept up since. */
+  /** Whether replies wait for it. */
+  get isAwaited(): boolean {
+    return this.#filledTurn !== undefined;
+  }
+
+  /** Whether it has every change that a reply has reported. It stays so. */
   get isWhole(): boolean {
-    return this.keptTurn >= this.#beganTurn;
+    return this.#filledTurn !== undefined && this.keptTurn >= this.#filledTurn;
   }
 
   /** Items that changed since the other pod was told of them. */
@@ -79,6 +99,7 @@ export class QueueCopy {
   }
 
   changed(sequences: Iterable<number>, turn: number): void {
+    this.#lastTurn = turn;
     for (const sequence of sequences) {
       if (!this.#untold.has(sequence)) this.#untold.set(sequence, turn);
     }
@@ -93,7 +114,8 @@ export class QueueCopy {
       if (this.#underWay.size >= messagesUnderWay && !isFull) return;
       const { records, bytes } = this.#take(queue, nowMs);
       const [nextTurn = Infinity] = this.#untold.values();
-      const isWhole = nextTurn > this.#beganTurn;
+      if (nextTurn > this.#beganTurn) this.#filledTurn ??= this.#lastTurn;
+      const isWhole = nextTurn > (this.#filledTurn ?? Infinity);
       const value = { copy: this.number, records, isWhole };
       const request = { $typeName: "spillway.queues.v1.Records", ...value } as const;
       const call = ask(this.nodeId, { case: "records", value: request });
@@ -144,9 +166,9 @@ export class QueueCopy {
     }
   }
 
-  /** Whether its pod holds up the queue. While the copy is not whole nobody waits for it. */
+  /** Whether its pod holds up the queue. */
   get isSlow(): boolean {
-    return this.isWhole && this.#slowAnswers >= slow.inARow;
+    return this.isAwaited && this.#slowAnswers >= slow.inARow;
   }
 }
 

@@ -1,7 +1,7 @@
 /** Another pod that has a copy of the queue: found, filled, kept up, and replaced when it goes. */
 import type { NodeId, Random } from "../../../runtime/pure/ports.ts";
 import type { DemandQueue } from "./demand-queue.ts";
-import type { AskPod, CopyAnswer, OtherPod } from "./lasting-events.ts";
+import type { AskPod, BackupLossCause, CopyAnswer, OtherPod } from "./lasting-events.ts";
 import { QueueCopy } from "./queue-copy.ts";
 
 /** Pods that are asked at once whether they would keep a copy. */
@@ -11,10 +11,17 @@ const askAgainMs = { ending: 500, before: 5_000 };
 /** Who has a copy that is over is told so again after this, ms. */
 const forgetAgainMs = 1_000;
 /**
- * Who holds up the queue gets no copy for so long, ms: by slow answers, by saying that it took this
- * pod for ended, or by losing `mostLosses` copies in this time.
+ * A pod that holds up the queue gets no replica for so long, ms: by slow responses, by saying that
+ * it took this pod for ended, or by losing `mostLosses` replicas in this time.
  */
 const restMs = 60_000;
+/**
+ * If there is no other pod, it gets a second chance after this time, ms. One pause should not leave
+ * the queue without a backup for long, and a pod that stays slow should not keep holding it up.
+ */
+const shortRestMs = 5_000;
+/** A pod that holds up the queue again within this time gets no second chance, ms. */
+const restRememberedMs = 2 * restMs;
 const mostLosses = 3;
 /** Copies that are over, and whose pods are still told so. */
 const mostOver = 100;
@@ -36,11 +43,21 @@ interface OverCopy {
   call: number | undefined;
 }
 
+/** A pod that has held up the queue. */
+interface Rest {
+  readonly sinceMs: number;
+  /** Of its sidecar at that time. One that has restarted since gets another chance. */
+  readonly incarnation: number | undefined;
+  /** It has had its second chance. */
+  readonly isRepeat: boolean;
+}
+
 /** Where there is a copy. */
 export interface CopyState {
   readonly nodeId: NodeId;
   /** Items that it has. */
   readonly items: number;
+  /** It has all that replies have reported, and all that the queue has taken over. */
   readonly isWhole: boolean;
 }
 
@@ -49,6 +66,7 @@ export class SecondPlace {
   readonly #queue: DemandQueue;
   readonly #random: Random;
   readonly #ask: AskPod;
+  readonly #onLost: (nodeId: NodeId, cause: BackupLossCause) => void;
   #pods: readonly OtherPod[] = [];
   readonly #endingPods = new Set<NodeId>();
   /** The copy that counts, and the one that takes its place once it is whole. */
@@ -63,15 +81,29 @@ export class SecondPlace {
   #offerAtMs = 0;
   #copies = 0;
   #turn = 0;
-  /** Pods that get no copy, and until when. */
-  readonly #resting = new Map<NodeId, number>();
+  /** The last turn in which the queue took over another one. */
+  #adoptedTurn = 0;
+  /** Pods that get no copy. */
+  readonly #resting = new Map<NodeId, Rest>();
   /** Copies that were lost lately. */
   #losses: { readonly nodeId: NodeId; readonly atMs: number }[] = [];
 
-  constructor(queue: DemandQueue, random: Random, ask: AskPod) {
+  constructor(
+    queue: DemandQueue,
+    {
+      random,
+      ask,
+      onLost,
+    }: {
+      readonly random: Random;
+      readonly ask: AskPod;
+      readonly onLost: (nodeId: NodeId, cause: BackupLossCause) => void;
+    },
+  ) {
     this.#queue = queue;
     this.#random = random;
     this.#ask = ask;
+    this.#onLost = onLost;
   }
 
   /** The copy that counts. */
@@ -110,12 +142,14 @@ export class SecondPlace {
     const copy = this.#copy ?? this.#next;
     if (copy === undefined) return undefined;
     const items = Math.max(0, this.#queue.size - copy.untoldItems);
-    return { nodeId: copy.nodeId, items, isWhole: copy.isWhole };
+    const isWhole = copy.isWhole && copy.keptTurn >= this.#adoptedTurn;
+    return { nodeId: copy.nodeId, items, isWhole };
   }
 
-  /** Up to this turn everything is known at the second place. */
+  /** The replies of the turns up to this one need not wait for any replica. */
   get keptTurn(): number {
-    return this.#copy?.keptTurn ?? Infinity;
+    const next = this.#next?.isAwaited === true ? this.#next.keptTurn : Infinity;
+    return Math.min(this.#copy?.keptTurn ?? Infinity, next);
   }
 
   /** Other pods that have a queue of the Demand. */
@@ -141,6 +175,11 @@ export class SecondPlace {
   /** Another pod is ending. */
   podEnding(nodeId: NodeId): void {
     this.#endingPods.add(nodeId);
+  }
+
+  /** This turn takes over items. They were acknowledged long ago, and no replica has them yet. */
+  adopted(): void {
+    this.#adoptedTurn = this.#turn + 1;
   }
 
   /** A turn is over, which changed these items. */
@@ -191,13 +230,31 @@ export class SecondPlace {
   }
 
   #candidates(nowMs: number, isEnding: boolean): OtherPod[] {
-    for (const [nodeId, untilMs] of this.#resting)
-      if (nowMs >= untilMs) this.#resting.delete(nodeId);
+    for (const [nodeId, { sinceMs }] of this.#resting)
+      if (nowMs >= sinceMs + restRememberedMs) this.#resting.delete(nodeId);
     const leftOut = new Set([...this.#endingPods, ...this.#offers.values()]);
     const pods = this.#pods.filter(({ nodeId }) => !leftOut.has(nodeId));
-    const rested = pods.filter(({ nodeId }) => !this.#resting.has(nodeId));
+    const rested = pods.filter(
+      ({ nodeId }) => nowMs >= (this.#resting.get(nodeId)?.sinceMs ?? -Infinity) + restMs,
+    );
+    if (rested.length > 0) return rested;
     // For a pod that is ending, any other one is better than none.
-    return isEnding && rested.length === 0 ? pods : rested;
+    if (isEnding) return pods;
+    return pods.filter(({ nodeId, incarnation }) => {
+      const rest = this.#resting.get(nodeId);
+      if (rest === undefined || nowMs < rest.sinceMs + shortRestMs) return false;
+      return !rest.isRepeat || rest.incarnation !== incarnation;
+    });
+  }
+
+  #rest(nodeId: NodeId, nowMs: number): void {
+    const incarnation = this.#pods.find((pod) => pod.nodeId === nodeId)?.incarnation;
+    const before = this.#resting.get(nodeId);
+    // One incident can be noticed several times within moments.
+    const agoMs = nowMs - (before?.sinceMs ?? nowMs);
+    const isRepeat =
+      agoMs < restRememberedMs && (before?.isRepeat === true || agoMs >= shortRestMs);
+    this.#resting.set(nodeId, { sinceMs: nowMs, incarnation, isRepeat });
   }
 
   /** Tells the copies what changed, and who has one that is over. */
@@ -225,13 +282,14 @@ export class SecondPlace {
     const copy = [this.#copy, this.#next].find((it) => it?.isAsked(call));
     if (copy === undefined) return noNews;
     if (answer?.case !== "kept") {
-      this.lose(copy, nowMs);
+      const refusal = isTaken ? "takenOver" : "refused";
+      this.lose(copy, answer === undefined ? "noResponse" : refusal, nowMs);
       return { ...(isTaken && this.#taken(copy, nowMs)), isLost: true };
     }
     copy.kept(call, nowMs);
     if (copy.isSlow) {
-      this.#resting.set(copy.nodeId, nowMs + restMs);
-      this.lose(copy, nowMs);
+      this.#rest(copy.nodeId, nowMs);
+      this.lose(copy, "slow", nowMs);
       return { isLost: true };
     }
     this.#takeNext();
@@ -243,7 +301,7 @@ export class SecondPlace {
    * one still matters. Else it could hold up the queue once for each of them.
    */
   #taken({ nodeId, number }: Omit<OverCopy, "call">, nowMs: number): CopyNews {
-    this.#resting.set(nodeId, nowMs + restMs);
+    this.#rest(nodeId, nowMs);
     const last = this.#over.findLast((it) => it.nodeId === nodeId && it.number > number);
     this.#over = this.#over.filter((it) => it.nodeId !== nodeId || it === last);
     return { isLost: false, takenBy: nodeId };
@@ -253,20 +311,21 @@ export class SecondPlace {
   podLost(nodeId: NodeId, nowMs: number): boolean {
     this.#willing = this.#willing.filter(([, it]) => it !== nodeId);
     const lost = [this.#copy, this.#next].filter((copy) => copy?.nodeId === nodeId);
-    for (const copy of lost) if (copy !== undefined) this.lose(copy, nowMs);
+    for (const copy of lost) if (copy !== undefined) this.lose(copy, "noResponse", nowMs);
     return lost.length > 0;
   }
 
   /** The queue goes on alone until there is another copy. */
-  lose(copy: QueueCopy, nowMs: number): void {
+  lose(copy: QueueCopy, cause: BackupLossCause, nowMs: number): void {
     if (this.#copy === copy) this.#copy = undefined;
     if (this.#next === copy) this.#next = undefined;
     this.#leave(copy);
     const { nodeId } = copy;
+    this.#onLost(nodeId, cause);
     this.#losses = this.#losses.filter(({ atMs }) => nowMs < atMs + restMs);
     this.#losses.push({ nodeId, atMs: nowMs });
     const isOften = this.#losses.filter((it) => it.nodeId === nodeId).length >= mostLosses;
-    if (isOften) this.#resting.set(nodeId, nowMs + restMs);
+    if (isOften) this.#rest(nodeId, nowMs);
     this.#offerAtMs = isOften ? nowMs + askAgainMs.ending : nowMs;
   }
 

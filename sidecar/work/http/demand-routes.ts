@@ -68,7 +68,8 @@ const demandSchema = {
       type: "object",
       description:
         "The copy in another pod, which can continue the queue: how many items it has, and " +
-        "whether it has had all of them.",
+        "whether every acknowledged item would survive the loss of this pod. That includes the " +
+        "items of a lost pod that this one takes over.",
       required: ["nodeId", "items", "isWhole"],
       properties: { nodeId: text, items: number, isWhole: { type: "boolean" } },
     },

@@ -90,8 +90,8 @@ export const queuesBreaks: readonly SourceBreak[] = [
     name: "no-copy-is-whole",
     checker: "liveness",
     file: `${room}queue-copy.ts`,
-    from: "const isWhole = nextTurn > this.#beganTurn;",
-    to: "const isWhole = nextTurn === this.#beganTurn;",
+    from: "const isWhole = nextTurn > (this.#filledTurn ?? Infinity);",
+    to: "const isWhole = nextTurn === this.#filledTurn;",
   },
   {
     name: "taken-over-unheard",

@@ -654,7 +654,7 @@ export type QueueCopy = Message<"spillway.control.v1.QueueCopy"> & {
   items: bigint;
 
   /**
-   * It has all of them, or had.
+   * It has every acknowledged change, and the items that the queue has taken over.
    *
    * @generated from field: bool is_whole = 3;
    */

@@ -325,18 +325,42 @@ test("a pod that is ending does not wait for a silent pod when another one is wi
   expect(whole.hasSuccessor).toBe(true);
 });
 
-test("a pod that loses each copy gets none for a while, unless this one is ending", () => {
-  const { turn } = lasting("copy");
+describe("a pod that loses each copy", () => {
   const asked = (effects: readonly LastingEffect[], what: string) =>
     effects.filter((it) => it.type === "askPod" && it.request.case === what);
+
   const refused = { case: "refused", value: create(RefusedSchema) } as const;
-  let said = turn(0, add(1), { type: "pods", pods: [{ nodeId: "web-1" }] });
-  for (const nowMs of [1, 2, 3]) {
-    said = turn(nowMs, answerTo(asked(said, "offer"), willing));
-    said = turn(nowMs, answerTo(asked(said, "records"), refused));
+
+  function afterThreeLosses() {
+    const { turn } = lasting("copy");
+    let said = turn(0, add(1), { type: "pods", pods: [{ nodeId: "web-1" }] });
+    for (const nowMs of [1, 2, 3]) {
+      said = turn(nowMs, answerTo(asked(said, "offer"), willing));
+      said = turn(nowMs, answerTo(asked(said, "records"), refused));
+      expect(said).toContainEqual({ type: "backupLost", peer: "web-1", cause: "refused" });
+    }
+    expect(asked([...said, ...turn(1_000)], "offer")).toEqual([]);
+    return turn;
   }
-  expect(asked([...said, ...turn(30_000)], "offer")).toEqual([]);
-  expect(asked(turn(30_001, { type: "stopping" }), "offer")).toHaveLength(1);
+
+  test("gets none for a while if there is another pod", () => {
+    const pods = [{ nodeId: "web-1" }, { nodeId: "web-2" }];
+    const said = afterThreeLosses()(30_000, { type: "pods", pods });
+    expect(asked(said, "offer")).toMatchObject([{ to: "web-2" }]);
+  });
+
+  test("gets a second chance within seconds if there is no other, and a third after a restart", () => {
+    const turn = afterThreeLosses();
+    const records = turn(6_001, answerTo(asked(turn(6_000), "offer"), willing));
+    turn(6_002, answerTo(asked(records, "records"), refused));
+    expect(asked(turn(20_000), "offer")).toEqual([]);
+    const pods = [{ nodeId: "web-1", incarnation: 2 }];
+    expect(asked(turn(25_000, { type: "pods", pods }), "offer")).toHaveLength(1);
+  });
+
+  test("is asked again at once if this one is ending", () => {
+    expect(asked(afterThreeLosses()(1_001, { type: "stopping" }), "offer")).toHaveLength(1);
+  });
 });
 
 test("one pause that delays several messages keeps the backup, and two in a row lose it", () => {
@@ -346,7 +370,8 @@ test("one pause that delays several messages keeps the backup, and two in a row 
   const answers = [turn(2, add(1)), turn(3, add(2))].map((sent) => answerTo(sent, kept));
   turn(1_200, ...answers);
   expect(whole.isRedundant).toBe(true);
-  turn(2_400, answerTo(turn(1_200, add(3)), kept));
+  const said = turn(2_400, answerTo(turn(1_200, add(3)), kept));
+  expect(said).toContainEqual({ type: "backupLost", peer: "web-1", cause: "slow" });
   expect(whole.isRedundant).toBe(false);
 });
 

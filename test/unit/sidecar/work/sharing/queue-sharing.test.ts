@@ -1,5 +1,6 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import type { Result } from "../../../../../sidecar/http/refusal.ts";
+import { type Logger, silentLogger } from "../../../../../runtime/index.ts";
 import type { MemoryLevel } from "../../../../../runtime/pure/ports.ts";
 import { knowEachOther, NodeCluster } from "../../../../support/node-cluster.ts";
 
@@ -109,6 +110,59 @@ test("a copy of a queue is at another pod, though the operator names this one to
   knowEachOther(only, second);
   await cluster.time.elapse(20_000);
   expect(only.node.demands.hosts.get("echo")?.copy).toMatchObject({ nodeId: "web-1" });
+});
+
+test("a pod warns of a lost backup, and is not safe while it holds the lost pod's replica", async () => {
+  const cluster = new NodeCluster();
+  const copied = { demands: [{ name: "echo", durability: "copy" as const }] };
+  const warn = vi.fn();
+  const logger: Logger = { ...silentLogger, warn, with: () => logger };
+  const first = await cluster.start("web-0", { ...copied, logger });
+  const second = await cluster.start("web-1", copied);
+  await cluster.time.elapse(1_000);
+  knowEachOther(first, second);
+  await cluster.time.elapse(10_000);
+  await cluster.after(cluster.add(second, "echo"), 1_000);
+  await second.kill();
+  const third = await cluster.start("web-2", copied);
+  await cluster.time.elapse(1_000);
+  knowEachOther(first, third);
+  await cluster.time.elapse(20_000);
+  const facts = { demand: "echo", peer: "web-1", reason: expect.any(String) };
+  expect(warn).toHaveBeenCalledWith(facts, expect.any(String));
+
+  const host = first.node.demands.hosts.get("echo");
+  expect(host?.view().copy).toMatchObject({ nodeId: "web-2", isWhole: false });
+  host?.podsEnded(["web-1"]);
+  await cluster.time.elapse(1_000);
+  expect(host?.view().copy).toEqual({ nodeId: "web-2", items: 1, isWhole: true });
+});
+
+test("an item that a takeover brings during a lookup is not reported as dropped", async () => {
+  const cluster = new NodeCluster();
+  const copied = { demands: [{ name: "echo", durability: "copy" as const }] };
+  const lost = await cluster.start("web-0", copied);
+  const backup = await cluster.start("web-1", copied);
+  await cluster.time.elapse(1_000);
+  knowEachOther(lost, backup);
+  await cluster.time.elapse(10_000);
+  const ticket = await cluster.after(cluster.add(lost, "echo"), 1_000);
+  await lost.kill();
+  const client = await cluster.start("web-2", copied);
+  await cluster.time.elapse(1_000);
+  knowEachOther(backup, client);
+  await cluster.time.elapse(20_000);
+
+  const { demands: own } = backup.node;
+  vi.spyOn(own, "waitForItem").mockImplementationOnce(async () => {
+    const missed = own.item(ticket);
+    own.hosts.get("echo")?.podsEnded([lost.nodeId]);
+    await new Promise<void>((resolve) => cluster.time.after(1_000, resolve));
+    return missed;
+  });
+  const look = () => cluster.after(client.node.sharing.items.item(ticket), 5_000);
+  expect(await look()).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+  expect(await look()).toMatchObject({ value: { state: "ready" } });
 });
 
 describe("a pod that was deleted by force, and still runs", () => {
