@@ -110,11 +110,14 @@ type AnyLabels = Readonly<Record<string, string>>;
 
 /** Keeps a metric's series within the bound, whatever its callers pass. */
 function boundSeries(labelNames: readonly string[]) {
+  const [first, ...rest] = labelNames;
   const known = new Set<string>();
   const other = Object.fromEntries(labelNames.map((name) => [name, "other"]));
   const within = (labels: AnyLabels): AnyLabels => {
-    if (labelNames.length === 0) return labels;
-    const key = labelNames.map((name) => labels[name] ?? "").join("\u0000");
+    if (first === undefined) return labels;
+    // With one label no text is made. Histograms come here twice for each item.
+    let key = labels[first] ?? "";
+    for (const name of rest) key += `\u0000${labels[name] ?? ""}`;
     if (known.has(key)) return labels;
     if (known.size >= maxSeriesPerMetric) return other;
     known.add(key);

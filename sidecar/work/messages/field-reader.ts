@@ -11,12 +11,13 @@ const noBytes = new Uint8Array(0);
  */
 export class FieldReader {
   readonly #bytes: Uint8Array;
-  readonly #room: PayloadRoom;
+  readonly #room: PayloadRoom | undefined;
   readonly #size: number;
   at = 0;
   end: number;
 
-  constructor(bytes: Uint8Array, room: PayloadRoom) {
+  /** @param room gets a copy of each payload. Without one, payloads are views of `bytes`. */
+  constructor(bytes: Uint8Array, room?: PayloadRoom) {
     this.#bytes = bytes;
     this.#room = room;
     this.#size = bytes.length;
@@ -57,6 +58,11 @@ export class FieldReader {
     return value;
   }
 
+  /** A field with explicit presence. */
+  optionalNumber(tag: number): number | undefined {
+    return this.next === tag ? this.number(tag, 0) : undefined;
+  }
+
   double(tag: number): number {
     const start = this.at + varintSize(tag);
     if (this.next !== tag || start + 8 > this.end) return 0;
@@ -65,11 +71,23 @@ export class FieldReader {
     return double.getFloat64(0, true);
   }
 
-  /** @returns a copy. */
   payload(tag: number): Uint8Array {
     const { end } = this;
-    if (!this.#filled(tag)) return noBytes;
-    const payload = this.#room.copy(this.#bytes, this.at, this.end);
+    return this.#filled(tag) ? this.#rest(end) : noBytes;
+  }
+
+  /** A member of a oneof, which may be empty. */
+  oneofPayload(tag: number): Uint8Array | undefined {
+    const { end } = this;
+    return this.chunk(tag) ? this.#rest(end) : undefined;
+  }
+
+  /** Takes the rest of the field that was entered, and returns to the message that ends at `end`. */
+  #rest(end: number): Uint8Array {
+    const bytes = this.#bytes;
+    const payload =
+      this.#room?.copy(bytes, this.at, this.end) ??
+      new Uint8Array(bytes.buffer, bytes.byteOffset + this.at, this.end - this.at);
     this.at = this.end;
     this.end = end;
     return payload;

@@ -1,5 +1,5 @@
 /** Writes fields of protobuf by hand. A tag is `(number << 3) | wire type`. */
-import { writeVarint } from "../../peers/transport/frames/frame.ts";
+import { varintSize, writeVarint } from "../../peers/transport/frames/frame.ts";
 
 const double = new DataView(new ArrayBuffer(8));
 
@@ -30,7 +30,11 @@ export class FieldWriter {
   }
 
   chunk(tag: number, value: Uint8Array): void {
-    if (value.length === 0) return;
+    if (value.length > 0) this.oneofChunk(tag, value);
+  }
+
+  /** A member of a oneof is also written if it is empty. */
+  oneofChunk(tag: number, value: Uint8Array): void {
     this.head(tag, value.length);
     this.bytes.set(value, this.#at);
     this.#at += value.length;
@@ -61,6 +65,16 @@ function takeRoom(sizeBytes: number): Uint8Array {
   const bytes = new Uint8Array(room, roomUsed, sizeBytes);
   roomUsed += sizeBytes;
   return bytes;
+}
+
+/** The bytes that `number` writes, with a tag of one byte. */
+export function numberFieldSize(value: number): number {
+  return value === 0 ? 0 : 1 + varintSize(value);
+}
+
+/** The bytes that `chunk` and `ascii` write, with a tag of one byte. */
+export function chunkFieldSize(sizeBytes: number): number {
+  return sizeBytes === 0 ? 0 : 1 + varintSize(sizeBytes) + sizeBytes;
 }
 
 /** Whether `number` can write it. */

@@ -50,7 +50,7 @@ const itemTag = {
   contractTag: 0xe0,
 } as const;
 
-type Fields = Omit<FieldWriter, "bytes">;
+type Fields = Omit<FieldWriter, "bytes" | "oneofChunk">;
 
 /** Counts what a writer would write. */
 class FieldSizes implements Fields {

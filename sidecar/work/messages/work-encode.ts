@@ -15,7 +15,7 @@ import type {
   ToProvider,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { varintSize } from "../../peers/transport/frames/frame.ts";
-import { FieldWriter, isAscii, isUint32 } from "./field-writer.ts";
+import { chunkFieldSize, FieldWriter, isAscii, isUint32, numberFieldSize } from "./field-writer.ts";
 
 /** Field numbers and wire types of proto/spillway/work/v1/work.proto: `(number << 3) | type`. */
 export const workTag = {
@@ -180,14 +180,6 @@ function leasesSize(leases: readonly Lease[]): number {
   let sizeBytes = 0;
   for (const lease of leases) sizeBytes += 2 + leaseSize(lease);
   return sizeBytes;
-}
-
-function numberFieldSize(value: number): number {
-  return value === 0 ? 0 : 1 + varintSize(value);
-}
-
-function chunkFieldSize(sizeBytes: number): number {
-  return sizeBytes === 0 ? 0 : 1 + varintSize(sizeBytes) + sizeBytes;
 }
 
 function isPlainLease(lease: Lease | undefined): lease is Lease {

@@ -11,33 +11,52 @@ import {
   WorkService,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { batchCodec, pathOf, type StreamMethod } from "../../http/grpc/stream.ts";
+import {
+  produceCommands,
+  produceEvents,
+  withFastPath,
+  workCommands,
+  workEvents,
+} from "./fast-path.ts";
 
 /** Adds items and receives their outcomes. */
 export const produceMethod: StreamMethod<ProduceCommand, ProduceEvent> = {
   path: pathOf(WorkService.method.produce),
-  commands: batchCodec(
-    ProduceRequestSchema,
-    (commands) => ({ commands }),
-    ({ commands }) => commands,
+  commands: withFastPath(
+    produceCommands,
+    batchCodec(
+      ProduceRequestSchema,
+      (commands) => ({ commands }),
+      ({ commands }) => commands,
+    ),
   ),
-  events: batchCodec(
-    ProduceResponseSchema,
-    (events) => ({ events }),
-    ({ events }) => events,
+  events: withFastPath(
+    produceEvents,
+    batchCodec(
+      ProduceResponseSchema,
+      (events) => ({ events }),
+      ({ events }) => events,
+    ),
   ),
 };
 
 /** Takes items and settles them. */
 export const workMethod: StreamMethod<WorkCommand, WorkEvent> = {
   path: pathOf(WorkService.method.work),
-  commands: batchCodec(
-    WorkRequestSchema,
-    (commands) => ({ commands }),
-    ({ commands }) => commands,
+  commands: withFastPath(
+    workCommands,
+    batchCodec(
+      WorkRequestSchema,
+      (commands) => ({ commands }),
+      ({ commands }) => commands,
+    ),
   ),
-  events: batchCodec(
-    WorkResponseSchema,
-    (events) => ({ events }),
-    ({ events }) => events,
+  events: withFastPath(
+    workEvents,
+    batchCodec(
+      WorkResponseSchema,
+      (events) => ({ events }),
+      ({ events }) => events,
+    ),
   ),
 };
