@@ -8,8 +8,8 @@
  * and the worker completes its items with its next pull. The rows "Python" have real sidecars too.
  * In "Python threads" and "celery", one thread adds one item at a time. In "Python add_many" and
  * "celery, group", it adds all items in flight with one call, and waits for all their results.
- * The rows "embedded" are the engine alone. Every system is warmed up. Rounds visit the systems in
- * turn, so that a slow moment of the machine meets all of them, and the medians are reported. CPU
+ * The rows "embedded" are the engine alone. Every system is warmed up in each case. Rounds visit
+ * the systems in turn, so that a slow moment meets all of them, and the medians are reported. CPU
  * time is that of all processes of a system: programs, and sidecars or the server. All of this runs
  * once wherever the scheduler puts it, and once on one core.
  * Then: how much slower are items that outlive their process, at the highest rate that each system
@@ -39,8 +39,8 @@ const handOvers = 3;
 /** `small` only shows that the benchmark runs. */
 const plans: Readonly<Record<BenchSize, { rounds: number; durationMs: number; warmUpMs: number }>> =
   {
-    small: { rounds: 3, durationMs: 250, warmUpMs: 500 },
-    real: { rounds: 7, durationMs: 1_000, warmUpMs: 6_000 },
+    small: { rounds: 3, durationMs: 250, warmUpMs: 200 },
+    real: { rounds: 7, durationMs: 1_000, warmUpMs: 5_000 },
   };
 
 const embedded = "spillway, embedded";
@@ -152,8 +152,10 @@ async function measure(
   const rows = new Rows();
   try {
     for (const name of names) all.push(await startSystem(name, placement, plan.sizeBytes));
-    const warmUp = { inFlight: Math.min(64, Math.max(...plan.flights)), durationMs: warmUpMs };
-    for (const { producer } of all) await run(producer, warmUp);
+    // Each case takes other paths, and a sidecar's compiler needs about 10 s of load in all.
+    for (const inFlight of plan.flights.toReversed()) {
+      for (const { producer } of all) await run(producer, { inFlight, durationMs: warmUpMs });
+    }
     for (let round = 1; round <= rounds; round += 1) {
       progress(`${placement}: round ${String(round)} of ${String(rounds)}`);
       for (const inFlight of plan.flights) {
