@@ -68,6 +68,7 @@ Each benchmark's method stands at the head of its folder in \`test/bench\`.
 In [Work](#work) and [Sessions](#sessions), the rows **SDK**, **Python** and **HTTP** are what a program in a pod gets: it calls a real sidecar
 through its socket. The rows **embedded** are the engine alone, called inside its own process. A program with a sidecar does not reach
 them. **CPU** is the time of all processes of a system together: programs, and sidecars or servers.
+[profiles.md](profiles.md) says where that time goes.
 
 ![Each goal, as a share of its bound](images/performance.svg)
 
