@@ -82,7 +82,7 @@ export class FieldReader {
     return this.chunk(tag) ? this.#rest(end) : undefined;
   }
 
-  /** Takes the rest of the field that was entered, and returns to the message that ends at `end`. */
+  /** Takes the field that was entered, and returns to the message that ends at `end`. */
   #rest(end: number): Uint8Array {
     const bytes = this.#bytes;
     const payload =

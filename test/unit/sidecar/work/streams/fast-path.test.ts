@@ -13,7 +13,7 @@ import {
   ProduceResponseSchema,
   WorkRequestSchema,
   WorkResponseSchema,
-} from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
+} from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import {
   type EntryCodec,
   produceCommands,
@@ -21,7 +21,7 @@ import {
   withFastPath,
   workCommands,
   workEvents,
-} from "../../../../sidecar/work/streams/fast-path.ts";
+} from "../../../../../sidecar/work/streams/fast-path.ts";
 
 const uint32 = fc.oneof(fc.constantFrom(0, 1, 127, 128, 16_384, 0xffff_ffff), fc.nat(0xffff_ffff));
 const bytes = fc.oneof(fc.uint8Array({ maxLength: 2 }), fc.uint8Array({ minLength: 120 }));
