@@ -12,7 +12,13 @@ export type CoordinatorInput =
   /** By whoever knows it. */
   | { readonly type: "epoch"; readonly epoch: Epoch }
   /** `call`: the caller's number, which the outcome bears. */
-  | { readonly type: "write"; readonly call: number; readonly entry: Entry }
+  | {
+      readonly type: "write";
+      readonly call: number;
+      readonly entry: Entry;
+      /** Of the primary. With it the call is fenced, and only owners in sync count. */
+      readonly term?: number;
+    }
   /**
    * A record that was made of what `self` has, for the others that keep its key: one of them is
    * enough, since `self` writes it then.
@@ -28,6 +34,7 @@ export type CoordinatorInput =
       readonly type: "read";
       readonly call: number;
       readonly key: string;
+      readonly term?: number;
       /** What an owner has that is asked beside it, and lacks nothing. */
       readonly known?: KnownRecord | undefined;
     }
@@ -65,14 +72,14 @@ export type CoordinatorEffect =
   | { readonly type: "done"; readonly call: number; readonly outcome: CallOutcome };
 
 type Asked =
-  | { readonly type: "write"; readonly entry: Entry }
+  | { readonly type: "write"; readonly entry: Entry; readonly term?: number }
   | {
       readonly type: "offer";
       readonly entry: Entry;
       readonly over: Base;
       readonly self: NodeId;
     }
-  | { readonly type: "read"; readonly key: string }
+  | { readonly type: "read"; readonly key: string; readonly term?: number }
   | Pick<Extract<Request, { readonly type: "search" }>, "type" | "tag" | "partition" | "after">;
 
 /** A call that waits for owners. */
@@ -89,6 +96,8 @@ interface Call {
 
 /** A call that has no outcome by then has none. */
 const callMs = 2_000;
+/** The same for the calls of a primary, behind which other calls of their key wait. */
+const fencedCallMs = 1_000;
 const askAgainMs = 500;
 /** In the place of a caller. */
 const nobody = 0;
@@ -141,11 +150,8 @@ export class Coordinator {
       case "read":
       case "search": {
         const known = input.type === "read" ? input.known : undefined;
-        return this.#begin(
-          { id: input.call, asked: input, endsAtMs: nowMs + callMs },
-          nowMs,
-          known,
-        );
+        const endsAtMs = nowMs + ("term" in input ? fencedCallMs : callMs);
+        return this.#begin({ id: input.call, asked: input, endsAtMs }, nowMs, known);
       }
       case "answer":
         return this.#answered(input.from, input.answer, nowMs);
@@ -287,13 +293,14 @@ function requestsOf(number: number, call: Call): CoordinatorEffect[] {
 }
 
 function requestOf(asked: Asked, base: { readonly call: number; readonly view: View }): Request {
+  const fence = "term" in asked && { term: asked.term };
   switch (asked.type) {
     case "write":
-      return { ...base, type: "write", entry: asked.entry };
+      return { ...base, ...fence, type: "write", entry: asked.entry };
     case "offer":
       return { ...base, type: "write", entry: asked.entry, over: asked.over };
     case "read":
-      return { ...base, type: "read", key: asked.key };
+      return { ...base, ...fence, type: "read", key: asked.key };
     case "search": {
       const { tag, partition, after } = asked;
       return { ...base, type: "search", tag, partition, after };
@@ -309,7 +316,7 @@ function outcomeOf({ asked, owners, answers }: Call): CallOutcome | undefined {
     const answer = answers.get(nodeId);
     return answer !== undefined && "inSync" in answer && answer.inSync;
   };
-  const counts = asked.type === "write" ? has : hasAll;
+  const counts = asked.type === "write" && asked.term === undefined ? has : hasAll;
   if (!isMajority(owners.now, counts) || !isMajority(owners.next, has)) return undefined;
   const all = [...answers.values()];
   switch (asked.type) {

@@ -24,7 +24,22 @@ export {
   type OwnerInput,
   type OwnRecord,
   type RecordStore,
+  type TermStore,
 } from "./owner.ts";
-export { type Epoch, type Member, type Owners, partitionCount, partitionOf } from "./owners.ts";
-export { afterOffer, compareRecords, keptUntilMs, type SessionRecord } from "./record.ts";
+export {
+  type Epoch,
+  isMajority,
+  type Member,
+  type Owners,
+  partitionCount,
+  partitionOf,
+  ringOf,
+} from "./owners.ts";
+export {
+  afterOffer,
+  compareRecords,
+  keptUntilMs,
+  latestExpiryMs,
+  type SessionRecord,
+} from "./record.ts";
 export { sumBytes, type Sums } from "./sums.ts";

@@ -32,8 +32,16 @@ export type Request =
       readonly view: View;
       /** Written by an owner that lacks nothing and has nothing newer than this. Absent: by any. */
       readonly over?: Base | undefined;
+      /** Of the primary. An owner that knows a higher one does not respond. Absent: a repair. */
+      readonly term?: number | undefined;
     }
-  | { readonly type: "read"; readonly call: number; readonly key: string; readonly view: View }
+  | {
+      readonly type: "read";
+      readonly call: number;
+      readonly key: string;
+      readonly view: View;
+      readonly term?: number | undefined;
+    }
   /** Sessions that bear a tag, of all partitions that have the same owners as this one. */
   | {
       readonly type: "search";
@@ -57,7 +65,18 @@ export type Request =
 /** What an owner answers. */
 export type Answer =
   /** `isNewest` false: a newer record is there, and stays. */
-  | { readonly type: "written"; readonly call: number; readonly isNewest: boolean }
+  | {
+      readonly type: "written";
+      readonly call: number;
+      readonly isNewest: boolean;
+    }
+  /** For a write with a term. */
+  | {
+      readonly type: "written";
+      readonly call: number;
+      readonly isNewest: boolean;
+      readonly inSync: boolean;
+    }
   /** Nothing was written: something newer is there than the record was made of, or may be. */
   | { readonly type: "behind"; readonly call: number }
   /** `inSync` false: the node started lately, and may lack what others have. */
@@ -84,6 +103,8 @@ export type Answer =
       readonly entries: readonly Entry[];
       /** Absent: that was all. */
       readonly next?: Place | undefined;
+      /** The highest term of each partition that has one. */
+      readonly terms?: ReadonlyMap<number, number>;
       readonly inSync: boolean;
       readonly view: View;
     };

@@ -27,6 +27,12 @@ export interface RecordStore {
   drop(partition: number, count: number): number;
 }
 
+/** The highest term of each partition. It is as durable as the records. */
+export interface TermStore {
+  readonly all: ReadonlyMap<number, number>;
+  set(partition: number, term: number): void;
+}
+
 /** Who asks, and over which of its connections. */
 export interface Asker {
   readonly nodeId: NodeId;
@@ -64,6 +70,8 @@ export interface OwnerComponents {
   /** The newest one, read where it is decided on. */
   readonly epoch: Epoch;
   readonly store: RecordStore;
+  /** Absent: the tier has no primaries. */
+  readonly terms?: TermStore;
 }
 
 /** Bounds of a page of a copy: entries, and bytes of their values. */
@@ -101,14 +109,16 @@ class PageRoom {
 export class Owner {
   readonly #self: NodeId;
   readonly #store: RecordStore;
+  readonly #terms: TermStore | undefined;
   readonly #knowledge: Knowledge;
   readonly #copying: Copying;
   /** Partitions that are others' now, and may have records here still. */
   readonly #left = new Set<number>();
 
-  constructor({ self, start, epoch, store }: OwnerComponents, nowMs: number) {
+  constructor({ self, start, epoch, store, terms }: OwnerComponents, nowMs: number) {
     this.#self = self;
     this.#store = store;
+    this.#terms = terms;
     this.#knowledge = new Knowledge(epoch);
     this.#knowledge.learn({ epoch, starts: new Map([[self, start]]) });
     this.#copying = new Copying(self, this.#knowledge);
@@ -153,6 +163,32 @@ export class Owner {
     return this.#knowledge.epoch;
   }
 
+  /** The epoch and all start numbers, for a message to another owner. */
+  get view(): View {
+    return this.#knowledge.whole();
+  }
+
+  /** Learns from the view of another owner. @returns false if that view is outdated. */
+  observe(view: View, nowMs: number): boolean {
+    this.#learn(view, nowMs);
+    return !this.#knowledge.isNewerThan(view);
+  }
+
+  /** Whether it is an owner of the partition, now or next, and has caught up with the others. */
+  isInSync(partition: number): boolean {
+    return this.#copying.isWhole(partition);
+  }
+
+  /** The highest term of a partition that it has voted for or seen. 0: none. */
+  termOf(partition: number): number {
+    return this.#terms?.all.get(partition) ?? 0;
+  }
+
+  /** From now on it rejects the reads and writes of lower terms (fencing). */
+  raiseTerm(partition: number, term: number): void {
+    if (term > this.termOf(partition)) this.#terms?.set(partition, term);
+  }
+
   nextDeadlineMs(): number {
     return this.#copying.nextDeadlineMs();
   }
@@ -182,6 +218,7 @@ export class Owner {
       const answer: Answer = { type: "outdated", call, view: this.#knowledge.whole() };
       return [{ type: "answer", to: from, answer }];
     }
+    if (!this.#passesFence(request)) return [];
     this.#learn(view, nowMs);
     if (type !== "write") {
       return [{ type: "answer", to: from, answer: this.#found(from.nodeId, request) }];
@@ -192,12 +229,21 @@ export class Owner {
       return [{ type: "answer", to: from, answer: { type: "behind", call } }];
     }
     const order = this.#take(entry, found);
-    const answer: Answer = { type: "written", call, isNewest: order >= 0 };
+    const sync = request.term !== undefined && { inSync: this.isInSync(partitionOf(entry[0])) };
+    const answer: Answer = { type: "written", call, isNewest: order >= 0, ...sync };
     return [
       // Also what a copy brought here before: nobody was told of that.
       ...(order < 0 ? [] : [{ type: "changed", entry } as const]),
       { type: "answer", to: from, answer },
     ];
+  }
+
+  #passesFence(request: Request): boolean {
+    if (request.type === "search" || request.type === "copy") return true;
+    if (request.term === undefined) return true;
+    const partition = partitionOf(request.type === "read" ? request.key : request.entry[0]);
+    this.raiseTerm(partition, request.term);
+    return request.term === this.termOf(partition);
   }
 
   #found(asker: NodeId, request: Exclude<Request, { readonly type: "write" }>): Answer {
@@ -218,6 +264,7 @@ export class Owner {
           type: "copied",
           call,
           ...this.#page(asker, request),
+          ...(this.#terms && { terms: new Map(this.#terms.all) }),
           inSync: this.#copying.givesAll,
           view: this.#knowledge.whole(),
         };
@@ -245,6 +292,10 @@ export class Owner {
     }
     if (answer.type !== "copied") return [];
     this.#learn(answer.view, nowMs);
+    for (const [partition, term] of answer.terms ?? []) {
+      // The term of a candidate that has lost must not depose a primary at the next repair.
+      if (!this.isInSync(partition)) this.raiseTerm(partition, term);
+    }
     // Others may keep some of it by now, and it would never be forgotten here.
     const entries = answer.entries.filter(([key]) => this.#copying.keeps(partitionOf(key)));
     for (let first = 0; first < entries.length; first += putTogether) {

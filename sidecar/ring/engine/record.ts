@@ -6,6 +6,8 @@ import { compareStamps, laterStamp, type Stamp, stampMs } from "../../../runtime
 
 /** A session, or the mark that it has ended. */
 export interface SessionRecord {
+  /** The term of the primary that wrote it. @default 0 */
+  readonly term?: number | undefined;
   /** When the session began. Of the mark: when it was ended; what began before is over. */
   readonly began: Stamp;
   /** Of the latest write. */
@@ -14,10 +16,17 @@ export interface SessionRecord {
   readonly endsAtMs: number;
   /** When it ends, used or not, ms since 1970. */
   readonly hardEndsAtMs: number;
+  /** The latest expiry of the records that it replaced, ms since 1970. @default 0 */
+  readonly formerExpiryMs?: number | undefined;
   /** What a use prolongs it by, ms. Absent: as its tier has it. */
   readonly ownTtlMs?: number | undefined;
   /** What it may be ended by together with others: 8 bytes each, as characters. Absent: none. */
   readonly tags?: readonly string[] | undefined;
+  /**
+   * Tags that the key has lost by a write that may not have reached a majority. A search finds the
+   * record by them too, because the tagged record may still turn out to be the current one.
+   */
+  readonly formerTags?: readonly string[] | undefined;
   /** Absent: the session has ended. */
   readonly value?: Uint8Array | undefined;
   /** Nothing may be written under its key until the mark is forgotten. */
@@ -30,18 +39,26 @@ export interface SessionRecord {
  */
 const keptAfterEndMs = 5 * 60_000;
 
+/** The latest expiry that the key ever had, ms since 1970. A stale replica may still have it. */
+export function latestExpiryMs({ endsAtMs, formerExpiryMs = 0 }: SessionRecord): number {
+  return Math.max(endsAtMs, formerExpiryMs);
+}
+
 /** When a record may be forgotten, ms since 1970. */
-export function keptUntilMs({ value, began, endsAtMs }: SessionRecord): number {
+export function keptUntilMs(record: SessionRecord): number {
+  const { value, began } = record;
+  const endsAtMs = latestExpiryMs(record);
   const countsMs = value === undefined ? Math.max(0, endsAtMs - stampMs(began)) : Infinity;
   return endsAtMs + Math.min(countsMs, keptAfterEndMs);
 }
 
 /** Orders records by all but their values, which are the same where this is 0. */
 export function compareBases(
-  one: Pick<SessionRecord, "began" | "stamp" | "endsAtMs">,
-  other: Pick<SessionRecord, "began" | "stamp" | "endsAtMs">,
+  one: Pick<SessionRecord, "term" | "began" | "stamp" | "endsAtMs">,
+  other: Pick<SessionRecord, "term" | "began" | "stamp" | "endsAtMs">,
 ): number {
   return (
+    (one.term ?? 0) - (other.term ?? 0) ||
     compareStamps(one.began, other.began) ||
     compareStamps(one.stamp, other.stamp) ||
     one.endsAtMs - other.endsAtMs

@@ -5,6 +5,7 @@
  */
 import { keyHash } from "./key-hash.ts";
 import type { Entry } from "./messages.ts";
+import { latestExpiryMs } from "./record.ts";
 
 const sliceCount = 32;
 const sliceBytes = 8;
@@ -20,7 +21,7 @@ export interface Sums {
   readonly endsAfterMs: number;
 }
 
-const headBytes = 24;
+const headBytes = 32;
 
 /** What is summed in one go at most. A pod can choose keys that all fall into one partition. */
 const most = { bytes: 64 * 1_048_576, ofEntry: 8_192 } as const;
@@ -32,16 +33,18 @@ const sumsOfNone = new Uint8Array(sumBytes);
 export function sumsOf(entries: Iterable<Entry>, endsAfterMs: number): Uint8Array | undefined {
   let sums: DataView | undefined;
   let restBytes = most.bytes;
-  for (const [key, { began, stamp, endsAtMs, value }] of entries) {
+  for (const [key, record] of entries) {
+    const { term = 0, began, stamp, endsAtMs, value } = record;
     restBytes -= most.ofEntry + (value?.length ?? 0);
     if (restBytes < 0) return undefined;
     sums ??= new DataView(new ArrayBuffer(sumBytes));
-    if (endsAtMs <= endsAfterMs) continue;
+    if (latestExpiryMs(record) <= endsAfterMs) continue;
     const bytes = new Uint8Array(headBytes + key.length);
     const view = new DataView(bytes.buffer);
     const words = [began.low, began.high, stamp.low, stamp.high];
     for (const [index, word] of words.entries()) view.setInt32(4 * index, word);
     view.setFloat64(16, endsAtMs);
+    view.setFloat64(24, term);
     for (let at = 0; at < key.length; at += 1) bytes[headBytes + at] = key.charCodeAt(at);
     const { high, low } = keyHash(bytes);
     const at = sliceBytes * sliceOf(key);

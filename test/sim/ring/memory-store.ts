@@ -60,7 +60,7 @@ export class MemoryStore implements RecordStore {
     return [...partitions]
       .filter((partition) => partition >= first && this.#partitions.has(partition))
       .flatMap((partition) => this.list(partition === first ? { partition, after } : { partition }))
-      .filter(([, { tags = [] }]) => tags.includes(tag));
+      .filter(([, { tags = [], formerTags = [] }]) => [...tags, ...formerTags].includes(tag));
   }
 
   list({ partition, after = "" }: Place): readonly Entry[] {

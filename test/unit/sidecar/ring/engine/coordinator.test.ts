@@ -141,3 +141,16 @@ test("an owner that says so of a write that counts already does not have it writ
   view.starts.set("c", 5);
   expect(asked(hear("c", { type: "outdated", call, view }))).toHaveLength(3);
 });
+
+test("a primary's write counts only at owners that are in sync", () => {
+  const coordinator = new Coordinator({ number: 1, members });
+  const [first] = asked(coordinator.handle({ type: "write", call: 7, entry, term: 3 }, 0));
+  const call = first?.[1].call ?? 0;
+  const written = (from: string, inSync: boolean): readonly CoordinatorEffect[] =>
+    coordinator.handle(
+      { type: "answer", from, answer: { type: "written", call, isNewest: true, inSync } },
+      1,
+    );
+  expect([...written("a", true), ...written("b", false)]).toEqual([]);
+  expect(outcomes(written("c", true))).toEqual([[7, "written"]]);
+});

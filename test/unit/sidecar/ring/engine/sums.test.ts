@@ -65,3 +65,14 @@ test("whoever lacks some records is sent those, and few others", () => {
     }),
   );
 });
+
+test("a record that was written again under a later term is copied", () => {
+  const record = { began: stamp, stamp, endsAtMs: 9, hardEndsAtMs: 9 };
+  const inTerm = (term: number) => sumsOf([["a", { ...record, term }]], 0) ?? new Uint8Array(0);
+  expect(lackingBy(inTerm(2), inTerm(1))?.("a")).toBe(true);
+});
+
+test("an expired record is copied while one that it replaced would still live", () => {
+  const record = { began: stamp, stamp, endsAtMs: 1, hardEndsAtMs: 9, formerExpiryMs: 9 };
+  expect(lackingBy(sumsOf([["a", record]], 5), new Uint8Array(sumBytes))?.("a")).toBe(true);
+});
