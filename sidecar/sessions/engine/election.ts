@@ -1,0 +1,375 @@
+/**
+ * Elects the primary of each partition among its owners. relief-engine.ts has the whole protocol.
+ *
+ * For each partition a pod is in one of four states:
+ *
+ * - *Follower.* It becomes a candidate if it is fit, no earlier owner is, and a majority of the
+ *   votes is free. To be *fit*, it must be ready, not be stopping, and hear a majority. Asking for
+ *   free votes first (a pre-vote) keeps a pod that was cut off from deposing a working primary.
+ * - *Candidate.* It has chosen a term above all that it knows. It wins with a majority that
+ *   includes itself, and gives up after two heartbeats.
+ * - *Primary.* Each heartbeat that gets a majority extends its lead. It resigns when the lead
+ *   lapses, when it learns of a higher term, when it stops, and when an earlier owner has been fit
+ *   for 2 s. A term never resumes.
+ * - *Resigning.* The fronts may still have its cache entries. It releases its votes when told to.
+ *
+ * An owner gives a candidate its vote only for a term above the one that it has stored, so a term
+ * has one winner. It may join a term that was won, which it needs after a restart. Votes are not
+ * stored. Instead, an owner is not *ready* until every vote that it may have given has expired.
+ *
+ * Source: D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, §4.3, §6.4.1 and §9.6.
+ */
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import { type Epoch, isMajority, type Owner, ringOf } from "../../ring/engine/index.ts";
+import { heartbeatMs, leadMs, voteMs } from "./timing.ts";
+
+/** A request for the vote of one partition. */
+export interface Claim {
+  readonly partition: number;
+  readonly term: number;
+  readonly isWon: boolean;
+}
+
+/** What a pod reports of itself in each message. */
+export interface Status {
+  /** Of any partition. */
+  readonly highestTerm: number;
+  /** The bits of `flag`, by partition. */
+  readonly flags: Uint8Array;
+}
+
+/** `granted` and `superseded` respond to a claim. */
+const flag = { ready: 1, fit: 2, free: 4, granted: 8, superseded: 16 } as const;
+
+/** Between relief pods. Messages may be lost. */
+export type ElectionMessage = { readonly status: Status } & (
+  | { readonly type: "heartbeat"; readonly round: number; readonly claims: readonly Claim[] }
+  | { readonly type: "votes"; readonly round: number }
+  | { readonly type: "release"; readonly claims: readonly Claim[] }
+);
+
+/** What the election asks for. */
+export type ElectionEffect =
+  | { readonly type: "elect"; readonly to: NodeId; readonly message: ElectionMessage }
+  /** Recall the cache entries of these partitions, and then call `release`. */
+  | { readonly type: "resigned"; readonly partitions: readonly number[] };
+
+/** What the election works with. */
+export interface ElectionOptions {
+  readonly self: NodeId;
+  readonly owner: Pick<Owner, "epoch" | "isInSync" | "termOf" | "raiseTerm">;
+  /** In ascending order. */
+  readonly partitions: readonly number[];
+  readonly emit: (effect: ElectionEffect) => void;
+}
+
+/** What a peer has reported counts for this long. */
+const recentMs = 3 * heartbeatMs;
+
+/** An earlier owner gets a partition back when it has been fit for this long. */
+const handBackMs = 2_000;
+
+interface Partition {
+  readonly id: number;
+  /** Infinity while this pod is not in sync. */
+  readyAtMs: number;
+  /** When this pod sent the last heartbeat to which a ready majority has responded. */
+  heardAtMs: number;
+  earlierFitSinceMs: number;
+  vote: { readonly candidate: NodeId; readonly term: number; readonly untilMs: number } | undefined;
+  lead: { readonly term: number; isWon: boolean; untilMs: number } | undefined;
+  resigning: Claim | undefined;
+}
+
+interface Round {
+  readonly askedAtMs: number;
+  readonly epoch: Epoch;
+  readonly terms: ReadonlyMap<number, number>;
+  readonly responses: Map<NodeId, Status>;
+}
+
+/** One pod's part in the elections of all partitions. */
+export class Election {
+  readonly #self: NodeId;
+  readonly #owner: ElectionOptions["owner"];
+  readonly #emit: ElectionOptions["emit"];
+  readonly #partitions = new Map<number, Partition>();
+  readonly #flagCount: number;
+  readonly #peers = new Map<NodeId, { readonly status: Status; readonly atMs: number }>();
+  readonly #rounds = new Map<number, Round>();
+  #lastRound = 0;
+  #highestTerm = 0;
+  #heartbeatAtMs = -Infinity;
+  /** No lead lapses before this. */
+  #lapseAtMs = Infinity;
+  #isStopping = false;
+
+  constructor({ self, owner, partitions, emit }: ElectionOptions) {
+    this.#self = self;
+    this.#owner = owner;
+    this.#emit = emit;
+    this.#flagCount = (partitions.at(-1) ?? 0) + 1;
+    for (const id of partitions) {
+      this.#partitions.set(id, {
+        id,
+        readyAtMs: Infinity,
+        heardAtMs: -Infinity,
+        earlierFitSinceMs: Infinity,
+        vote: undefined,
+        lead: undefined,
+        resigning: undefined,
+      });
+    }
+  }
+
+  /** @returns the term in which this pod is the partition's primary, or 0. */
+  termOf(partition: number): number {
+    const lead = this.#partitions.get(partition)?.lead;
+    return lead?.isWon === true ? lead.term : 0;
+  }
+
+  /** Whether this pod votes in all partitions that it owns or is going to own. */
+  isReady(nowMs: number): boolean {
+    return [...this.#partitions.values()].every(({ id, readyAtMs }) => {
+      const { now, next } = this.#ownersOf(id);
+      return nowMs >= readyAtMs || !(now.includes(this.#self) || next.includes(this.#self));
+    });
+  }
+
+  /** Whether this pod neither leads a partition nor waits to release one. */
+  get isIdle(): boolean {
+    return [...this.#partitions.values()].every((it) => (it.lead ?? it.resigning) === undefined);
+  }
+
+  nextDeadlineMs(): number {
+    return Math.min(this.#heartbeatAtMs, this.#lapseAtMs);
+  }
+
+  /** Call it before anything else that happens at `nowMs`: a paused process has missed timers. */
+  advance(nowMs: number): void {
+    if (nowMs >= this.#heartbeatAtMs) this.#sendHeartbeat(nowMs);
+    else if (nowMs >= this.#lapseAtMs) this.review(nowMs);
+  }
+
+  /** Ends the terms that cannot continue. Call it when the epoch has changed. */
+  review(nowMs: number): void {
+    const ending: Partition[] = [];
+    this.#lapseAtMs = Infinity;
+    for (const partition of this.#partitions.values()) {
+      const { id, lead } = partition;
+      if (!this.#owner.isInSync(id)) partition.readyAtMs = Infinity;
+      else if (partition.readyAtMs === Infinity) partition.readyAtMs = nowMs + voteMs;
+      this.#highestTerm = Math.max(this.#highestTerm, this.#owner.termOf(id));
+      const isBehind = this.#hasEarlierFitOwner(id, nowMs);
+      partition.earlierFitSinceMs = isBehind
+        ? Math.min(partition.earlierFitSinceMs, nowMs)
+        : Infinity;
+      if (lead === undefined) continue;
+      const yields = nowMs - partition.earlierFitSinceMs >= (lead.isWon ? handBackMs : 0);
+      const isDeposed = this.#owner.termOf(id) > lead.term || !this.#isReady(partition, nowMs);
+      if (nowMs >= lead.untilMs || yields || isDeposed || this.#isStopping) ending.push(partition);
+      else this.#lapseAtMs = Math.min(this.#lapseAtMs, lead.untilMs);
+    }
+    this.#resign(ending, nowMs);
+  }
+
+  /** Resigns everywhere, for good. The pod still votes. */
+  stop(nowMs: number): void {
+    this.#isStopping = true;
+    this.review(nowMs);
+  }
+
+  /** Ends a term, unless it has ended already. */
+  endTerm(id: number, term: number, nowMs: number): void {
+    const partition = this.#partitions.get(id);
+    if (partition?.lead?.term === term) this.#resign([partition], nowMs);
+  }
+
+  /** Frees the votes of terms that this pod has resigned, so that nobody waits for their expiry. */
+  release(ids: readonly number[], nowMs: number): void {
+    const claims: Claim[] = [];
+    for (const id of ids) {
+      const partition = this.#partitions.get(id);
+      if (partition?.resigning === undefined) continue;
+      claims.push(partition.resigning);
+      partition.resigning = undefined;
+    }
+    if (claims.length === 0) return;
+    this.#free(this.#self, claims);
+    this.#broadcast({ type: "release", claims, status: this.#status(nowMs) });
+  }
+
+  /** @param isCurrent false if the sender's view is outdated. It then gets no vote. */
+  receive(from: NodeId, message: ElectionMessage, isCurrent: boolean, nowMs: number): void {
+    this.#highestTerm = Math.max(this.#highestTerm, message.status.highestTerm);
+    if (isCurrent) this.#peers.set(from, { status: message.status, atMs: nowMs });
+    if (message.type === "heartbeat") {
+      const status = this.#vote(from, isCurrent ? message.claims : [], nowMs);
+      this.#emit({
+        type: "elect",
+        to: from,
+        message: { type: "votes", round: message.round, status },
+      });
+    } else if (message.type === "votes") {
+      const round = this.#rounds.get(message.round);
+      if (round?.epoch === this.#owner.epoch) this.#count(round, from, message.status, nowMs);
+    } else if (isCurrent) {
+      this.#free(from, message.claims);
+      if (message.claims.some(({ isWon }) => isWon)) this.#sendHeartbeat(nowMs);
+    }
+  }
+
+  #sendHeartbeat(nowMs: number): void {
+    this.#heartbeatAtMs = nowMs + heartbeatMs;
+    this.review(nowMs);
+    const claims: Claim[] = [];
+    for (const partition of this.#partitions.values()) {
+      if (this.#mayStand(partition, nowMs)) {
+        partition.lead = {
+          term: this.#highestTerm + 1,
+          isWon: false,
+          untilMs: nowMs + 2 * heartbeatMs,
+        };
+        this.#lapseAtMs = Math.min(this.#lapseAtMs, partition.lead.untilMs);
+      }
+      const { id, lead } = partition;
+      if (lead !== undefined) claims.push({ partition: id, term: lead.term, isWon: lead.isWon });
+    }
+    const status = this.#vote(this.#self, claims, nowMs);
+    const terms = new Map(claims.map(({ partition, term }) => [partition, term]));
+    const round = { askedAtMs: nowMs, epoch: this.#owner.epoch, terms, responses: new Map() };
+    this.#lastRound += 1;
+    this.#rounds.set(this.#lastRound, round);
+    this.#rounds.delete(this.#lastRound - leadMs / heartbeatMs);
+    this.#broadcast({ type: "heartbeat", round: this.#lastRound, claims, status });
+    this.#count(round, this.#self, status, nowMs);
+  }
+
+  #mayStand(partition: Partition, nowMs: number): boolean {
+    const { id, lead, resigning, earlierFitSinceMs } = partition;
+    if ((lead ?? resigning) !== undefined || earlierFitSinceMs !== Infinity) return false;
+    if (!this.#isFit(partition, nowMs) || !isFree(partition, nowMs)) return false;
+    const wouldVote = (nodeId: NodeId): boolean =>
+      nodeId === this.#self || has(this.#recent(nodeId, nowMs), id, flag.ready | flag.free);
+    return isMajority(this.#ownersOf(id).now, wouldVote);
+  }
+
+  #vote(candidate: NodeId, claims: readonly Claim[], nowMs: number): Status {
+    const responses: (readonly [partition: number, bit: number])[] = [];
+    for (const { partition: id, term, isWon } of claims) {
+      const partition = this.#partitions.get(id);
+      if (partition === undefined) continue;
+      const storedTerm = this.#owner.termOf(id);
+      if (term < storedTerm) responses.push([id, flag.superseded]);
+      const isRenewal = partition.vote?.candidate === candidate && partition.vote.term === term;
+      const mayVote =
+        this.#isReady(partition, nowMs) || this.#ownersOf(id).next.includes(this.#self);
+      const isOpen = term > storedTerm || (term === storedTerm && (isWon || isRenewal));
+      if (!mayVote || !isOpen || !(isRenewal || isFree(partition, nowMs))) continue;
+      this.#owner.raiseTerm(id, term);
+      partition.vote = { candidate, term, untilMs: nowMs + voteMs };
+      responses.push([id, flag.granted]);
+    }
+    const status = this.#status(nowMs);
+    for (const [id, bit] of responses) status.flags[id] = (status.flags[id] ?? 0) | bit;
+    return status;
+  }
+
+  #count(round: Round, from: NodeId, status: Status, nowMs: number): void {
+    round.responses.set(from, status);
+    const superseded: Partition[] = [];
+    for (const partition of this.#partitions.values()) {
+      const { id, lead } = partition;
+      const { now, next } = this.#ownersOf(id);
+      const said = (bits: number) => (nodeId: NodeId) => has(round.responses.get(nodeId), id, bits);
+      if (isMajority(now, said(flag.ready))) {
+        partition.heardAtMs = Math.max(partition.heardAtMs, round.askedAtMs);
+      }
+      if (lead === undefined || lead.term !== round.terms.get(id)) continue;
+      if (has(status, id, flag.superseded)) superseded.push(partition);
+      const hasOld = isMajority(now, said(flag.ready | flag.granted));
+      const hasNext = isMajority(next, said(flag.granted));
+      if (!said(flag.granted)(this.#self) || !hasOld || !hasNext) continue;
+      lead.isWon = true;
+      lead.untilMs = Math.max(lead.untilMs, round.askedAtMs + leadMs);
+    }
+    this.#resign(superseded, nowMs);
+  }
+
+  #resign(partitions: readonly Partition[], nowMs: number): void {
+    const [won, lost]: [number[], number[]] = [[], []];
+    for (const partition of partitions) {
+      const { id, lead } = partition;
+      if (lead === undefined) continue;
+      partition.resigning = { partition: id, term: lead.term, isWon: lead.isWon };
+      partition.lead = undefined;
+      (lead.isWon ? won : lost).push(id);
+    }
+    if (won.length > 0) this.#emit({ type: "resigned", partitions: won });
+    this.release(lost, nowMs);
+  }
+
+  #free(candidate: NodeId, claims: readonly Claim[]): void {
+    for (const { partition: id, term } of claims) {
+      const partition = this.#partitions.get(id);
+      if (partition?.vote?.candidate !== candidate || partition.vote.term !== term) continue;
+      partition.vote = undefined;
+    }
+  }
+
+  #status(nowMs: number): Status {
+    const flags = new Uint8Array(this.#flagCount);
+    for (const partition of this.#partitions.values()) {
+      flags[partition.id] =
+        (this.#isReady(partition, nowMs) ? flag.ready : 0) |
+        (this.#isFit(partition, nowMs) ? flag.fit : 0) |
+        (isFree(partition, nowMs) ? flag.free : 0);
+    }
+    return { highestTerm: this.#highestTerm, flags };
+  }
+
+  #isReady({ id, readyAtMs }: Partition, nowMs: number): boolean {
+    return nowMs >= readyAtMs && this.#ownersOf(id).now.includes(this.#self);
+  }
+
+  #isFit(partition: Partition, nowMs: number): boolean {
+    const hearsMajority = nowMs - partition.heardAtMs < recentMs;
+    return this.#isReady(partition, nowMs) && !this.#isStopping && hearsMajority;
+  }
+
+  #hasEarlierFitOwner(id: number, nowMs: number): boolean {
+    for (const nodeId of this.#ownersOf(id).now) {
+      if (nodeId === this.#self) return false;
+      if (has(this.#recent(nodeId, nowMs), id, flag.fit)) return true;
+    }
+    return false;
+  }
+
+  #recent(nodeId: NodeId, nowMs: number): Status | undefined {
+    const peer = this.#peers.get(nodeId);
+    return peer !== undefined && nowMs - peer.atMs < recentMs ? peer.status : undefined;
+  }
+
+  #ownersOf(partition: number) {
+    return ringOf(this.#owner.epoch).ownersOf(partition);
+  }
+
+  #broadcast(message: ElectionMessage): void {
+    for (const to of membersOf(this.#owner.epoch)) {
+      if (to !== this.#self) this.#emit({ type: "elect", to, message });
+    }
+  }
+}
+
+/** The members of an epoch, and those that are joining. */
+export function membersOf({ members, next = [] }: Epoch): ReadonlySet<NodeId> {
+  return new Set([...members, ...next].map(({ nodeId }) => nodeId));
+}
+
+function isFree({ vote }: Partition, nowMs: number): boolean {
+  return vote === undefined || nowMs >= vote.untilMs;
+}
+
+function has(status: Status | undefined, partition: number, bits: number): boolean {
+  return ((status?.flags[partition] ?? 0) & bits) === bits;
+}

@@ -1,0 +1,73 @@
+/** The messages of a channel between a front and a relief pod. A channel keeps their order. */
+import type { Stamp } from "../../../runtime/pure/stamp.ts";
+import type { RecordToWrite } from "../sharing/next-record.ts";
+
+/** A call about one key, which its primary carries out. */
+export type KeyCall = { readonly key: string } & (
+  | { readonly type: "read" }
+  | { readonly type: "write"; readonly session: RecordToWrite }
+  /** Without `ttlMs`, the session's own time to live is used. */
+  | { readonly type: "touch"; readonly ttlMs?: number | undefined }
+  /** With `ifTagged`, a session that does not have this tag is left as it is. */
+  | { readonly type: "end"; readonly revokes: boolean; readonly ifTagged?: string }
+);
+
+/** Lists the keys that may have a tag. Any relief pod carries it out. */
+export interface SearchCall {
+  readonly type: "search";
+  readonly tag: string;
+  /** `next` of the page before. */
+  readonly after?: string | undefined;
+}
+
+/** What a program asks for. */
+export type Call = KeyCall | SearchCall;
+
+/** A live session. Only durations travel, so the clock of a front need not show the right date. */
+export interface SessionResult {
+  readonly type: "session";
+  /** Absent in the response to a write, whose sender has it. */
+  readonly value: Uint8Array | undefined;
+  readonly version: Stamp;
+  readonly expiresInMs: number;
+  readonly isNew: boolean;
+}
+
+/** How a call has ended. */
+export type CallResult =
+  | SessionResult
+  | { readonly type: "ended"; readonly wasAlive: boolean }
+  /** Nothing was changed. `ended`: there is a tombstone, so no gateway is to be asked. */
+  | {
+      readonly type: "refused";
+      readonly reason: "none" | "ended" | "revoked" | "conflict" | "full";
+    }
+  | { readonly type: "keys"; readonly keys: readonly string[]; readonly next: string | undefined }
+  /** This pod cannot serve the call now. It has had no effect, and may be sent again. */
+  | { readonly type: "moved" }
+  /** The call may take effect, at most once, and perhaps much later. */
+  | { readonly type: "unknown" };
+
+/** From a front. */
+export type FrontMessage =
+  /** Without a call it only renews the lease. */
+  | { readonly type: "request"; readonly id: number; readonly call?: Call }
+  /** The entries of the oldest unconfirmed invalidation are gone. */
+  | { readonly type: "confirm" }
+  /** No program uses the lease any more. */
+  | { readonly type: "goodbye" };
+
+/** From a relief pod. */
+export type ReliefMessage =
+  /** Each response renews the lease. `mayCache`: the front is now a holder of the key. */
+  | {
+      readonly type: "response";
+      readonly id: number;
+      readonly result?: CallResult;
+      readonly mayCache?: boolean;
+    }
+  | { readonly type: "invalidate"; readonly keys: readonly string[] }
+  /** Invalidates all entries of these partitions that came from this pod. */
+  | { readonly type: "recall"; readonly partitions: readonly number[] }
+  /** The pod is shutting down. A write that is sent to it now might get no response. */
+  | { readonly type: "leaving" };

@@ -1,0 +1,97 @@
+/** Decides what one call does to the record of its key. */
+import { compareStamps } from "../../../runtime/pure/stamp.ts";
+import { latestExpiryMs, type SessionRecord } from "../../ring/engine/index.ts";
+import {
+  ended,
+  isAlive,
+  isRevoked,
+  type RecordContext,
+  used,
+  written,
+} from "../sharing/next-record.ts";
+import type { CallResult, KeyCall } from "./messages.ts";
+
+/** What a primary does for a call. */
+export interface Plan {
+  /** The response, once the record is stored and the invalidation is complete. */
+  readonly result: CallResult;
+  /** To be stored under the current term. Absent: the record stays as it is. */
+  readonly record?: SessionRecord | undefined;
+  /**
+   * `none`: programs see no change, so the call may be repeated. `expiry`: the session lives
+   * longer, and cache entries stay right. `version`: they must be invalidated.
+   */
+  readonly changes: "none" | "expiry" | "version";
+}
+
+/** A touch that would add less than this share of the time to live is not replicated. */
+const minTouchShare = 0.1;
+
+/** @param context `found` is the newest record of a majority, or one of the current term. */
+export function planCall(call: KeyCall, term: number, context: RecordContext): Plan {
+  const { found } = context;
+  const { result, record } = decide(call, context);
+  const isCommitted = found?.term === term;
+  if (record === undefined) {
+    // A write that failed in an earlier term may lie at one owner. This keeps it from surfacing.
+    const rewritten = found === undefined || isCommitted ? undefined : { ...found, term };
+    return { result, record: rewritten, changes: "none" };
+  }
+  const isSameVersion = found !== undefined && compareStamps(found.stamp, record.stamp) === 0;
+  const earlierTags = [...(found?.tags ?? []), ...((isCommitted ? [] : found?.formerTags) ?? [])];
+  const formerTags = [...new Set(earlierTags)].filter((tag) => record.tags?.includes(tag) !== true);
+  const formerExpiryMs = found && latestExpiryMs(found);
+  return {
+    result,
+    record: { ...record, term, formerTags, formerExpiryMs },
+    changes: isSameVersion ? "expiry" : "version",
+  };
+}
+
+function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
+  const { found, nowMs } = context;
+  switch (call.type) {
+    case "read":
+      return { result: resultOf(found, nowMs) };
+    case "write": {
+      const next = written(call.session, context);
+      if (!next.ok) return { result: { type: "refused", reason: next.refusal } };
+      const { record, isNew } = next;
+      return { result: { ...sessionOf(record, nowMs), value: undefined, isNew }, record };
+    }
+    case "touch": {
+      const next = used(call.ttlMs, context);
+      if (!next.ok || found === undefined) return { result: resultOf(found, nowMs) };
+      const gainMs = next.record.endsAtMs - found.endsAtMs;
+      const isSmall = gainMs >= 0 && gainMs < minTouchShare * (next.record.endsAtMs - nowMs);
+      if (isSmall) return { result: sessionOf(found, nowMs) };
+      return { result: sessionOf(next.record, nowMs), record: next.record };
+    }
+    case "end": {
+      const { revokes, ifTagged } = call;
+      if (ifTagged !== undefined && found?.tags?.includes(ifTagged) !== true) {
+        return { result: { type: "ended", wasAlive: false } };
+      }
+      const wasAlive = isAlive(found, nowMs);
+      const record = ended(revokes && (wasAlive || ifTagged === undefined), context);
+      return { result: { type: "ended", wasAlive }, record };
+    }
+  }
+}
+
+function resultOf(record: SessionRecord | undefined, nowMs: number): CallResult {
+  if (isRevoked(record, nowMs)) return { type: "refused", reason: "revoked" };
+  const isTombstone = record !== undefined && record.value === undefined && record.endsAtMs > nowMs;
+  if (isAlive(record, nowMs)) return sessionOf(record, nowMs);
+  return { type: "refused", reason: isTombstone ? "ended" : "none" };
+}
+
+function sessionOf({ value, stamp, endsAtMs }: SessionRecord, nowMs: number) {
+  return {
+    type: "session",
+    value,
+    version: stamp,
+    expiresInMs: endsAtMs - nowMs,
+    isNew: false,
+  } as const;
+}

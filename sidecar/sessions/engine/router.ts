@@ -1,0 +1,337 @@
+/**
+ * The decisions of a front: it sends each call to the primary of its key, and keeps the cache and
+ * its leases. relief-engine.ts has the whole protocol.
+ *
+ * The front has a channel to every relief pod, and finds a primary by trying the owners in their
+ * order. A call is sent again only if it surely had no effect.
+ *
+ * The cache and the leases are in shared memory. They outlive this process, and programs use them
+ * without it. A lease belongs to one channel: invalidations may have been lost with the one before,
+ * so a pod's entries are dropped before a new channel renews its lease.
+ *
+ * A primary does not invalidate the front that writes. That front drops its entry before it sends
+ * the write, and caches only the response to its last request for a key.
+ */
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import type { Stamp } from "../../../runtime/pure/stamp.ts";
+import { type Epoch, partitionOf, ringOf } from "../../ring/engine/index.ts";
+import { membersOf } from "./election.ts";
+import type { Call, CallResult, FrontMessage, ReliefMessage } from "./messages.ts";
+import { driftFactor, leaseMs } from "./timing.ts";
+
+/** A session in the cache. Programs use it while it has not expired and its pod's lease lasts. */
+export interface CacheEntry {
+  readonly key: string;
+  readonly pod: NodeId;
+  readonly value: Uint8Array;
+  readonly version: Stamp;
+  /** On the monotonic clock. */
+  readonly expiresAtMs: number;
+}
+
+/** `unavailable`: no primary was found in time, and the call has had no effect. */
+export type RouterResult =
+  | Exclude<CallResult, { type: "moved" }>
+  | { readonly type: "unavailable" };
+
+/** What happens to a front. */
+export type RouterInput =
+  | { readonly type: "epoch"; readonly epoch: Epoch }
+  /** Each gets one `done` with its `id`. */
+  | { readonly type: "call"; readonly id: number; readonly call: Call }
+  | { readonly type: "opened" | "closed"; readonly pod: NodeId }
+  | { readonly type: "message"; readonly pod: NodeId; readonly message: ReliefMessage }
+  /** The last input. */
+  | { readonly type: "stop" };
+
+/** Each must be complete before the next begins: a confirmation says that an entry is gone. */
+export type RouterEffect =
+  | { readonly type: "send"; readonly pod: NodeId; readonly message: FrontMessage }
+  /** Close the channel, deliver nothing more of it, and open another. */
+  | { readonly type: "reconnect"; readonly pod: NodeId }
+  | { readonly type: "cache"; readonly entry: CacheEntry }
+  | { readonly type: "drop"; readonly keys: readonly string[] }
+  /** Drop the entries of a pod. Without `partitions`, all of them. */
+  | { readonly type: "dropOfPod"; readonly pod: NodeId; readonly partitions?: readonly number[] }
+  | { readonly type: "lease"; readonly pod: NodeId; readonly untilMs: number }
+  | { readonly type: "done"; readonly id: number; readonly result: RouterResult };
+
+/** A channel that has entries or calls renews its lease this often. */
+const renewMs = 400;
+/** A channel is given up when a request has waited this long and nothing has arrived. */
+const silenceMs = 1_500;
+/** Longer than a failover. */
+const callMs = 6_000;
+/** After all pods have said "moved". */
+const retryMs = 25;
+
+interface PendingCall {
+  readonly id: number;
+  readonly call: Call;
+  readonly endsAtMs: number;
+  /** The pods that have said "moved" in this round. */
+  readonly tried: Set<NodeId>;
+  isSent: boolean;
+}
+
+interface Channel {
+  readonly pod: NodeId;
+  /** The oldest first. */
+  readonly requests: Map<
+    number,
+    { readonly sentAtMs: number; readonly pending?: PendingCall | undefined }
+  >;
+  /** A pod that is paused may accept a connection. Calls wait for its first response. */
+  hasResponded: boolean;
+  isLeaving: boolean;
+  hasCached: boolean;
+  heardAtMs: number;
+  leaseEndMs: number;
+  renewAtMs: number;
+}
+
+/** The front of one tier in one sidecar. */
+export class Router {
+  readonly #channels = new Map<NodeId, Channel>();
+  /** The oldest first. */
+  readonly #calls = new Map<number, PendingCall>();
+  readonly #unsent = new Set<PendingCall>();
+  /** The last request for each key, until its response. */
+  readonly #lastRequests = new Map<string, number>();
+  /** The pod that last served each partition. */
+  readonly #primaries = new Map<number, NodeId>();
+  #epoch: Epoch;
+  #lastRequest = 0;
+  #retryAtMs = Infinity;
+  #effects: RouterEffect[] = [];
+
+  constructor(epoch: Epoch) {
+    this.#epoch = epoch;
+  }
+
+  nextDeadlineMs(): number {
+    const [oldest] = this.#calls.values();
+    let deadlineMs = Math.min(oldest?.endsAtMs ?? Infinity, this.#retryAtMs);
+    for (const channel of this.#channels.values()) {
+      deadlineMs = Math.min(deadlineMs, silentAtMs(channel), nextRenewalMs(channel));
+    }
+    return deadlineMs;
+  }
+
+  advance(nowMs: number): readonly RouterEffect[] {
+    for (const pending of this.#calls.values()) {
+      if (pending.endsAtMs > nowMs) break;
+      this.#giveUp(pending);
+    }
+    for (const channel of this.#channels.values()) {
+      if (nowMs >= silentAtMs(channel)) {
+        this.#effects.push({ type: "reconnect", pod: channel.pod });
+        this.#lose(channel.pod, nowMs);
+      } else if (nowMs >= nextRenewalMs(channel)) this.#renew(channel, nowMs);
+    }
+    if (nowMs >= this.#retryAtMs) {
+      this.#retryAtMs = Infinity;
+      const unsent = [...this.#unsent];
+      this.#unsent.clear();
+      for (const pending of unsent) this.#route(pending, nowMs);
+    }
+    return this.#effects.splice(0);
+  }
+
+  handle(input: RouterInput, nowMs: number): readonly RouterEffect[] {
+    switch (input.type) {
+      case "epoch":
+        if (input.epoch.number > this.#epoch.number) this.#epoch = input.epoch;
+        break;
+      case "call": {
+        const { id, call } = input;
+        const pending = {
+          id,
+          call,
+          endsAtMs: nowMs + callMs,
+          tried: new Set<NodeId>(),
+          isSent: false,
+        };
+        this.#calls.set(id, pending);
+        this.#route(pending, nowMs);
+        break;
+      }
+      case "opened":
+        this.#open(input.pod, nowMs);
+        break;
+      case "closed":
+        this.#lose(input.pod, nowMs);
+        break;
+      case "message": {
+        const channel = this.#channels.get(input.pod);
+        if (channel !== undefined) this.#receive(channel, input.message, nowMs);
+        break;
+      }
+      case "stop":
+        this.#stop();
+    }
+    return this.#effects.splice(0);
+  }
+
+  #open(pod: NodeId, nowMs: number): void {
+    this.#lose(pod, nowMs);
+    const channel: Channel = {
+      pod,
+      requests: new Map(),
+      hasResponded: false,
+      isLeaving: false,
+      hasCached: false,
+      heardAtMs: nowMs,
+      leaseEndMs: -Infinity,
+      renewAtMs: nowMs,
+    };
+    this.#channels.set(pod, channel);
+    this.#renew(channel, nowMs);
+  }
+
+  /** The lease stays, because the primary waits for its end too. */
+  #lose(pod: NodeId, nowMs: number): void {
+    const requests = this.#channels.get(pod)?.requests ?? [];
+    this.#channels.delete(pod);
+    for (const [request, { pending }] of requests) {
+      if (pending === undefined) continue;
+      this.#wasLast(pending.call, request);
+      if (isReadOnly(pending.call)) this.#route(pending, nowMs);
+      else this.#giveUp(pending);
+    }
+  }
+
+  #stop(): void {
+    for (const pod of this.#channels.keys()) {
+      this.#effects.push({ type: "lease", pod, untilMs: -Infinity });
+      this.#effects.push({ type: "send", pod, message: { type: "goodbye" } });
+    }
+    this.#channels.clear();
+    for (const pending of this.#calls.values()) this.#giveUp(pending);
+  }
+
+  #route(pending: PendingCall, nowMs: number): void {
+    if (!this.#calls.has(pending.id)) return;
+    const { call, tried } = pending;
+    const channel = this.#channelFor(call, tried);
+    pending.isSent = channel !== undefined;
+    if (channel === undefined) {
+      tried.clear();
+      this.#unsent.add(pending);
+      this.#retryAtMs = Math.min(this.#retryAtMs, nowMs + retryMs);
+      return;
+    }
+    if (call.type === "write" || call.type === "end")
+      this.#effects.push({ type: "drop", keys: [call.key] });
+    const request = this.#request(channel, pending, nowMs);
+    if (call.type !== "search") this.#lastRequests.set(call.key, request);
+  }
+
+  #channelFor(call: Call, tried: ReadonlySet<NodeId>): Channel | undefined {
+    const usable = (pod: NodeId | undefined): Channel | undefined => {
+      const channel = pod === undefined || tried.has(pod) ? undefined : this.#channels.get(pod);
+      return channel?.hasResponded === true && !channel.isLeaving ? channel : undefined;
+    };
+    const partition = call.type === "search" ? 0 : partitionOf(call.key);
+    const known = usable(this.#primaries.get(partition));
+    if (known !== undefined) return known;
+    // The relief pods may know a newer epoch, so the other members are asked too.
+    const pods = [...ringOf(this.#epoch).ownersOf(partition).now, ...membersOf(this.#epoch)];
+    return usable(pods.find((pod) => usable(pod) !== undefined));
+  }
+
+  #renew(channel: Channel, nowMs: number): void {
+    channel.renewAtMs = nowMs + renewMs;
+    this.#request(channel, undefined, nowMs);
+  }
+
+  #request(channel: Channel, pending: PendingCall | undefined, nowMs: number): number {
+    const id = (this.#lastRequest += 1);
+    // On an idle channel the call itself renews the lease.
+    if (nextRenewalMs(channel) === Infinity) channel.renewAtMs = nowMs + renewMs;
+    channel.requests.set(id, { sentAtMs: nowMs, pending });
+    const message = { type: "request", id, ...(pending && { call: pending.call }) } as const;
+    this.#effects.push({ type: "send", pod: channel.pod, message });
+    return id;
+  }
+
+  #receive(channel: Channel, message: ReliefMessage, nowMs: number): void {
+    const { pod } = channel;
+    channel.heardAtMs = nowMs;
+    if (message.type === "response") this.#responded(channel, message, nowMs);
+    else if (message.type === "leaving") channel.isLeaving = true;
+    else {
+      this.#effects.push(
+        message.type === "recall"
+          ? { type: "dropOfPod", pod, partitions: message.partitions }
+          : { type: "drop", keys: message.keys },
+        { type: "send", pod, message: { type: "confirm" } },
+      );
+    }
+  }
+
+  #responded(
+    channel: Channel,
+    response: Extract<ReliefMessage, { type: "response" }>,
+    nowMs: number,
+  ): void {
+    const { pod } = channel;
+    const { sentAtMs, pending } = channel.requests.get(response.id) ?? {};
+    if (sentAtMs === undefined) return;
+    channel.requests.delete(response.id);
+    if (!channel.hasResponded) this.#effects.push({ type: "dropOfPod", pod });
+    channel.hasResponded = true;
+    channel.leaseEndMs = Math.max(channel.leaseEndMs, sentAtMs + leaseMs);
+    channel.renewAtMs = Math.max(channel.renewAtMs, sentAtMs + renewMs);
+    this.#effects.push({ type: "lease", pod, untilMs: channel.leaseEndMs });
+    if (pending === undefined) return;
+    const { call } = pending;
+    const { result = { type: "unknown" }, mayCache } = response;
+    const isLast = this.#wasLast(call, response.id);
+    if (result.type === "moved") {
+      pending.tried.add(pod);
+      this.#route(pending, nowMs);
+      return;
+    }
+    if (call.type !== "search") this.#primaries.set(partitionOf(call.key), pod);
+    if (result.type === "session" && call.type !== "search" && mayCache === true && isLast) {
+      const value = call.type === "write" ? call.session.value : result.value;
+      const expiresAtMs = sentAtMs + result.expiresInMs / driftFactor;
+      const entry = value && { key: call.key, pod, value, version: result.version, expiresAtMs };
+      if (entry !== undefined) this.#effects.push({ type: "cache", entry });
+      channel.hasCached = true;
+    }
+    this.#end(pending, result);
+  }
+
+  /** Call it once for each request that has ended. */
+  #wasLast(call: Call, request: number): boolean {
+    if (call.type === "search" || this.#lastRequests.get(call.key) !== request) return false;
+    return this.#lastRequests.delete(call.key);
+  }
+
+  #giveUp(pending: PendingCall): void {
+    const mayHaveEffect = pending.isSent && !isReadOnly(pending.call);
+    this.#end(pending, { type: mayHaveEffect ? "unknown" : "unavailable" });
+  }
+
+  #end(pending: PendingCall, result: RouterResult): void {
+    this.#unsent.delete(pending);
+    if (this.#calls.delete(pending.id))
+      this.#effects.push({ type: "done", id: pending.id, result });
+  }
+}
+
+function isReadOnly({ type }: Call): boolean {
+  return type === "read" || type === "search";
+}
+
+function silentAtMs({ requests, heardAtMs }: Channel): number {
+  const [oldest] = requests.values();
+  return Math.max(oldest?.sentAtMs ?? Infinity, heardAtMs) + silenceMs;
+}
+
+/** While a call waits, renewals also show that the pod is alive. */
+function nextRenewalMs({ hasCached, requests, renewAtMs }: Channel): number {
+  return hasCached || requests.size > 0 ? renewAtMs : Infinity;
+}

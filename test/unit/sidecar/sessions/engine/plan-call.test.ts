@@ -1,0 +1,51 @@
+import { expect, test } from "vitest";
+import { keptUntilMs, type SessionRecord } from "../../../../../sidecar/ring/engine/index.ts";
+import type { KeyCall } from "../../../../../sidecar/sessions/engine/messages.ts";
+import { planCall } from "../../../../../sidecar/sessions/engine/plan-call.ts";
+
+const life = { ttlMs: 100_000, maxAgeMs: 1_000_000 };
+const key = "k";
+
+function plan(call: KeyCall, found?: SessionRecord, { term = 1, nowMs = 0 } = {}) {
+  return planCall(call, term, { found, nowMs, life, relay: 0 });
+}
+
+function write(options: { readonly tags?: string[]; readonly ttlMs?: number } = {}): KeyCall {
+  return { type: "write", key, session: { value: Uint8Array.of(1), ...options } };
+}
+
+const session = plan(write({ tags: ["ann"] })).record;
+
+test("a touch that lengthens a life keeps the version, and a small one stores nothing", () => {
+  const late = plan({ type: "touch", key }, session, { nowMs: 20_000 });
+  expect(late).toMatchObject({
+    changes: "expiry",
+    record: { stamp: session?.stamp, endsAtMs: 120_000 },
+  });
+  expect(plan({ type: "touch", key }, session, { nowMs: 5_000 }).record).toBeUndefined();
+});
+
+test("a touch that shortens a life is a write", () => {
+  expect(plan({ type: "touch", key, ttlMs: 10 }, session).changes).toBe("version");
+});
+
+test("a record is retained as long as any record that it replaced", () => {
+  const short = plan(write({ ttlMs: 10 }), session).record;
+  const shorter = plan(write({ ttlMs: 5 }), short).record;
+  expect(shorter && keptUntilMs(shorter)).toBe(session && keptUntilMs(session));
+});
+
+test("a tag that a write removes is listed until a later write shows that it was committed", () => {
+  expect(plan({ type: "end", key, revokes: false }, session).record?.formerTags).toEqual(["ann"]);
+  const untagged = plan(write({ tags: [] }), session).record;
+  expect(untagged?.formerTags).toEqual(["ann"]);
+  expect(plan(write(), untagged, { term: 2 }).record?.formerTags).toEqual(["ann"]);
+  expect(plan(write(), untagged).record?.formerTags).toEqual([]);
+});
+
+test("revoking a tag spares a session that no longer has it", () => {
+  const revoke = { type: "end", key, revokes: true, ifTagged: "ann" } as const;
+  expect(plan(revoke, plan(write({ tags: [] }), session).record).record).toBeUndefined();
+  const tombstone = plan(revoke, session).record;
+  expect(plan(write(), tombstone).result).toEqual({ type: "refused", reason: "revoked" });
+});
