@@ -15,6 +15,8 @@ const steps = [
   "npm test",
   "npm run test:python",
   "npm run sim -- sessions --seeds 300",
+  "npm run sim -- leases --seeds 200",
+  "npm run test:porcupine",
   "npm run test:cluster",
   // What the chart renders needs no API server.
   isFull ? "npm run test:chart" : "npm run test:chart -- --project rendered",

@@ -6,6 +6,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { brokenSource } from "./breaks/install-break.ts";
+import { leasesBreaks } from "./breaks/leases-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { copiesBreaks, ringBreaks } from "./breaks/ring-breaks.ts";
@@ -33,6 +34,7 @@ describe.concurrent("a damaged engine is noticed", () => {
     ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
     ...ringBreaks.map((it) => ({ ...it, simulation: "ring" })),
     ...copiesBreaks.map((it) => ({ ...it, simulation: "copies" })),
+    ...leasesBreaks.map((it) => ({ ...it, simulation: "leases" })),
   ];
   test.each(breaks)("$simulation: $name by $checker", async (damage) => {
     const { simulation, name, checker, firstSeed = 1 } = damage;

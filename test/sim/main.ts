@@ -7,6 +7,7 @@
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { installBreak } from "./breaks/install-break.ts";
+import { leasesBreaks } from "./breaks/leases-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { copiesBreaks, ringBreaks } from "./breaks/ring-breaks.ts";
@@ -18,6 +19,10 @@ const simulations = {
   copies: {
     breaks: copiesBreaks,
     load: async () => (await import("./ring/copies-scenario.ts")).runCopiesSimulation,
+  },
+  leases: {
+    breaks: leasesBreaks,
+    load: async () => (await import("./leases/scenario.ts")).runLeasesSimulation,
   },
   queues: {
     breaks: queuesBreaks,

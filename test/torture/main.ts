@@ -1,5 +1,8 @@
 /** `npm run torture -- NAME --kills N`: faults on real processes; the last line has every count. */
+import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { askPorcupine } from "../linearizability/porcupine.ts";
+import { recordHistory } from "../linearizability/record.ts";
 import { runOperations } from "./operations.ts";
 import { tortureSessions } from "./sessions.ts";
 import { tortureStreams } from "./streams.ts";
@@ -13,6 +16,8 @@ const { positionals, values } = parseArgs({
     count: { type: "string", default: "20000000" },
     uploads: { type: "string", default: "200" },
     sessions: { type: "string", default: "100000" },
+    calls: { type: "string", default: "500" },
+    save: { type: "string" },
     seed: { type: "string", default: "1" },
     "own-pids": { type: "boolean", default: false },
   },
@@ -109,7 +114,17 @@ async function streams(): Promise<boolean> {
   return isMet && wrong.length === 0;
 }
 
+async function linearizability(): Promise<boolean> {
+  const history = await recordHistory(Number(values.calls), seed);
+  const lines = history.map((operation) => `${JSON.stringify(operation)}\n`);
+  if (values.save !== undefined) writeFileSync(values.save, lines.join(""));
+  const [verdict] = askPorcupine([history]);
+  process.stdout.write(`${history.length} calls, and Porcupine says: ${verdict}\n`);
+  return verdict === "Ok";
+}
+
 const tortures: Readonly<Record<string, () => Promise<boolean>>> = {
+  linearizability,
   operations,
   sessions,
   streams,
@@ -122,6 +137,7 @@ if (torture === undefined) {
     "usage: npm run torture -- thumbnails [--kills N] [--uploads N] [--seed N]\n" +
       "       npm run torture -- table [--kills N] [--seed N] [--own-pids]\n" +
       "       npm run torture -- sessions [--sessions N] [--seed N]\n" +
+      "       npm run torture -- linearizability [--calls N] [--seed N] [--save FILE]\n" +
       "       npm run torture -- streams [--kills N] [--seed N]\n" +
       "       npm run torture -- operations [--count N] [--seed N]\n",
   );

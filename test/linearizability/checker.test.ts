@@ -1,0 +1,32 @@
+/** porcupine.test.ts compares the checker with Porcupine, whose model has no expiry and no tags. */
+import { expect, test } from "vitest";
+import { findViolation } from "./checker.ts";
+import type { Action, Operation } from "./history.ts";
+import { leaderlessHistory } from "./leaderless.ts";
+
+function at(startMs: number, action: Action): Operation {
+  return { ...action, key: "k", client: "c", startMs, endMs: startMs + 1 };
+}
+
+const expiring = at(0, { kind: "put", value: "a", ttlMs: 1_000 });
+const touch = at(500, { kind: "touch", ttlMs: 5_000, succeeded: true });
+const revoke = at(10, { kind: "revoke" });
+const put = (isTagged: boolean) => at(0, { kind: "put", value: "a", isTagged });
+
+test("the history of sessions without primaries is rejected", () => {
+  expect(findViolation(leaderlessHistory)).toBeDefined();
+});
+
+test.each([
+  ["a session before its expiry", [expiring], 900, "a"],
+  ["a session after its expiry", [expiring], 1_100, null],
+  ["a session that was touched", [expiring, touch], 4_000, "a"],
+  ["a touched session after its new expiry", [expiring, touch], 7_000, null],
+  ["a session whose tag was revoked", [put(true), revoke], 20, null],
+  ["a session without the revoked tag", [put(false), revoke], 20, "a"],
+])("a read of %s has only one right result", (_, before, startMs, value) => {
+  const right = at(startMs, { kind: "get", value });
+  const wrong = at(startMs, { kind: "get", value: value === null ? "a" : null });
+  expect(findViolation([...before, right])).toBeUndefined();
+  expect(findViolation([...before, wrong])).toBe(wrong);
+});

@@ -1,0 +1,176 @@
+/**
+ * Tests a history for linearizability, key by key. The simulation uses it because it is fast and
+ * knows expiry and tags. A test compares its verdicts with those of Porcupine.
+ *
+ * It keeps every *configuration* that explains the history so far: a state of the session, and the
+ * running calls that have already taken effect. When a call ends, each configuration is extended by
+ * running calls until that one is among them. If none can be, the history is not linearizable.
+ *
+ * Source: G. Lowe, "Testing for Linearizability", 2017, §4 (just-in-time linearization).
+ */
+import type { Operation } from "./history.ts";
+
+interface State {
+  readonly value: string | null;
+  readonly isTagged: boolean;
+  /** It expires between these times. When exactly depends on when its last call took effect. */
+  readonly aliveUntilMs: number;
+  readonly goneAfterMs: number;
+}
+
+interface Configuration {
+  readonly state: State;
+  /** Bits of the calls that have taken effect: those that will end, and those that never do. */
+  readonly running: bigint;
+  readonly unknown: bigint;
+}
+
+interface Pending {
+  readonly operation: Operation;
+  readonly bit: bigint;
+}
+
+const none: State = { value: null, isTagged: false, aliveUntilMs: Infinity, goneAfterMs: Infinity };
+
+/** A touch may be skipped if it adds less than a tenth, or takes away less than a second. */
+const touch = { leastShare: 0.9, extraMs: 1_000 } as const;
+/** Dates are whole milliseconds. */
+const roundingMs = 2;
+
+/** @returns the first call whose result nothing explains, or undefined. */
+export function findViolation(history: readonly Operation[]): Operation | undefined {
+  for (const operations of Map.groupBy(history, ({ key }) => key).values()) {
+    const violation = violationOfKey(operations);
+    if (violation !== undefined) return violation;
+  }
+  return undefined;
+}
+
+function violationOfKey(operations: readonly Operation[]): Operation | undefined {
+  const events = operations.flatMap((operation) => [
+    { atMs: operation.startMs, isEnd: false, operation },
+    ...(operation.endMs === null ? [] : [{ atMs: operation.endMs, isEnd: true, operation }]),
+  ]);
+  events.sort((one, other) => one.atMs - other.atMs || Number(one.isEnd) - Number(other.isEnd));
+  const pending = new Map<Operation, Pending>();
+  let usedBits = 0n;
+  let configurations: Configuration[] = [{ state: none, running: 0n, unknown: 0n }];
+  for (const { isEnd, operation } of events) {
+    if (!isEnd) {
+      const bit = ~usedBits & (usedBits + 1n);
+      usedBits |= bit;
+      pending.set(operation, { operation, bit });
+      continue;
+    }
+    const bit = pending.get(operation)?.bit ?? 0n;
+    configurations = extend(configurations, [...pending.values()], bit);
+    if (configurations.length === 0) return operation;
+    pending.delete(operation);
+    usedBits &= ~bit;
+  }
+  return undefined;
+}
+
+/** @returns the configurations in which the call `ended` has taken effect, without its bit. */
+function extend(
+  from: readonly Configuration[],
+  pending: readonly Pending[],
+  ended: bigint,
+): Configuration[] {
+  const queue = [...from];
+  const [visited, found] = [new Frontier(), new Frontier()];
+  for (const configuration of queue) {
+    if (!visited.add(configuration)) continue;
+    const { running } = configuration;
+    if ((running & ended) === 0n) queue.push(...successors(configuration, pending));
+    else found.add({ ...configuration, running: running & ~ended });
+  }
+  return found.all;
+}
+
+function successors(
+  { state, running, unknown }: Configuration,
+  pending: readonly Pending[],
+): Configuration[] {
+  const all: Configuration[] = [];
+  const unknownKinds = new Set<string>();
+  for (const { operation, bit } of pending) {
+    if (((running | unknown) & bit) !== 0n) continue;
+    const states = statesAfter(state, operation);
+    if (operation.endMs !== null) {
+      // A call that only reads loses nothing by taking effect as soon as it can.
+      if (onlyReads(operation) && states.includes(state))
+        return [{ state, running: running | bit, unknown }];
+      all.push(...states.map((next) => ({ state: next, running: running | bit, unknown })));
+    } else if (!unknownKinds.has(operation.kind)) {
+      // Unknown calls without arguments are interchangeable.
+      if (operation.kind === "delete" || operation.kind === "revoke")
+        unknownKinds.add(operation.kind);
+      all.push(...states.map((next) => ({ state: next, running, unknown: unknown | bit })));
+    }
+  }
+  return all;
+}
+
+/** Configurations, without those that need more of the unknown calls to reach the same point. */
+class Frontier {
+  readonly #byPoint = new Map<string, Configuration[]>();
+
+  get all(): Configuration[] {
+    return [...this.#byPoint.values()].flat();
+  }
+
+  /** @returns false if it adds nothing. */
+  add(added: Configuration): boolean {
+    const { value, aliveUntilMs, goneAfterMs } = added.state;
+    const point = `${value} ${aliveUntilMs} ${goneAfterMs} ${added.running}`;
+    const known = this.#byPoint.get(point) ?? [];
+    if (known.some(({ unknown }) => (unknown & ~added.unknown) === 0n)) return false;
+    const kept = known.filter(({ unknown }) => (added.unknown & ~unknown) !== 0n);
+    this.#byPoint.set(point, [...kept, added]);
+    return true;
+  }
+}
+
+function onlyReads(operation: Operation): boolean {
+  return operation.kind === "get" || ("succeeded" in operation && !operation.succeeded);
+}
+
+function statesAfter(state: State, operation: Operation): State[] {
+  const { startMs, endMs } = operation;
+  const mayBeAlive = startMs <= state.goneAfterMs + roundingMs;
+  const mayHaveExpired = endMs !== null && endMs >= state.aliveUntilMs - roundingMs;
+  const before = [...(mayBeAlive ? [state] : []), ...(mayHaveExpired || !mayBeAlive ? [none] : [])];
+  return before.flatMap((it) => apply(it, operation) ?? []);
+}
+
+/** The specification. @returns undefined if the call cannot have its result in this state. */
+function apply(state: State, operation: Operation): State | undefined {
+  const { startMs } = operation;
+  const endMs = operation.endMs ?? Infinity;
+  const isUnknown = operation.endMs === null;
+  switch (operation.kind) {
+    case "get":
+      return state.value === operation.value ? state : undefined;
+    case "put": {
+      const { value, ttlMs = Infinity, isTagged = false } = operation;
+      return { value, isTagged, aliveUntilMs: startMs + ttlMs, goneAfterMs: endMs + ttlMs };
+    }
+    case "cas": {
+      const matches = state.value === operation.expected;
+      if (matches !== (isUnknown || operation.succeeded)) return undefined;
+      return matches ? { ...none, value: operation.value } : state;
+    }
+    case "delete":
+      return none;
+    case "revoke":
+      return state.isTagged ? none : state;
+    case "touch": {
+      const exists = state.value !== null;
+      if (exists !== (isUnknown || operation.succeeded)) return undefined;
+      const aliveUntilMs = startMs + touch.leastShare * operation.ttlMs;
+      const goneAfterMs = endMs + operation.ttlMs + touch.extraMs;
+      return exists ? { ...state, aliveUntilMs, goneAfterMs } : state;
+    }
+  }
+}

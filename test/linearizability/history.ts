@@ -1,0 +1,32 @@
+/** A history of calls about sessions, as the programs saw it. check/main.go reads the same JSON. */
+
+/** A call and its result. Each written value is unique, and `null` stands for "no session". */
+export type Action =
+  | { readonly kind: "get"; readonly value: string | null }
+  | {
+      readonly kind: "put";
+      readonly value: string;
+      /** @default it does not expire */
+      readonly ttlMs?: number | undefined;
+      readonly isTagged?: boolean;
+    }
+  /** Compare-and-set. */
+  | {
+      readonly kind: "cas";
+      readonly expected: string | null;
+      readonly value: string;
+      readonly succeeded: boolean;
+    }
+  | { readonly kind: "delete" }
+  | { readonly kind: "touch"; readonly ttlMs: number; readonly succeeded: boolean }
+  /** Deletes the session if it is tagged. */
+  | { readonly kind: "revoke" };
+
+/** A call. One that surely had no effect and no result is left out of the history. */
+export type Operation = Action & {
+  readonly key: string;
+  readonly client: string;
+  readonly startMs: number;
+  /** Null: its outcome is unknown. It may succeed at any later time, or never. */
+  readonly endMs: number | null;
+};

@@ -1,0 +1,53 @@
+/** These need Go: `npm run test:porcupine`. */
+import { expect, test } from "vitest";
+import { runLeasesSimulation } from "../sim/leases/scenario.ts";
+import { SeededRandom } from "../support/seeded-random.ts";
+import { findViolation } from "./checker.ts";
+import type { Action, Operation } from "./history.ts";
+import { leaderlessHistory } from "./leaderless.ts";
+import { askPorcupine } from "./porcupine.ts";
+
+test("Porcupine rejects the history of sessions without primaries", () => {
+  expect(askPorcupine([leaderlessHistory])).toEqual(["Illegal"]);
+});
+
+test("Porcupine accepts the histories of the simulation", () => {
+  const histories = [1, 2, 3, 5, 6, 7].map((seed) => runLeasesSimulation(seed).facts.registers);
+  expect(histories.flat().length).toBeGreaterThan(3_000);
+  expect(askPorcupine(histories)).toEqual(histories.map(() => "Ok"));
+});
+
+test("the simulation's checker has Porcupine's verdict on 3,000 random histories", () => {
+  const random = new SeededRandom(1);
+  const histories = Array.from({ length: 3_000 }, () => randomHistory(random));
+  const verdicts = askPorcupine(histories);
+  expect(histories.map((it) => (findViolation(it) === undefined ? "Ok" : "Illegal"))).toEqual(
+    verdicts,
+  );
+  for (const verdict of ["Ok", "Illegal"]) {
+    expect(verdicts.filter((it) => it === verdict).length).toBeGreaterThan(500);
+  }
+});
+
+/** The history of a register in which some calls see an older state. */
+function randomHistory(random: SeededRandom): Operation[] {
+  const states: (string | null)[] = [null];
+  return Array.from({ length: 14 }, (_, index) => {
+    const state = (random.chance(0.25) ? random.pick(states) : states.at(-1)) ?? null;
+    const [value, expected] = [`v${index}`, random.pick(states.slice(-2))];
+    const action = random.pick<Action>([
+      { kind: "get", value: state },
+      { kind: "get", value: state },
+      { kind: "put", value },
+      { kind: "delete" },
+      { kind: "cas", expected, value, succeeded: state === expected },
+    ]);
+    const isUnknown = action.kind !== "get" && random.chance(0.25);
+    const writes = action.kind === "cas" ? action.succeeded : action.kind !== "get";
+    if (writes && (!isUnknown || random.chance(0.5)))
+      states.push(action.kind === "delete" ? null : value);
+    const startMs = 10 * index - random.integer(0, 20);
+    const endMs = isUnknown ? null : 10 * index + random.integer(0, 20);
+    return { ...action, key: "k", client: String(index), startMs, endMs };
+  });
+}

@@ -1,0 +1,27 @@
+/** Watches who is elected. Its checkers see a broken rule long before a program meets the harm. */
+import { partitionOf } from "../../../sidecar/ring/engine/index.ts";
+import type { CacheEntry } from "../../../sidecar/sessions/engine/router.ts";
+
+/** The latest primary of each partition. */
+export class Primaries {
+  readonly #fail: (checker: string, message: string) => void;
+  readonly #latest = new Map<number, { readonly pod: string; readonly term: number }>();
+
+  constructor(fail: (checker: string, message: string) => void) {
+    this.#fail = fail;
+  }
+
+  elected(partition: number, pod: string, term: number): void {
+    const before = this.#latest.get(partition);
+    if (before !== undefined && term <= before.term) {
+      this.#fail("terms-grow", `${pod} won term ${term} after ${before.pod} won ${before.term}`);
+    }
+    this.#latest.set(partition, { pod, term });
+  }
+
+  /** Checks an entry that a program can use now. */
+  checkUsable({ key, pod }: CacheEntry): void {
+    const latest = this.#latest.get(partitionOf(key))?.pod;
+    if (latest !== pod) this.#fail("one-primary", `${key} of ${pod} is usable after ${latest} won`);
+  }
+}

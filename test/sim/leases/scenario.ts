@@ -1,0 +1,231 @@
+/**
+ * The protocol of shared sessions under faults: the real `ReliefEngine` and `Router`, 3 to 5 relief
+ * pods, 3 fronts and 9 programs, on clocks that differ by 2 %.
+ *
+ * Of five seeds, two have a storm of faults. One has an undisturbed sequence of faults that is
+ * aimed at a rule. One has clocks that stop or jump, and only its writes are checked. One has a
+ * single fault on a calm network.
+ *
+ * Checkers:
+ * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
+ * - `one-primary`: no cache entry is usable after another pod has become its key's primary.
+ * - `terms-grow`: each primary of a partition has a higher term than the one before.
+ * - `recovery`: after the faults, every program is served again.
+ * - `wait`: a single fault delays calls no longer than is promised, and a planned one fails none.
+ * - `newest-record`: no store replaces a record by an older one.
+ */
+import { partitionOf } from "../../../sidecar/ring/engine/index.ts";
+import { findViolation } from "../../linearizability/checker.ts";
+import type { Operation } from "../../linearizability/history.ts";
+import { SeededRandom } from "../../support/seeded-random.ts";
+import type { SimResult } from "../result.ts";
+import { World } from "../world.ts";
+import { type Fault, Faults, promisedWaitsMs } from "./faults.ts";
+import { Front } from "./front.ts";
+import { Network } from "./network.ts";
+import { Primaries } from "./primaries.ts";
+import { type Key, Observations, Program } from "./program.ts";
+import { ReliefPods, type Simulation } from "./relief-pods.ts";
+
+/** What a run was like. */
+export interface LeasesFacts {
+  /** The history of the keys that neither expire nor have tags. */
+  readonly registers: readonly Operation[];
+  readonly hits: number;
+  readonly unknown: number;
+  readonly epochs: number;
+  /** Only of a run with a single fault. */
+  readonly single?: { readonly fault: Fault; readonly longestWaitMs: number };
+}
+
+/** The first primaries are elected one vote time after the start. */
+const times = {
+  programsMs: 5_000,
+  faultsMs: 5_600,
+  stormMs: 12_000,
+  singleMs: 6_500,
+  calmMs: 11_000,
+};
+const faultNames = Object.keys(promisedWaitsMs) as Fault[];
+const planned: ReadonlySet<Fault> = new Set([
+  "nothing",
+  "frontStopped",
+  "podStopped",
+  "membersChanged",
+]);
+
+/** Runs one seed. */
+export function runLeasesSimulation(seed: number): SimResult<LeasesFacts> {
+  return new Run(seed).result();
+}
+
+class Run {
+  readonly #seed: number;
+  readonly #simulation: Simulation;
+  readonly #tier: ReliefPods;
+  readonly #fronts: readonly Front[];
+  readonly #programs: Program[] = [];
+  readonly #seen = new Observations();
+  readonly #single: Fault | undefined;
+  readonly #hasWrongClocks: boolean;
+  readonly #registers: readonly string[];
+  readonly #primaries = new Primaries((checker, message) => this.#fail(checker, message));
+  readonly #keys: readonly Key[];
+  #violation: SimResult["violation"];
+
+  constructor(seed: number) {
+    const [world, random] = [new World(), new SeededRandom(seed)];
+    this.#seed = seed;
+    this.#single = seed % 5 === 0 ? faultNames[(seed / 5) % faultNames.length] : undefined;
+    this.#hasWrongClocks = seed % 5 === 4;
+    const uses = ["compare-and-set", "compare-and-set", "expiry", "tags"] as const;
+    const keys = uses.map((use, index) => ({ name: `key-${seed}-${index}`, use }));
+    const partitions = [...new Set(keys.map(({ name }) => partitionOf(name)))];
+    this.#simulation = {
+      world,
+      random,
+      network: new Network(world, random),
+      partitions: partitions.toSorted((one, other) => one - other),
+      maxHeldKeys: this.#single === undefined ? random.pick([1, 4, 4]) : 4,
+      fail: (checker, message) => this.#fail(checker, message),
+      onElected: (partition, pod, term) => this.#elected(partition, pod, term),
+      probe: (key) => world.after(0.001, () => this.#readCaches(key)),
+    };
+    this.#keys = keys;
+    this.#tier = new ReliefPods(this.#simulation, random.pick([3, 3, 3, 5]));
+    if (this.#hasWrongClocks)
+      for (const pod of this.#tier.all) pod.skewMs = random.integer(0, 20_000);
+    this.#fronts = [0, 1, 2].map((index) => new Front(index, this.#tier, this.#simulation));
+    this.#tier.onEpoch = (epoch) => {
+      for (const front of this.#fronts) {
+        front.process.at(world.nowMs + 1_000 * random.next(), () =>
+          front.handle({ type: "epoch", epoch }),
+        );
+      }
+    };
+    for (const front of this.#fronts) world.after(400 * random.next(), () => front.start());
+    // Without reads, nothing tells when a session has expired or whether it was found.
+    const registers = keys.filter(({ use }) => use === "compare-and-set");
+    this.#registers = registers.map(({ name }) => name);
+    world.at(times.programsMs, () => this.#startPrograms(this.#hasWrongClocks ? registers : keys));
+  }
+
+  result(): SimResult<LeasesFacts> {
+    const { world } = this.#simulation;
+    const [single, seen] = [this.#single, this.#seen];
+    const calmFromMs = times.faultsMs + (single === undefined ? times.stormMs : times.singleMs);
+    this.#planFaults(calmFromMs);
+    world.run(calmFromMs + times.calmMs, () => this.#violation !== undefined);
+    const history = [...seen.history];
+    this.#checkHistory(this.#hasWrongClocks ? history.filter(isWrite) : history);
+    if (this.#programs.some(({ servedAtMs }) => servedAtMs < world.nowMs - 3_000)) {
+      this.#fail("recovery", "a program is not served, long after the last fault");
+    }
+    const { longestWaitMs, failures } = seen;
+    if (
+      single !== undefined &&
+      (longestWaitMs > promisedWaitsMs[single] || (planned.has(single) && failures > 0))
+    ) {
+      this.#fail(
+        "wait",
+        `${single}: a call waited ${longestWaitMs.toFixed(0)} ms, and ${failures} failed`,
+      );
+    }
+    const facts = {
+      registers: history.filter(({ key }) => this.#registers.includes(key)),
+      hits: seen.hits,
+      unknown: history.filter(({ endMs }) => endMs === null).length,
+      epochs: this.#tier.epoch.number - 1,
+      ...(single !== undefined && { single: { fault: single, longestWaitMs } }),
+    };
+    return { seed: this.#seed, events: world.eventCount, facts, violation: this.#violation };
+  }
+
+  #startPrograms(keys: readonly Key[]): void {
+    const { random } = this.#simulation;
+    for (const [index, front] of this.#fronts.entries()) {
+      // A front that never writes keeps its entries for long.
+      const writeShare = index === 0 && random.chance(0.5) ? 0 : random.pick([0.05, 0.5]);
+      const all = [
+        { writeShare: 0, paceMs: random.pick([40, 150]), avoidsWaiting: true },
+        { writeShare, paceMs: 150, avoidsWaiting: false },
+        { writeShare, paceMs: 600, avoidsWaiting: false },
+      ];
+      for (const habits of all) {
+        this.#programs.push(new Program(front, { ...habits, keys }, this.#simulation, this.#seen));
+      }
+    }
+  }
+
+  #elected(partition: number, pod: string, term: number): void {
+    this.#simulation.world.note(() => `${pod} wins term ${term} of partition ${partition}`);
+    if (this.#hasWrongClocks) return;
+    this.#primaries.elected(partition, pod, term);
+    for (const { name } of this.#keys) this.#readCaches(name);
+  }
+
+  /** A program at each front reads at the worst moment. */
+  #readCaches(key: string): void {
+    const { nowMs } = this.#simulation.world;
+    for (const front of this.#hasWrongClocks ? [] : this.#fronts) {
+      const entry = front.readCache(key);
+      if (entry === undefined) continue;
+      this.#primaries.checkUsable(entry);
+      const [client, value] = [front.process.name, Buffer.from(entry.value).toString()];
+      this.#seen.history.add({ kind: "get", value, key, client, startMs: nowMs, endMs: nowMs });
+    }
+  }
+
+  #planFaults(calmFromMs: number): void {
+    const { world, random, network } = this.#simulation;
+    const single = this.#single;
+    const cluster = { tier: this.#tier, fronts: this.#fronts };
+    const faults = new Faults(this.#simulation, cluster, {
+      calmFromMs,
+      isSingle: single !== undefined,
+    });
+    const firstMs = times.faultsMs + 500 * random.next();
+    if (single !== undefined) {
+      world.at(firstMs, () => faults.aim(faults.single[single]));
+      return;
+    }
+    const aimed = this.#hasWrongClocks ? faults.wrongClocks : faults.sequences;
+    if (this.#seed % 5 === 3 || this.#seed % 10 === 4) {
+      const story = random.pick(aimed);
+      for (const atMs of [firstMs, firstMs + 6_000]) world.at(atMs, () => faults.aim(story));
+      return;
+    }
+    const stories = [...Object.values(faults.single), ...faults.sequences];
+
+    const menu = [random.pick(stories), random.pick(stories), random.pick(aimed)];
+    const gapMs = random.pick([800, 3_000, 12_000]);
+    for (let atMs = firstMs; atMs < calmFromMs; atMs += gapMs * random.next()) {
+      world.at(atMs, () => faults.aim(random.pick(menu)));
+    }
+    world.at(firstMs, () => (network.roughness = random.pick([1e-9, 0.003, 0.03])));
+    world.at(calmFromMs, () => (network.roughness = 0));
+  }
+
+  #checkHistory(history: readonly Operation[]): void {
+    const wrong = findViolation(history);
+    if (wrong === undefined) return;
+    const before = history.filter(
+      ({ key, startMs }) => key === wrong.key && startMs <= (wrong.endMs ?? 0),
+    );
+    const lines = before.slice(-15).map((operation) => JSON.stringify(operation));
+    this.#fail("linearizable", `nothing explains ${JSON.stringify(wrong)}`, lines);
+  }
+
+  #fail(checker: string, message: string, lines: readonly string[] = []): void {
+    this.#violation ??= {
+      checker,
+      message,
+      history: [...this.#simulation.world.history(), ...lines],
+    };
+  }
+}
+
+function isWrite(operation: Operation): boolean {
+  const isConflict = operation.kind === "cas" && operation.endMs !== null && !operation.succeeded;
+  return operation.kind !== "get" && !isConflict;
+}
