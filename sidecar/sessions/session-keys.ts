@@ -26,14 +26,23 @@ export class SessionKeys {
   /** @returns `keyBytes` bytes, the last 8 the table's hash. @throws {TableError} `KEY_REFUSED`. */
   of(id: string): Buffer {
     this.#id.take(id);
-    const secret = hash("sha256", Buffer.concat([this.#seed, Buffer.from(id)]), "buffer");
-    return Buffer.concat([secret.subarray(0, secretBytes), bytesOfWords(this.#id.hash)]);
+    return this.#keyOf(Buffer.from(id), bytesOfWords(this.#id.hash));
+  }
+
+  /** The key of a tag's last revocation. No id has it, because UTF-8 has no byte 0xff. */
+  ofRevocation(tag: string): Buffer {
+    return this.#keyOf(Buffer.concat([Buffer.of(0xff), Buffer.from(tag)]), this.ofTag(tag));
   }
 
   /** @returns 8 bytes. @throws {TableError} `KEY_REFUSED`. */
   ofTag(tag: string): Buffer {
     this.#tag.take(tag);
     return bytesOfWords(this.#tag.hash);
+  }
+
+  #keyOf(name: Buffer, tableHash: Buffer): Buffer {
+    const secret = hash("sha256", Buffer.concat([this.#seed, name]), "buffer");
+    return Buffer.concat([secret.subarray(0, secretBytes), tableHash]);
   }
 }
 

@@ -24,7 +24,16 @@ const callMs = 3_000;
 /** Headers that say the same as those of a write. */
 const told = ["spillway-ttl", "spillway-max-age", "spillway-tags"] as const;
 
-/** See the head of the file. */
+/** RFC 3339. `Date.parse` alone would read other forms in the local time zone. */
+const timePattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
+
+/** A session of the other system. */
+export interface GatewaySession extends SessionToWrite {
+  /** When the user signed in, ms since 1970. -Infinity if the gateway does not say. */
+  readonly createdAtMs: number;
+}
+
+/** Asks a tier's gateway for the sessions that the tier does not have. */
 export class Gateway {
   readonly #logger: Logger;
   readonly url: string;
@@ -50,7 +59,7 @@ export class Gateway {
    */
   async admit(
     id: string,
-    keep: (session: SessionToWrite) => Promise<Result<SessionView>>,
+    keep: (session: GatewaySession) => Promise<Result<SessionView>>,
   ): Promise<Result<SessionView>> {
     if (this.#isDown && this.#waiting >= maxWaitingWhileDown) return away("does not answer");
     this.#waiting += 1;
@@ -63,7 +72,7 @@ export class Gateway {
 
   #admit(
     id: string,
-    keep: (session: SessionToWrite) => Promise<Result<SessionView>>,
+    keep: (session: GatewaySession) => Promise<Result<SessionView>>,
   ): Promise<Result<SessionView>> {
     const known = this.#asked.get(id);
     if (known !== undefined) return known;
@@ -80,7 +89,7 @@ export class Gateway {
   }
 
   /** @returns undefined: there is none. Refusal: SESSIONS_AWAY. */
-  async #ask(id: string): Promise<Result<SessionToWrite | undefined>> {
+  async #ask(id: string): Promise<Result<GatewaySession | undefined>> {
     try {
       const called = await this.#calls.run(() => this.#call(id));
       if (called.type === "done") return called.value;
@@ -96,7 +105,7 @@ export class Gateway {
     }
   }
 
-  async #call(id: string): Promise<Result<SessionToWrite | undefined>> {
+  async #call(id: string): Promise<Result<GatewaySession | undefined>> {
     const answer = await fetch(this.url, {
       method: "POST",
       // In the body: paths stand in access logs.
@@ -115,8 +124,18 @@ export class Gateway {
     if (value === undefined) return away("answered with more than a session may have");
     const session = sessionOfHeaders(headersOf(answer), undefined);
     if (!session.ok) return away(`answered with a wrong header: ${session.refusal.detail}`);
-    return { ok: true, value: { ...session.value, value } };
+    const createdAtMs = createdAtMsOf(answer.headers.get("spillway-created-at"));
+    if (Number.isNaN(createdAtMs)) {
+      return away("sent a Spillway-Created-At that is not a time like 2026-01-31T09:30:00.250Z");
+    }
+    return { ok: true, value: { ...session.value, value, createdAtMs } };
   }
+}
+
+/** @returns NaN if the header is malformed. */
+function createdAtMsOf(header: string | null): number {
+  if (header === null) return -Infinity;
+  return timePattern.test(header) ? Date.parse(header) : NaN;
 }
 
 function headersOf({ headers }: Response): WriteHeaders {

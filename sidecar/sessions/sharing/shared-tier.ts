@@ -29,7 +29,8 @@ import type {
 } from "../session-service.ts";
 import { busy, type HashSeed, hexOf, lifeToWrite, type Stamp, wordsOf } from "../table/index.ts";
 import type { TierHost } from "../tier-host.ts";
-import { Gateway } from "./gateway.ts";
+import { Gateway, type GatewaySession } from "./gateway.ts";
+import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { KeyedSemaphore } from "../../../runtime/semaphore.ts";
 import {
   type RelayAnswer,
@@ -141,14 +142,52 @@ export class SharedTier implements TierSessions {
     const gateway = this.#gateway;
     // One that was ended here is not asked for: whoever signed out stays so.
     if (found !== unknownSession || gateway === undefined) return found;
-    return gateway.admit(id, async (session) => {
-      // The user may have come and signed out at another pod meanwhile.
-      const known = await this.#readKept(id);
-      if (known !== unknownSession) return known;
-      const written = await this.write(id, { ...session, expected: "none" });
-      const isOther = !written.ok && written.refusal.code !== "VERSION_CONFLICT";
-      return isOther ? written : this.#readKept(id);
-    });
+    return gateway.admit(id, (session) => this.#admit(id, session));
+  }
+
+  /**
+   * Stores a session of the gateway, unless one of its tags was revoked after it began. A
+   * revocation records its time and then searches. This stores and then looks for that record
+   * again. So when the two overlap, one of them sees the other.
+   */
+  async #admit(id: string, session: GatewaySession): Promise<Result<SessionView>> {
+    // The user may have come and signed out at another pod meanwhile.
+    const known = await this.#readKept(id);
+    if (known !== unknownSession) return known;
+    const before = await this.#refusalByTags(session);
+    if (before !== undefined) return before;
+    const written = await this.write(id, { ...session, expected: "none" });
+    if (!written.ok)
+      return written.refusal.code === "VERSION_CONFLICT" ? this.#readKept(id) : written;
+    const after = await this.#refusalByTags(session);
+    if (after === revokedSession) await this.#end(this.#keys.of(id), true);
+    return after ?? this.#readKept(id);
+  }
+
+  /** @returns undefined if no tag of the session was revoked since it began. */
+  async #refusalByTags({ tags = [], createdAtMs }: GatewaySession) {
+    const checks = tags.map((tag) =>
+      this.#ask<void>({ case: "read", value: this.#keys.ofRevocation(tag) }, (answer) => {
+        if (answer.case === "session") {
+          // A version is the time of its write, by the clock on which the relief pods agree.
+          const isLater = createdAtMs > stampMs(lastWordsOf(answer.value.version));
+          return isLater ? { ok: true, value: undefined } : revokedSession;
+        }
+        const refused = refusedAs(answer, revokedSession);
+        return refused === unknownSession ? { ok: true, value: undefined } : refused;
+      }),
+    );
+    return (await Promise.all(checks)).find((check) => !check.ok);
+  }
+
+  /** The record is an empty session that lives for the tier's `ttl.absolute`. */
+  async #recordRevocation(tag: string): Promise<Result<void>> {
+    const life = await this.#host.ask((_table, { maxAgeMs }) => ({ ok: true, value: maxAgeMs }));
+    if (!life.ok) return life;
+    const value = { key: this.#keys.ofRevocation(tag), ttlMs: life.value, maxAgeMs: life.value };
+    return this.#ask({ case: "write", value }, (answer) =>
+      answer.case === "session" ? { ok: true, value: undefined } : refusedAs(answer, revokedId),
+    );
   }
 
   async #readKept(id: string): Promise<Result<SessionView>> {
@@ -266,12 +305,18 @@ export class SharedTier implements TierSessions {
     });
   }
 
-  #endTagged(tag: string): Promise<Result<RevokedSessions>> {
-    return this.#ask({ case: "endTagged", value: this.#keys.ofTag(tag) }, (answer) =>
-      answer.case === "ended"
-        ? { ok: true, value: { revokedAtMs: Date.now(), count: Number(answer.value) } }
-        : refusedAs(answer, revokedSession),
+  async #endTagged(tag: string): Promise<Result<RevokedSessions>> {
+    const recorded = this.#gateway && (await this.#recordRevocation(tag));
+    // A tier that is too full for the record still ends the sessions that it has.
+    if (recorded?.ok === false && recorded.refusal !== full) return recorded;
+    const ended = await this.#ask<RevokedSessions>(
+      { case: "endTagged", value: this.#keys.ofTag(tag) },
+      (answer) =>
+        answer.case === "ended"
+          ? { ok: true, value: { revokedAtMs: Date.now(), count: Number(answer.value) } }
+          : refusedAs(answer, revokedSession),
     );
+    return recorded?.ok === false ? recorded : ended;
   }
 
   /**
