@@ -115,7 +115,7 @@ function boundSeries(labelNames: readonly string[]) {
   const other = Object.fromEntries(labelNames.map((name) => [name, "other"]));
   const within = (labels: AnyLabels): AnyLabels => {
     if (first === undefined) return labels;
-    // With one label no text is made. Histograms come here twice for each item.
+    // With one label no string is allocated. Histograms come here twice for each item.
     let key = labels[first] ?? "";
     for (const name of rest) key += `\u0000${labels[name] ?? ""}`;
     if (known.has(key)) return labels;

@@ -11,10 +11,10 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { realClock } from "../../runtime/index.ts";
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 
-/** After the buffers have grown or shrunk by `bytes` between two samples, for `forMs`. */
+/** A change of `bytes` in external memory between two samples raises the limit for `forMs`. */
 const busy = { bytes: 4 * 1_048_576, forMs: 10_000 } as const;
 
-/** Above this share of the memory there is no room to spare. */
+/** Above this share of the memory V8 sets the limit by itself. */
 const maxShare = 0.5;
 
 /** To be called once. */

@@ -10,6 +10,7 @@ import {
   changeOf,
   type Entry,
   type Epoch,
+  membersOf,
   Owner,
   type OwnerEffect,
   type OwnerInput,
@@ -321,8 +322,8 @@ export class OwnerHost {
     this.#options.onSync(answersAll);
   }
 
-  #keepLinks({ members, next = [] }: Epoch): void {
-    const others = new Set([...members, ...next].map(({ nodeId }) => nodeId));
+  #keepLinks(epoch: Epoch): void {
+    const others = new Set(membersOf(epoch));
     others.delete(this.#options.self);
     this.#others.keep(others);
   }

@@ -1,6 +1,6 @@
 /**
  * Tests a history for linearizability, key by key. The simulation uses it because it is fast and
- * knows expiry and tags. A test compares its verdicts with those of Porcupine.
+ * knows expiry and tags. A test compares its results with those of Porcupine.
  *
  * It keeps every *configuration* that explains the history so far: a state of the session, and the
  * running calls that have already taken effect. When a call ends, each configuration is extended by

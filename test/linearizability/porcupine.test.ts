@@ -5,27 +5,27 @@ import { SeededRandom } from "../support/seeded-random.ts";
 import { findViolation } from "./checker.ts";
 import type { Action, Operation } from "./history.ts";
 import { leaderlessHistory } from "./leaderless.ts";
-import { askPorcupine } from "./porcupine.ts";
+import { checkWithPorcupine } from "./porcupine.ts";
 
 test("Porcupine rejects the history of sessions without primaries", () => {
-  expect(askPorcupine([leaderlessHistory])).toEqual(["Illegal"]);
+  expect(checkWithPorcupine([leaderlessHistory])).toEqual(["Illegal"]);
 });
 
 test("Porcupine accepts the histories of the simulation", () => {
   const histories = [1, 2, 3, 5, 6, 7].map((seed) => runLeasesSimulation(seed).facts.registers);
   expect(histories.flat().length).toBeGreaterThan(3_000);
-  expect(askPorcupine(histories)).toEqual(histories.map(() => "Ok"));
+  expect(checkWithPorcupine(histories)).toEqual(histories.map(() => "Ok"));
 });
 
-test("the simulation's checker has Porcupine's verdict on 3,000 random histories", () => {
+test("the simulation's checker has Porcupine's result on 3,000 random histories", () => {
   const random = new SeededRandom(1);
   const histories = Array.from({ length: 3_000 }, () => randomHistory(random));
-  const verdicts = askPorcupine(histories);
+  const results = checkWithPorcupine(histories);
   expect(histories.map((it) => (findViolation(it) === undefined ? "Ok" : "Illegal"))).toEqual(
-    verdicts,
+    results,
   );
-  for (const verdict of ["Ok", "Illegal"]) {
-    expect(verdicts.filter((it) => it === verdict).length).toBeGreaterThan(500);
+  for (const result of ["Ok", "Illegal"]) {
+    expect(results.filter((it) => it === result).length).toBeGreaterThan(500);
   }
 });
 

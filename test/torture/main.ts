@@ -1,7 +1,7 @@
 /** `npm run torture -- NAME --kills N`: faults on real processes; the last line has every count. */
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { askPorcupine } from "../linearizability/porcupine.ts";
+import { checkWithPorcupine } from "../linearizability/porcupine.ts";
 import { recordHistory } from "../linearizability/record.ts";
 import { runOperations } from "./operations.ts";
 import { tortureSessions } from "./sessions.ts";
@@ -118,9 +118,9 @@ async function linearizability(): Promise<boolean> {
   const history = await recordHistory(Number(values.calls), seed);
   const lines = history.map((operation) => `${JSON.stringify(operation)}\n`);
   if (values.save !== undefined) writeFileSync(values.save, lines.join(""));
-  const [verdict] = askPorcupine([history]);
-  process.stdout.write(`${history.length} calls, and Porcupine says: ${verdict}\n`);
-  return verdict === "Ok";
+  const [result] = checkWithPorcupine([history]);
+  process.stdout.write(`${history.length} calls, and Porcupine says: ${result}\n`);
+  return result === "Ok";
 }
 
 const tortures: Readonly<Record<string, () => Promise<boolean>>> = {

@@ -30,6 +30,7 @@ export {
   type Epoch,
   isMajority,
   type Member,
+  membersOf,
   type Owners,
   partitionCount,
   partitionOf,

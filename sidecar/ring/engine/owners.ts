@@ -23,6 +23,11 @@ export interface Epoch {
   readonly next?: readonly Member[];
 }
 
+/** The members of an epoch, and those that are joining. */
+export function membersOf({ members, next = [] }: Epoch): ReadonlySet<NodeId> {
+  return new Set([...members, ...next].map(({ nodeId }) => nodeId));
+}
+
 /** Who keeps a key. */
 export interface Owners {
   readonly now: readonly NodeId[];

@@ -20,7 +20,7 @@
  * Source: D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, §4.3, §6.4.1 and §9.6.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { type Epoch, isMajority, type Owner, ringOf } from "../../ring/engine/index.ts";
+import { type Epoch, isMajority, membersOf, type Owner, ringOf } from "../../ring/engine/index.ts";
 import { heartbeatMs, leadMs, voteMs } from "./timing.ts";
 
 /** A request for the vote of one partition. */
@@ -30,7 +30,7 @@ export interface Claim {
   readonly isWon: boolean;
 }
 
-/** What a pod reports of itself in each message. */
+/** The sender's status, which each message carries. */
 export interface Status {
   /** Of any partition. */
   readonly highestTerm: number;
@@ -48,13 +48,13 @@ export type ElectionMessage = { readonly status: Status } & (
   | { readonly type: "release"; readonly claims: readonly Claim[] }
 );
 
-/** What the election asks for. */
+/** The effects of the election. */
 export type ElectionEffect =
   | { readonly type: "elect"; readonly to: NodeId; readonly message: ElectionMessage }
   /** Recall the cache entries of these partitions, and then call `release`. */
   | { readonly type: "resigned"; readonly partitions: readonly number[] };
 
-/** What the election works with. */
+/** The dependencies of an election. */
 export interface ElectionOptions {
   readonly self: NodeId;
   readonly owner: Pick<Owner, "epoch" | "isInSync" | "termOf" | "raiseTerm">;
@@ -63,7 +63,7 @@ export interface ElectionOptions {
   readonly emit: (effect: ElectionEffect) => void;
 }
 
-/** What a peer has reported counts for this long. */
+/** A peer's status is valid for this long. */
 const recentMs = 3 * heartbeatMs;
 
 /** An earlier owner gets a partition back when it has been fit for this long. */
@@ -134,11 +134,6 @@ export class Election {
       const { now, next } = this.#ownersOf(id);
       return nowMs >= readyAtMs || !(now.includes(this.#self) || next.includes(this.#self));
     });
-  }
-
-  /** Whether this pod neither leads a partition nor waits to release one. */
-  get isIdle(): boolean {
-    return [...this.#partitions.values()].every((it) => (it.lead ?? it.resigning) === undefined);
   }
 
   nextDeadlineMs(): number {
@@ -359,11 +354,6 @@ export class Election {
       if (to !== this.#self) this.#emit({ type: "elect", to, message });
     }
   }
-}
-
-/** The members of an epoch, and those that are joining. */
-export function membersOf({ members, next = [] }: Epoch): ReadonlySet<NodeId> {
-  return new Set([...members, ...next].map(({ nodeId }) => nodeId));
 }
 
 function isFree({ vote }: Partition, nowMs: number): boolean {

@@ -10,7 +10,7 @@ import { partitionOf } from "../../ring/engine/index.ts";
 import type { ReliefMessage } from "./messages.ts";
 import { driftFactor, leaseMs } from "./timing.ts";
 
-/** What is to be done with the channel of a front. */
+/** An effect on a front's channel. */
 export type ChannelEffect =
   | { readonly type: "send"; readonly channel: number; readonly message: ReliefMessage }
   | { readonly type: "close"; readonly channel: number };

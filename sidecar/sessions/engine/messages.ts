@@ -20,7 +20,7 @@ export interface SearchCall {
   readonly after?: string | undefined;
 }
 
-/** What a program asks for. */
+/** A program's request. */
 export type Call = KeyCall | SearchCall;
 
 /** A live session. Only durations travel, so the clock of a front need not show the right date. */

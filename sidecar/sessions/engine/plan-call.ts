@@ -11,7 +11,7 @@ import {
 } from "../sharing/next-record.ts";
 import type { CallResult, KeyCall } from "./messages.ts";
 
-/** What a primary does for a call. */
+/** The response to a call, and the write that it needs. */
 export interface Plan {
   /** The response, once the record is stored and the invalidation is complete. */
   readonly result: CallResult;

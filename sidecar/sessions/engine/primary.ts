@@ -20,7 +20,7 @@ export type BackendRequest =
   | { readonly type: "load"; readonly key: string; readonly term: number }
   | { readonly type: "store"; readonly entry: Entry; readonly term: number };
 
-/** What a primary works with. */
+/** The dependencies and limits of a primary. */
 export interface PrimaryOptions {
   readonly election: Pick<Election, "termOf" | "endTerm" | "release">;
   readonly leases: Leases;
@@ -32,7 +32,7 @@ export interface PrimaryOptions {
   readonly emit: (request: BackendRequest) => void;
 }
 
-/** Who waits for a response. */
+/** The address of a response. */
 export interface Caller {
   readonly channel: number;
   readonly id: number;

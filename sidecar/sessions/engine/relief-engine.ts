@@ -70,13 +70,13 @@ export type PeerMessage =
 
 type RingPart = "owner" | "coordinator";
 
-/** What happens to a relief pod. */
+/** The inputs of a relief pod. */
 export type ReliefInput =
   | { readonly type: "epoch"; readonly epoch: Epoch }
   | { readonly type: "peer"; readonly from: NodeId; readonly message: PeerMessage }
   | { readonly type: "opened" | "closed"; readonly channel: number }
   | { readonly type: "front"; readonly channel: number; readonly message: FrontMessage }
-  /** Hands all partitions over. `isStopped` says when the process may end. */
+  /** Hands all partitions over. */
   | { readonly type: "stop" };
 
 /** Carry these out in order, and only after the writes to the store have been committed. */
@@ -84,7 +84,7 @@ export type ReliefEffect =
   | ChannelEffect
   | { readonly type: "peer"; readonly to: NodeId; readonly message: PeerMessage };
 
-/** What a relief pod begins with. */
+/** The initial state and the settings of a relief pod. */
 export interface ReliefOptions
   extends Required<OwnerComponents>,
     Pick<PrimaryOptions, "life" | "epochMsOf" | "maxHeldKeys"> {
@@ -103,7 +103,7 @@ export class ReliefEngine {
   readonly #election: Election;
   readonly #leases: Leases;
   readonly #primary: Primary;
-  /** What the parts have asked for. A queue keeps them from being entered twice. */
+  /** Pending effects of the parts. They are queued, so that no part is reentered. */
   #steps: Step[] = [];
   readonly #quorumCalls = new Map<number, (outcome: CallOutcome, nowMs: number) => void>();
   #lastQuorumCall = 0;
@@ -136,11 +136,6 @@ export class ReliefEngine {
   /** Whether the pod counts for majorities in its epoch, so that another one may be stopped. */
   isReady(nowMs: number): boolean {
     return this.#owner.inSync && this.#election.isReady(nowMs);
-  }
-
-  /** Whether it was told to stop, and has handed everything over. */
-  get isStopped(): boolean {
-    return this.#isStopping && this.#election.isIdle;
   }
 
   /** @returns the term in which this pod is a partition's primary, or 0. */

@@ -14,8 +14,7 @@
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
-import { type Epoch, partitionOf, ringOf } from "../../ring/engine/index.ts";
-import { membersOf } from "./election.ts";
+import { type Epoch, membersOf, partitionOf, ringOf } from "../../ring/engine/index.ts";
 import type { Call, CallResult, FrontMessage, ReliefMessage } from "./messages.ts";
 import { driftFactor, leaseMs } from "./timing.ts";
 
@@ -34,7 +33,7 @@ export type RouterResult =
   | Exclude<CallResult, { type: "moved" }>
   | { readonly type: "unavailable" };
 
-/** What happens to a front. */
+/** The inputs of a front. */
 export type RouterInput =
   | { readonly type: "epoch"; readonly epoch: Epoch }
   /** Each gets one `done` with its `id`. */

@@ -1,6 +1,7 @@
 /** This node as one that relays for the pods which use a tier, and keeps its sessions. */
 import type { Health, WallClock } from "../../../runtime/index.ts";
 import type { NamedLinks } from "../../peers/named-links.ts";
+import { membersOf } from "../../ring/engine/index.ts";
 import type { RingComponents } from "../../ring/owner-host.ts";
 import {
   lifeOf,
@@ -127,8 +128,6 @@ export class Relief {
 }
 
 function relayOptionsOf(tier: SharedTierResource, { nodeId }: ReliefPlace): RelayOptions {
-  const { epoch } = tier.sharing;
-  const members = [...epoch.members, ...(epoch.next ?? [])].map((member) => member.nodeId);
-  const number = [...new Set(members)].indexOf(memberAt(nodeId, tier.sharing)) & 15;
+  const number = [...membersOf(tier.sharing.epoch)].indexOf(memberAt(nodeId, tier.sharing)) & 15;
   return { life: lifeOf(tier), number, entrySizeBytes: tier.settings.table.entrySizeBytes };
 }

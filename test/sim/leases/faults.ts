@@ -1,4 +1,4 @@
-/** What goes wrong in the simulation: single faults, and sequences that are aimed at one rule. */
+/** The faults of the simulation: single ones, and sequences that are aimed at one rule. */
 import type { Front } from "./front.ts";
 import type { SimProcess } from "./network.ts";
 import type { ReliefPod, ReliefPods, Simulation } from "./relief-pods.ts";

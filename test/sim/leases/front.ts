@@ -61,14 +61,14 @@ export class Front {
     this.#simulation.world.note(() => `${this.process.name} dies`);
   }
 
-  /** What it sends as it stops still arrives. */
+  /** A graceful shutdown. Its goodbyes are still delivered. */
   stop(): void {
     this.handle({ type: "stop" });
     this.channels.clear();
     this.kill();
   }
 
-  /** What a program finds in shared memory, without the sidecar. */
+  /** A program's read of shared memory, which needs no sidecar. */
   readCache(key: string): CacheEntry | undefined {
     const entry = this.#entries.get(key);
     if (entry === undefined) return undefined;

@@ -25,7 +25,7 @@ export interface Habits {
 const tag = "user";
 const ttlsMs = [600, 2_000, 60_000];
 
-/** What all programs have seen. */
+/** The history and counters of all programs. */
 export class Observations {
   readonly history = new Set<Operation>();
   /** From the first attempt of a call until one succeeded, at the fronts without a fault. */

@@ -1,6 +1,5 @@
 /** The relief pods of a simulated tier, and the operator that changes their members. */
-import { type Epoch, ringOf } from "../../../sidecar/ring/engine/index.ts";
-import { membersOf } from "../../../sidecar/sessions/engine/election.ts";
+import { type Epoch, membersOf, ringOf } from "../../../sidecar/ring/engine/index.ts";
 import type { ReliefMessage } from "../../../sidecar/sessions/engine/messages.ts";
 import {
   type PeerMessage,
@@ -13,7 +12,7 @@ import { MemoryStore } from "../ring/memory-store.ts";
 import type { World } from "../world.ts";
 import { type Network, SimProcess } from "./network.ts";
 
-/** What all parts of one run share. */
+/** The shared context of one run. */
 export interface Simulation {
   readonly world: World;
   readonly random: SeededRandom;
@@ -43,7 +42,7 @@ export class ReliefPod {
   engine: ReliefEngine | undefined;
   /** Called once, when it is next ready. */
   onReady: (() => void) | undefined;
-  /** What its date is ahead. */
+  /** The skew of its wall clock. */
   skewMs = 0;
   /** Until then, its messages about elections are lost in both directions. */
   silentUntilMs = 0;

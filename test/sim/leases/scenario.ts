@@ -27,7 +27,7 @@ import { Primaries } from "./primaries.ts";
 import { type Key, Observations, Program } from "./program.ts";
 import { ReliefPods, type Simulation } from "./relief-pods.ts";
 
-/** What a run was like. */
+/** The statistics of a run. */
 export interface LeasesFacts {
   /** The history of the keys that neither expire nor have tags. */
   readonly registers: readonly Operation[];
