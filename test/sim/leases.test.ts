@@ -1,4 +1,4 @@
-/** The small size of `npm run sim -- leases --seeds 10000`. */
+/** The small size of `npm run sim -- sessions --seeds 10000`. */
 import { expect, test } from "vitest";
 import { promisedWaitsMs } from "./leases/faults.ts";
 import { runLeasesSimulation } from "./leases/scenario.ts";

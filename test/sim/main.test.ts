@@ -9,7 +9,6 @@ import { brokenSource } from "./breaks/install-break.ts";
 import { leasesBreaks } from "./breaks/leases-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
-import { copiesBreaks, ringBreaks } from "./breaks/ring-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
 
 const main = fileURLToPath(new URL("main.ts", import.meta.url));
@@ -32,9 +31,7 @@ describe.concurrent("a damaged engine is noticed", () => {
     ...workBreaks.map((it) => ({ ...it, simulation: "work" })),
     ...queuesBreaks.map((it) => ({ ...it, simulation: "queues" })),
     ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
-    ...ringBreaks.map((it) => ({ ...it, simulation: "ring" })),
-    ...copiesBreaks.map((it) => ({ ...it, simulation: "copies" })),
-    ...leasesBreaks.map((it) => ({ ...it, simulation: "leases" })),
+    ...leasesBreaks.map((it) => ({ ...it, simulation: "sessions" })),
   ];
   test.each(breaks)("$simulation: $name by $checker", async (damage) => {
     const { simulation, name, checker, firstSeed = 1 } = damage;

@@ -10,20 +10,11 @@ import { installBreak } from "./breaks/install-break.ts";
 import { leasesBreaks } from "./breaks/leases-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
-import { copiesBreaks, ringBreaks } from "./breaks/ring-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
 import type { SimResult } from "./result.ts";
 
 /** A simulation by name: its breaks, and how to load it (after a break was installed). */
 const simulations = {
-  copies: {
-    breaks: copiesBreaks,
-    load: async () => (await import("./ring/copies-scenario.ts")).runCopiesSimulation,
-  },
-  leases: {
-    breaks: leasesBreaks,
-    load: async () => (await import("./leases/scenario.ts")).runLeasesSimulation,
-  },
   queues: {
     breaks: queuesBreaks,
     load: async () => (await import("./queues/scenario.ts")).runQueuesSimulation,
@@ -32,18 +23,9 @@ const simulations = {
     breaks: repeatsBreaks,
     load: async () => (await import("./queues/repeats-scenario.ts")).runRepeatsSimulation,
   },
-  ring: {
-    breaks: ringBreaks,
-    load: async () => (await import("./ring/scenario.ts")).runRingSimulation,
-  },
-  // Odd seeds are runs of `ring`, even ones of `copies`.
   sessions: {
-    breaks: [...ringBreaks, ...copiesBreaks],
-    load: async () => {
-      const { runRingSimulation } = await import("./ring/scenario.ts");
-      const { runCopiesSimulation } = await import("./ring/copies-scenario.ts");
-      return (seed: number) => (seed % 2 === 1 ? runRingSimulation : runCopiesSimulation)(seed);
-    },
+    breaks: leasesBreaks,
+    load: async () => (await import("./leases/scenario.ts")).runLeasesSimulation,
   },
   work: {
     breaks: workBreaks,

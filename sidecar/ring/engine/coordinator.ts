@@ -3,41 +3,17 @@ import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { joinFound, type JoinedEntries } from "./found-entries.ts";
 import { Hints } from "./hints.ts";
 import { Knowledge, type View } from "./knowledge.ts";
-import type { Answer, Base, Entry, Request } from "./messages.ts";
+import type { Answer, Entry, Request } from "./messages.ts";
 import { type Epoch, isMajority, type Owners, partitionOf } from "./owners.ts";
-import { compareRecords, newerRecord, type SessionRecord } from "./record.ts";
+import { newerRecord, type SessionRecord } from "./record.ts";
 
 /** Everything a coordinator may be told. */
 export type CoordinatorInput =
   /** By whoever knows it. */
   | { readonly type: "epoch"; readonly epoch: Epoch }
-  /** `call`: the caller's number, which the outcome bears. */
-  | {
-      readonly type: "write";
-      readonly call: number;
-      readonly entry: Entry;
-      /** Of the primary. With it the call is fenced, and only owners in sync count. */
-      readonly term?: number;
-    }
-  /**
-   * A record that was made of what `self` has, for the others that keep its key: one of them is
-   * enough, since `self` writes it then.
-   */
-  | {
-      readonly type: "offer";
-      readonly call: number;
-      readonly entry: Entry;
-      readonly over: Base;
-      readonly self: NodeId;
-    }
-  | {
-      readonly type: "read";
-      readonly call: number;
-      readonly key: string;
-      readonly term?: number;
-      /** What an owner has that is asked beside it, and lacks nothing. */
-      readonly known?: KnownRecord | undefined;
-    }
+  /** `call`: the caller's number, which the outcome has too. `term`: of the primary. */
+  | { readonly type: "write"; readonly call: number; readonly entry: Entry; readonly term: number }
+  | { readonly type: "read"; readonly call: number; readonly key: string; readonly term: number }
   /** Sessions that bear a tag, of the partitions that have the same owners as this one. */
   | {
       readonly type: "search";
@@ -48,18 +24,9 @@ export type CoordinatorInput =
     }
   | { readonly type: "answer"; readonly from: NodeId; readonly answer: Answer };
 
-/** An owner and what it has of a key. */
-interface KnownRecord {
-  readonly nodeId: NodeId;
-  readonly record: SessionRecord | undefined;
-}
-
 /** What came of a call. */
 export type CallOutcome =
-  /** `isNewest` false: a newer record is there, and stays. */
-  | { readonly type: "written"; readonly isNewest: boolean }
-  /** Of an offer: something newer may be there than it was made of. */
-  | { readonly type: "behind" }
+  | { readonly type: "written" }
   /** No record: there is none. */
   | { readonly type: "found"; readonly record?: SessionRecord | undefined }
   | ({ readonly type: "searched" } & JoinedEntries)
@@ -72,14 +39,9 @@ export type CoordinatorEffect =
   | { readonly type: "done"; readonly call: number; readonly outcome: CallOutcome };
 
 type Asked =
+  /** Without a term it is a hint that is sent to new owners. */
   | { readonly type: "write"; readonly entry: Entry; readonly term?: number }
-  | {
-      readonly type: "offer";
-      readonly entry: Entry;
-      readonly over: Base;
-      readonly self: NodeId;
-    }
-  | { readonly type: "read"; readonly key: string; readonly term?: number }
+  | { readonly type: "read"; readonly key: string; readonly term: number }
   | Pick<Extract<Request, { readonly type: "search" }>, "type" | "tag" | "partition" | "after">;
 
 /** A call that waits for owners. */
@@ -130,11 +92,6 @@ export class Coordinator {
     return isMajority(now, (nodeId) => nodeIds.has(nodeId));
   }
 
-  /** Each set of owners that there is, once. */
-  get ownerSets(): readonly Owners[] {
-    return this.groups.map(([partition = 0]) => this.#knowledge.ownersOf(partition));
-  }
-
   nextDeadlineMs(): number {
     const [first] = this.#calls.values();
     return Math.min(first?.dueMs ?? Infinity, this.#hints.nextDeadlineMs());
@@ -146,12 +103,10 @@ export class Coordinator {
         this.#knowledge.learn({ epoch: input.epoch, starts: new Map() });
         return [];
       case "write":
-      case "offer":
       case "read":
       case "search": {
-        const known = input.type === "read" ? input.known : undefined;
         const endsAtMs = nowMs + ("term" in input ? fencedCallMs : callMs);
-        return this.#begin({ id: input.call, asked: input, endsAtMs }, nowMs, known);
+        return this.#begin({ id: input.call, asked: input, endsAtMs }, nowMs);
       }
       case "answer":
         return this.#answered(input.from, input.answer, nowMs);
@@ -164,10 +119,6 @@ export class Coordinator {
     for (const [number, call] of this.#calls) {
       if (call.dueMs > nowMs) break;
       this.#calls.delete(number);
-      if (call.asked.type === "offer") {
-        effects.push(...done(call, { type: "behind" }));
-        continue;
-      }
       if (call.endsAtMs <= nowMs) {
         effects.push(...done(call, { type: "unknown" }));
         continue;
@@ -182,20 +133,14 @@ export class Coordinator {
   #begin(
     begun: Pick<Call, "id" | "asked" | "endsAtMs">,
     nowMs: number,
-    known?: KnownRecord,
   ): readonly CoordinatorEffect[] {
     const partition = partitionAsked(begun.asked);
     this.#requests += 1;
-    const answers = new Map<NodeId, Answer>();
-    if (known !== undefined) {
-      const { nodeId, record } = known;
-      answers.set(nodeId, { type: "found", call: this.#requests, record, inSync: true });
-    }
     const call: Call = {
       ...begun,
       view: this.#knowledge.viewOf(partition),
       owners: this.#knowledge.ownersOf(partition),
-      answers,
+      answers: new Map(),
       dueMs: nowMs + askAgainMs,
     };
     this.#calls.set(this.#requests, call);
@@ -210,8 +155,6 @@ export class Coordinator {
       // One that says so of what is newest has not answered.
       if (!this.#knowledge.isNewerThan(call.view)) return [];
       this.#calls.delete(answer.call);
-      // What the node itself has may not count any more.
-      if (call.asked.type === "offer") return done(call, { type: "behind" });
       // One that always says so must not hold up who asks.
       if (nowMs >= call.endsAtMs) return done(call, { type: "unknown" });
       return this.#begin(call, nowMs);
@@ -221,12 +164,10 @@ export class Coordinator {
     if (outcome === undefined) return [];
     this.#calls.delete(answer.call);
     if (outcome.type === "written" && "entry" in call.asked) {
-      // One that refused an offer is told at once, and may not hear it.
-      const hasIt = (nodeId: NodeId): boolean => call.answers.get(nodeId)?.type === "written";
-      const silent = new Set(askedOf(call).filter((nodeId) => !hasIt(nodeId)));
+      const silent = new Set(askedOf(call).filter((nodeId) => !call.answers.has(nodeId)));
       this.#hints.add(answer.call, { entry: call.asked.entry, view: call.view, silent }, nowMs);
     }
-    return [...done(call, outcome), ...this.#mend(call, outcome)];
+    return done(call, outcome);
   }
 
   /** A write that counts already: nobody waits for what comes of it now. */
@@ -246,27 +187,6 @@ export class Coordinator {
       nowMs,
     );
   }
-
-  /** Gives the newest record to those that answered with less; nobody waits for that. */
-  #mend({ asked, answers, view }: Call, outcome: CallOutcome): readonly CoordinatorEffect[] {
-    if (asked.type === "offer" && outcome.type === "written") {
-      const { entry } = asked;
-      return [...answers].flatMap(([to, { type, call }]) =>
-        type === "behind"
-          ? [{ type: "ask", to, request: { type: "write", call, entry, view } }]
-          : [],
-      );
-    }
-    if (asked.type !== "read" || outcome.type !== "found" || outcome.record === undefined)
-      return [];
-    const { record } = outcome;
-    const entry: Entry = [asked.key, record];
-    return [...answers].flatMap(([to, answer]) => {
-      if (answer.type !== "found") return [];
-      if (answer.record !== undefined && compareRecords(answer.record, record) >= 0) return [];
-      return [{ type: "ask", to, request: { type: "write", call: 0, entry, view } }];
-    });
-  }
 }
 
 function done({ id: call }: Call, outcome: CallOutcome): readonly CoordinatorEffect[] {
@@ -279,10 +199,8 @@ function partitionAsked(asked: Asked): number {
 }
 
 /** Owners that are asked. */
-function askedOf({ asked, owners }: Call): readonly NodeId[] {
-  const all = new Set([...owners.now, ...owners.next]);
-  if (asked.type === "offer") all.delete(asked.self);
-  return [...all];
+function askedOf({ owners }: Call): readonly NodeId[] {
+  return [...new Set([...owners.now, ...owners.next])];
 }
 
 /** One for each owner that has not answered. */
@@ -293,14 +211,11 @@ function requestsOf(number: number, call: Call): CoordinatorEffect[] {
 }
 
 function requestOf(asked: Asked, base: { readonly call: number; readonly view: View }): Request {
-  const fence = "term" in asked && { term: asked.term };
   switch (asked.type) {
     case "write":
-      return { ...base, ...fence, type: "write", entry: asked.entry };
-    case "offer":
-      return { ...base, type: "write", entry: asked.entry, over: asked.over };
+      return { ...base, type: "write", entry: asked.entry, term: asked.term };
     case "read":
-      return { ...base, ...fence, type: "read", key: asked.key };
+      return { ...base, type: "read", key: asked.key, term: asked.term };
     case "search": {
       const { tag, partition, after } = asked;
       return { ...base, type: "search", tag, partition, after };
@@ -310,20 +225,16 @@ function requestOf(asked: Asked, base: { readonly call: number; readonly view: V
 
 /** While owners change, a majority of those before and of those to come must have answered. */
 function outcomeOf({ asked, owners, answers }: Call): CallOutcome | undefined {
-  if (asked.type === "offer") return outcomeOfOffer(owners.now.length - 1, [...answers.values()]);
   const has = (nodeId: NodeId): boolean => answers.has(nodeId);
-  const hasAll = (nodeId: NodeId): boolean => {
+  const isInSync = (nodeId: NodeId): boolean => {
     const answer = answers.get(nodeId);
     return answer !== undefined && "inSync" in answer && answer.inSync;
   };
-  const counts = asked.type === "write" && asked.term === undefined ? has : hasAll;
-  if (!isMajority(owners.now, counts) || !isMajority(owners.next, has)) return undefined;
+  if (!isMajority(owners.now, isInSync) || !isMajority(owners.next, has)) return undefined;
   const all = [...answers.values()];
   switch (asked.type) {
-    case "write": {
-      const isNewest = all.every((answer) => answer.type === "written" && answer.isNewest);
-      return { type: "written", isNewest };
-    }
+    case "write":
+      return { type: "written" };
     case "read": {
       const records = all.map((answer) => (answer.type === "found" ? answer.record : undefined));
       return { type: "found", record: records.reduce(newerRecord, undefined) };
@@ -334,11 +245,4 @@ function outcomeOf({ asked, owners, answers }: Call): CallOutcome | undefined {
         ...joinFound(all.flatMap((it) => (it.type === "searched" ? [it] : []))),
       };
   }
-}
-
-/** @param others owners besides the node that offers. Two of three have a record that counts. */
-function outcomeOfOffer(others: number, answers: readonly Answer[]): CallOutcome | undefined {
-  const taken = answers.find(({ type }) => type === "written");
-  if (taken?.type === "written") return { type: "written", isNewest: taken.isNewest };
-  return answers.length < others ? undefined : { type: "behind" };
 }

@@ -20,9 +20,6 @@ export interface FoundEntries {
   readonly isWhole: boolean;
 }
 
-/** What a record was made of; `nothing`: there was none. */
-export type Base = Pick<SessionRecord, "began" | "stamp" | "endsAtMs"> | "nothing";
-
 /** What an owner is asked. */
 export type Request =
   | {
@@ -30,8 +27,6 @@ export type Request =
       readonly call: number;
       readonly entry: Entry;
       readonly view: View;
-      /** Written by an owner that lacks nothing and has nothing newer than this. Absent: by any. */
-      readonly over?: Base | undefined;
       /** Of the primary. An owner that knows a higher one does not respond. Absent: a repair. */
       readonly term?: number | undefined;
     }
@@ -40,7 +35,7 @@ export type Request =
       readonly call: number;
       readonly key: string;
       readonly view: View;
-      readonly term?: number | undefined;
+      readonly term: number;
     }
   /** Sessions that bear a tag, of all partitions that have the same owners as this one. */
   | {
@@ -64,21 +59,8 @@ export type Request =
 
 /** What an owner answers. */
 export type Answer =
-  /** `isNewest` false: a newer record is there, and stays. */
-  | {
-      readonly type: "written";
-      readonly call: number;
-      readonly isNewest: boolean;
-    }
-  /** For a write with a term. */
-  | {
-      readonly type: "written";
-      readonly call: number;
-      readonly isNewest: boolean;
-      readonly inSync: boolean;
-    }
-  /** Nothing was written: something newer is there than the record was made of, or may be. */
-  | { readonly type: "behind"; readonly call: number }
+  /** The owner has the record, or a newer one. */
+  | { readonly type: "written"; readonly call: number; readonly inSync: boolean }
   /** `inSync` false: the node started lately, and may lack what others have. */
   | {
       readonly type: "found";
@@ -104,7 +86,7 @@ export type Answer =
       /** Absent: that was all. */
       readonly next?: Place | undefined;
       /** The highest term of each partition that has one. */
-      readonly terms?: ReadonlyMap<number, number>;
+      readonly terms: ReadonlyMap<number, number>;
       readonly inSync: boolean;
       readonly view: View;
     };

@@ -2,9 +2,9 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { Copying, type CopyRequest } from "./copying.ts";
 import { Knowledge, type View } from "./knowledge.ts";
-import type { Answer, Base, Entry, FoundEntries, Place, Request } from "./messages.ts";
+import type { Answer, Entry, FoundEntries, Place, Request } from "./messages.ts";
 import { type Epoch, partitionCount, partitionOf } from "./owners.ts";
-import { compareBases, compareRecords, type SessionRecord } from "./record.ts";
+import { compareRecords, type SessionRecord } from "./record.ts";
 import { joinSums, lackingBy, sumBytes, sumsOf, type Sums } from "./sums.ts";
 
 /** Where an owner keeps its records. What was put is there for the next call. */
@@ -33,34 +33,17 @@ export interface TermStore {
   set(partition: number, term: number): void;
 }
 
-/** Who asks, and over which of its connections. */
-export interface Asker {
-  readonly nodeId: NodeId;
-  readonly link: number;
-}
-
 /** Everything an owner may be told. */
 export type OwnerInput =
   /** By the place that decides on epochs. */
   | { readonly type: "epoch"; readonly epoch: Epoch }
-  | { readonly type: "request"; readonly from: Asker; readonly request: Request }
+  | { readonly type: "request"; readonly from: NodeId; readonly request: Request }
   | { readonly type: "answer"; readonly from: NodeId; readonly answer: Answer };
 
 /** Everything it asks the outside to do. */
 export type OwnerEffect =
   | { readonly type: "ask"; readonly to: NodeId; readonly request: Request }
-  | { readonly type: "answer"; readonly to: Asker; readonly answer: Answer }
-  /** This was written, and is the newest. Copies are not told. */
-  | { readonly type: "changed"; readonly entry: Entry };
-
-/** What a node itself has of a key. */
-export interface OwnRecord {
-  readonly record: SessionRecord | undefined;
-  /** Nobody else keeps the key. */
-  readonly isAlone: boolean;
-  /** What a write names that follows from it: it must not count once others keep the key. */
-  readonly view: View;
-}
+  | { readonly type: "answer"; readonly to: NodeId; readonly answer: Answer };
 
 /** Who it is and what it begins with. */
 export interface OwnerComponents {
@@ -70,8 +53,7 @@ export interface OwnerComponents {
   /** The newest one, read where it is decided on. */
   readonly epoch: Epoch;
   readonly store: RecordStore;
-  /** Absent: the tier has no primaries. */
-  readonly terms?: TermStore;
+  readonly terms: TermStore;
 }
 
 /** Bounds of a page of a copy: entries, and bytes of their values. */
@@ -109,7 +91,7 @@ class PageRoom {
 export class Owner {
   readonly #self: NodeId;
   readonly #store: RecordStore;
-  readonly #terms: TermStore | undefined;
+  readonly #terms: TermStore;
   readonly #knowledge: Knowledge;
   readonly #copying: Copying;
   /** Partitions that are others' now, and may have records here still. */
@@ -181,12 +163,12 @@ export class Owner {
 
   /** The highest term of a partition that it has voted for or seen. 0: none. */
   termOf(partition: number): number {
-    return this.#terms?.all.get(partition) ?? 0;
+    return this.#terms.all.get(partition) ?? 0;
   }
 
   /** From now on it rejects the reads and writes of lower terms (fencing). */
   raiseTerm(partition: number, term: number): void {
-    if (term > this.termOf(partition)) this.#terms?.set(partition, term);
+    if (term > this.termOf(partition)) this.#terms.set(partition, term);
   }
 
   nextDeadlineMs(): number {
@@ -213,29 +195,14 @@ export class Owner {
     { from, request }: Extract<OwnerInput, { readonly type: "request" }>,
     nowMs: number,
   ): readonly OwnerEffect[] {
-    const { call, view, type } = request;
+    const { call, view } = request;
     if (this.#knowledge.isNewerThan(view)) {
       const answer: Answer = { type: "outdated", call, view: this.#knowledge.whole() };
       return [{ type: "answer", to: from, answer }];
     }
     if (!this.#passesFence(request)) return [];
     this.#learn(view, nowMs);
-    if (type !== "write") {
-      return [{ type: "answer", to: from, answer: this.#found(from.nodeId, request) }];
-    }
-    const { entry, over } = request;
-    const found = this.#store.get(entry[0]);
-    if (over !== undefined && !this.#isMadeOfNewest(entry, over, found)) {
-      return [{ type: "answer", to: from, answer: { type: "behind", call } }];
-    }
-    const order = this.#take(entry, found);
-    const sync = request.term !== undefined && { inSync: this.isInSync(partitionOf(entry[0])) };
-    const answer: Answer = { type: "written", call, isNewest: order >= 0, ...sync };
-    return [
-      // Also what a copy brought here before: nobody was told of that.
-      ...(order < 0 ? [] : [{ type: "changed", entry } as const]),
-      { type: "answer", to: from, answer },
-    ];
+    return [{ type: "answer", to: from, answer: this.#carryOut(from, request) }];
   }
 
   #passesFence(request: Request): boolean {
@@ -246,9 +213,12 @@ export class Owner {
     return request.term === this.termOf(partition);
   }
 
-  #found(asker: NodeId, request: Exclude<Request, { readonly type: "write" }>): Answer {
+  #carryOut(asker: NodeId, request: Request): Answer {
     const { call } = request;
     switch (request.type) {
+      case "write":
+        this.#take(request.entry);
+        return { type: "written", call, inSync: this.isInSync(partitionOf(request.entry[0])) };
       case "read": {
         const record = this.#store.get(request.key);
         const inSync = this.#copying.isWhole(partitionOf(request.key));
@@ -264,7 +234,7 @@ export class Owner {
           type: "copied",
           call,
           ...this.#page(asker, request),
-          ...(this.#terms && { terms: new Map(this.#terms.all) }),
+          terms: new Map(this.#terms.all),
           inSync: this.#copying.givesAll,
           view: this.#knowledge.whole(),
         };
@@ -292,7 +262,7 @@ export class Owner {
     }
     if (answer.type !== "copied") return [];
     this.#learn(answer.view, nowMs);
-    for (const [partition, term] of answer.terms ?? []) {
+    for (const [partition, term] of answer.terms) {
       // The term of a candidate that has lost must not depose a primary at the next repair.
       if (!this.isInSync(partition)) this.raiseTerm(partition, term);
     }
@@ -300,41 +270,16 @@ export class Owner {
     const entries = answer.entries.filter(([key]) => this.#copying.keeps(partitionOf(key)));
     for (let first = 0; first < entries.length; first += putTogether) {
       this.#store.together(() => {
-        for (const entry of entries.slice(first, first + putTogether)) {
-          this.#take(entry, this.#store.get(entry[0]));
-        }
+        for (const entry of entries.slice(first, first + putTogether)) this.#take(entry);
       });
     }
     return this.#copying.copied(from, answer, nowMs);
   }
 
-  /**
-   * What this node has of a key, for who decides beside it. Undefined: it may lack something, or
-   * others are about to keep the key too.
-   */
-  own(key: string, epoch: number): OwnRecord | undefined {
-    const partition = partitionOf(key);
-    const { now, next } = this.#knowledge.ownersOf(partition);
-    const isAsked = now.includes(this.#self) && next.length === 0;
-    if (this.epoch.number !== epoch || !isAsked || !this.#copying.isWhole(partition)) {
-      return undefined;
-    }
-    const view = this.#knowledge.whole();
-    return { record: this.#store.get(key), isAlone: now.length === 1, view };
-  }
-
-  #isMadeOfNewest([key, record]: Entry, over: Base, found: SessionRecord | undefined): boolean {
-    if (!this.#copying.isWhole(partitionOf(key))) return false;
-    // It may be asked a second time.
-    if (found === undefined || compareRecords(found, record) === 0) return true;
-    return over !== "nothing" && compareBases(found, over) <= 0;
-  }
-
-  /** @returns above 0: it took the place of an older one; 0: it is there; else a newer one is. */
-  #take([key, record]: Entry, found: SessionRecord | undefined): number {
-    const order = found === undefined ? 1 : compareRecords(record, found);
-    if (order > 0) this.#store.put([key, record], found);
-    return order;
+  /** Stores a record, unless the same or a newer one is there. */
+  #take(entry: Entry): void {
+    const found = this.#store.get(entry[0]);
+    if (found === undefined || compareRecords(entry[1], found) > 0) this.#store.put(entry, found);
   }
 
   #learn(view: View, nowMs: number): void {

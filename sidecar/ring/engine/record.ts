@@ -2,7 +2,7 @@
  * What owners keep of a session, and which of two copies is the newer one. The order is total, so
  * copies that meet in any order end as the same.
  */
-import { compareStamps, laterStamp, type Stamp, stampMs } from "../../../runtime/pure/stamp.ts";
+import { compareStamps, type Stamp, stampMs } from "../../../runtime/pure/stamp.ts";
 
 /** A session, or the mark that it has ended. */
 export interface SessionRecord {
@@ -52,55 +52,16 @@ export function keptUntilMs(record: SessionRecord): number {
   return endsAtMs + Math.min(countsMs, keptAfterEndMs);
 }
 
-/** Orders records by all but their values, which are the same where this is 0. */
-export function compareBases(
-  one: Pick<SessionRecord, "term" | "began" | "stamp" | "endsAtMs">,
-  other: Pick<SessionRecord, "term" | "began" | "stamp" | "endsAtMs">,
-): number {
-  return (
-    (one.term ?? 0) - (other.term ?? 0) ||
-    compareStamps(one.began, other.began) ||
-    compareStamps(one.stamp, other.stamp) ||
-    one.endsAtMs - other.endsAtMs
-  );
-}
-
 /**
- * A session that began later wins over one that began before, however late that one was saved: who
- * signed out stays signed out.
+ * Orders records by term, then by version. A touch keeps both, so the later expiry comes next.
  * @returns above 0: `one` is the newer; 0: they are the same.
  */
 export function compareRecords(one: SessionRecord, other: SessionRecord): number {
   return (
-    compareBases(one, other) ||
-    compareValues(one.value, other.value) ||
-    Number(one.isRevoked === true) - Number(other.isRevoked === true)
+    (one.term ?? 0) - (other.term ?? 0) ||
+    compareStamps(one.stamp, other.stamp) ||
+    one.endsAtMs - other.endsAtMs
   );
-}
-
-/** The mark of an end is the greatest; of two values the longer one, then the greater bytes. */
-function compareValues(one: Uint8Array | undefined, other: Uint8Array | undefined): number {
-  if (one === undefined || other === undefined) {
-    return Number(one === undefined) - Number(other === undefined);
-  }
-  if (one.length !== other.length) return one.length - other.length;
-  // Each read compares copies, which may have a million bytes: `findIndex` takes 15 ms for that.
-  for (let at = 0; at < one.length; at += 1) {
-    if (one[at] !== other[at]) return (one[at] ?? 0) - (other[at] ?? 0);
-  }
-  return 0;
-}
-
-/**
- * A session as it is to be changed after a new one was offered in its place, and not agreed to. An
- * owner that was paused may take that one still, and it would win as the one that began later.
- */
-export function afterOffer(
-  found: SessionRecord | undefined,
-  offered: SessionRecord | undefined,
-): SessionRecord | undefined {
-  if (found?.value === undefined || offered === undefined) return found;
-  return { ...found, began: laterStamp(found.began, offered.began) };
 }
 
 /** The newer one; `undefined` loses. */

@@ -86,7 +86,7 @@ export type ReliefEffect =
 
 /** The initial state and the settings of a relief pod. */
 export interface ReliefOptions
-  extends Required<OwnerComponents>,
+  extends OwnerComponents,
     Pick<PrimaryOptions, "life" | "epochMsOf" | "maxHeldKeys"> {
   /** The partitions that are used, in ascending order. */
   readonly partitions: readonly number[];
@@ -229,11 +229,7 @@ export class ReliefEngine {
       this.#followEpoch(nowMs);
       this.#election.receive(from, message.message, isCurrent, nowMs);
     } else if (message.type === "request") {
-      const input = {
-        type: "request",
-        from: { nodeId: from, link: 0 },
-        request: message.request,
-      } as const;
+      const input = { type: "request", from, request: message.request } as const;
       this.#fromOwner(this.#owner.handle(input, nowMs), message.by, nowMs);
     } else {
       const input = { type: "answer", from, answer: message.answer } as const;
@@ -249,9 +245,9 @@ export class ReliefEngine {
       if (effect.type === "ask") {
         const message = { type: "request", by: "owner", request: effect.request } as const;
         this.#steps.push({ type: "peer", to: effect.to, message });
-      } else if (effect.type === "answer") {
+      } else {
         const message = { type: "response", by, answer: effect.answer } as const;
-        this.#steps.push({ type: "peer", to: effect.to.nodeId, message });
+        this.#steps.push({ type: "peer", to: effect.to, message });
       }
     }
   }

@@ -92,8 +92,8 @@ export const leasesBreaks: readonly SourceBreak[] = [
     name: "terms-not-copied",
     checker: "terms-grow",
     file: `${ring}owner.ts`,
-    from: "answer.terms ?? []",
-    to: "[]",
+    from: "of answer.terms",
+    to: "of []",
     firstSeed: 578,
   },
   {

@@ -8,8 +8,8 @@ import {
   type ReliefInput,
 } from "../../../sidecar/sessions/engine/relief-engine.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
-import { MemoryStore } from "../ring/memory-store.ts";
 import type { World } from "../world.ts";
+import { MemoryStore } from "./memory-store.ts";
 import { type Network, SimProcess } from "./network.ts";
 
 /** The shared context of one run. */

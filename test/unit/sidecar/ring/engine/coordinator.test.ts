@@ -19,12 +19,12 @@ const outcomes = (effects: readonly CoordinatorEffect[]): unknown[] =>
 
 test("a write is answered when two of three owners have it", () => {
   const coordinator = new Coordinator({ number: 1, members });
-  const sent = asked(coordinator.handle({ type: "write", call: 7, entry }, 0));
+  const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   expect(sent.map(([to]) => to).toSorted()).toEqual(["a", "b", "c"]);
   const call = sent[0]?.[1].call ?? 0;
   const written = (from: string): readonly CoordinatorEffect[] =>
     coordinator.handle(
-      { type: "answer", from, answer: { type: "written", call, isNewest: true } },
+      { type: "answer", from, answer: { type: "written", call, inSync: true } },
       1,
     );
   expect(written("a")).toEqual([]);
@@ -36,7 +36,7 @@ test("a write is answered when two of three owners have it", () => {
 
 test("who knows something newer is believed, and all are asked anew", () => {
   const coordinator = new Coordinator({ number: 1, members });
-  const [first] = asked(coordinator.handle({ type: "write", call: 1, entry }, 0));
+  const [first] = asked(coordinator.handle({ type: "write", call: 1, entry, term: 1 }, 0));
   const call = first?.[1].call ?? 0;
   const view = { epoch: { number: 2, members: next }, starts: new Map([["d", 3]]) };
   const again = asked(
@@ -44,13 +44,13 @@ test("who knows something newer is believed, and all are asked anew", () => {
   );
   expect(again.map(([to]) => to).toSorted()).toEqual(["d", "e", "f"]);
   expect(again[0]?.[1].view.starts.get("d")).toBe(3);
-  const late: Answer = { type: "written", call, isNewest: true };
+  const late: Answer = { type: "written", call, inSync: true };
   expect(coordinator.handle({ type: "answer", from: "b", answer: late }, 2)).toEqual([]);
 });
 
 test("while owners change, two of those to come are read as well", () => {
   const coordinator = new Coordinator({ number: 1, members, next });
-  const sent = asked(coordinator.handle({ type: "read", call: 1, key: "session" }, 0));
+  const sent = asked(coordinator.handle({ type: "read", call: 1, key: "session", term: 1 }, 0));
   expect(sent).toHaveLength(6);
   const call = sent[0]?.[1].call ?? 0;
   const found = (from: string, inSync: boolean): readonly CoordinatorEffect[] =>
@@ -69,20 +69,10 @@ test("while owners change, two of those to come are read as well", () => {
   expect(outcomes(found("e", false))).toEqual([[1, "found"]]);
 });
 
-test("who has less than another gets the newest record", () => {
+test("owners that are silent are asked again, and after 1 s the outcome is unknown", () => {
   const coordinator = new Coordinator({ number: 1, members });
-  const [first] = asked(coordinator.handle({ type: "read", call: 1, key: "session" }, 0));
-  const call = first?.[1].call ?? 0;
-  const none: Answer = { type: "found", call, inSync: true };
-  coordinator.handle({ type: "answer", from: "a", answer: none }, 1);
-  const effects = coordinator.handle({ type: "answer", from: "b", answer: { ...none, record } }, 1);
-  expect(asked(effects)).toMatchObject([["a", { type: "write", entry }]]);
-});
-
-test("owners that are silent are asked again, and after 2 s the outcome is unknown", () => {
-  const coordinator = new Coordinator({ number: 1, members });
-  const [first] = asked(coordinator.handle({ type: "write", call: 1, entry }, 0));
-  const answer: Answer = { type: "written", call: first?.[1].call ?? 0, isNewest: true };
+  const [first] = asked(coordinator.handle({ type: "write", call: 1, entry, term: 1 }, 0));
+  const answer: Answer = { type: "written", call: first?.[1].call ?? 0, inSync: true };
   coordinator.handle({ type: "answer", from: "a", answer }, 1);
   expect(coordinator.advance(499)).toEqual([]);
   expect(
@@ -90,15 +80,14 @@ test("owners that are silent are asked again, and after 2 s the outcome is unkno
       .map(([to]) => to)
       .toSorted(),
   ).toEqual(["b", "c"]);
-  for (const nowMs of [1_000, 1_500]) expect(outcomes(coordinator.advance(nowMs))).toEqual([]);
-  expect(outcomes(coordinator.advance(2_000))).toEqual([[1, "unknown"]]);
+  expect(outcomes(coordinator.advance(1_000))).toEqual([[1, "unknown"]]);
   expect(coordinator.nextDeadlineMs()).toBe(Infinity);
 });
 
-test("an owner that always knows something newer holds up a call for two seconds at most", () => {
+test("an owner that always knows something newer holds up a call for a second at most", () => {
   const coordinator = new Coordinator({ number: 1, members });
   const view = { epoch: { number: 1, members }, starts: new Map<string, number>() };
-  let effects = coordinator.handle({ type: "read", call: 7, key: "session" }, 0);
+  let effects = coordinator.handle({ type: "read", call: 7, key: "session", term: 1 }, 0);
   let nowMs = 0;
   while (outcomes(effects).length === 0 && nowMs < 10_000) {
     const call = asked(effects)[0]?.[1].call ?? 0;
@@ -108,19 +97,19 @@ test("an owner that always knows something newer holds up a call for two seconds
     effects = coordinator.handle({ type: "answer", from: "a", answer }, nowMs);
   }
   expect(outcomes(effects)).toEqual([[7, "unknown"]]);
-  expect(nowMs).toBe(2_000);
+  expect(nowMs).toBe(1_000);
 });
 
 test("an owner that says so of what is newest has not answered: two others are enough", () => {
   const coordinator = new Coordinator({ number: 1, members });
-  const sent = asked(coordinator.handle({ type: "write", call: 7, entry }, 0));
+  const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   const call = sent[0]?.[1].call ?? 0;
   const hear = (from: string, answer: Answer) =>
     coordinator.handle({ type: "answer", from, answer }, 1);
   const view = { epoch: { number: 1, members }, starts: new Map<string, number>() };
   expect(hear("a", { type: "outdated", call, view })).toEqual([]);
-  expect(hear("b", { type: "written", call, isNewest: true })).toEqual([]);
-  expect(outcomes(hear("c", { type: "written", call, isNewest: true }))).toEqual([[7, "written"]]);
+  expect(hear("b", { type: "written", call, inSync: true })).toEqual([]);
+  expect(outcomes(hear("c", { type: "written", call, inSync: true }))).toEqual([[7, "written"]]);
 });
 
 test("a key has no room only when most of its owners have none", () => {
@@ -131,11 +120,11 @@ test("a key has no room only when most of its owners have none", () => {
 
 test("an owner that says so of a write that counts already does not have it written again", () => {
   const coordinator = new Coordinator({ number: 1, members });
-  const sent = asked(coordinator.handle({ type: "write", call: 7, entry }, 0));
+  const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   const call = sent[0]?.[1].call ?? 0;
   const hear = (from: string, answer: Answer) =>
     coordinator.handle({ type: "answer", from, answer }, 1);
-  for (const from of ["a", "b"]) hear(from, { type: "written", call, isNewest: true });
+  for (const from of ["a", "b"]) hear(from, { type: "written", call, inSync: true });
   const view = { epoch: { number: 1, members }, starts: new Map<string, number>() };
   expect(hear("c", { type: "outdated", call, view })).toEqual([]);
   view.starts.set("c", 5);
@@ -147,10 +136,7 @@ test("a primary's write counts only at owners that are in sync", () => {
   const [first] = asked(coordinator.handle({ type: "write", call: 7, entry, term: 3 }, 0));
   const call = first?.[1].call ?? 0;
   const written = (from: string, inSync: boolean): readonly CoordinatorEffect[] =>
-    coordinator.handle(
-      { type: "answer", from, answer: { type: "written", call, isNewest: true, inSync } },
-      1,
-    );
+    coordinator.handle({ type: "answer", from, answer: { type: "written", call, inSync } }, 1);
   expect([...written("a", true), ...written("b", false)]).toEqual([]);
   expect(outcomes(written("c", true))).toEqual([[7, "written"]]);
 });

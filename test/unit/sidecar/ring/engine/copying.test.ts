@@ -12,7 +12,7 @@ function joining(number: number) {
   copying.review(0);
   const answer = ({ to, call }: CopyRequest, inSync: boolean, nowMs: number): void => {
     const view = { epoch: knowledge.epoch, starts: new Map([[to, 1]]) };
-    const answered = { type: "copied", call, entries: [], view, inSync } as const;
+    const answered = { type: "copied", call, entries: [], terms: new Map(), view, inSync } as const;
     copying.copied(to, answered, nowMs);
   };
   /** Everybody who is asked gives all that it has. */

@@ -10,6 +10,8 @@ import {
 const members = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ nodeId: `relief-${String(index)}` }));
 
+const noTerms = () => ({ all: new Map<number, number>(), set: () => undefined });
+
 /** So many records in memory, of which every second one ends late. */
 function fullStore(count: number, forgottenBeforeMs = 0) {
   const stamp = { low: 1, high: 1 };
@@ -42,7 +44,7 @@ function fullStore(count: number, forgottenBeforeMs = 0) {
 test("who gives keys to others forgets a few of them at a time, and none that come back", () => {
   const { store, records } = fullStore(3_000);
   const first: Epoch = { number: 1, members: members(3) };
-  const owner = new Owner({ self: "relief-0", start: 1, epoch: first, store }, 0);
+  const owner = new Owner({ self: "relief-0", start: 1, epoch: first, store, terms: noTerms() }, 0);
   const tell = (number: number, count: number): void => {
     owner.handle({ type: "epoch", epoch: { number, members: members(count) } }, 0);
   };
@@ -64,31 +66,9 @@ test("who gives keys to others forgets a few of them at a time, and none that co
 test("who ended before it had forgotten the keys of others forgets them after its start", () => {
   const { store, records } = fullStore(3_000);
   const epoch: Epoch = { number: 2, members: members(9) };
-  const owner = new Owner({ self: "relief-0", start: 2, epoch, store }, 0);
+  const owner = new Owner({ self: "relief-0", start: 2, epoch, store, terms: noTerms() }, 0);
   for (let turn = 0; owner.hasOthers && turn < 100; turn += 1) owner.forgetOthers(100);
   expect(records.size).toBeLessThan(1_300);
-});
-
-test("what follows from what a node had is refused there once others are to keep the key", () => {
-  const { store } = fullStore(1);
-  const first: Epoch = { number: 1, members: members(1) };
-  const owner = new Owner({ self: "relief-0", start: 1, epoch: first, store }, 0);
-  const { record, view } = owner.own("key 0", 1) ?? {};
-  if (record === undefined || view === undefined) return expect.fail("it has none");
-  owner.handle({ type: "epoch", epoch: { number: 2, members: members(1), next: members(3) } }, 0);
-  const request = { type: "write", call: 1, entry: ["key 0", record], view } as const;
-  const from = { nodeId: "relief-0", link: 0 };
-  const [effect] = owner.handle({ type: "request", from, request }, 0);
-  expect(effect).toMatchObject({ answer: { type: "outdated" } });
-});
-
-test("who knows another epoch than the node beside it does not decide by what that one has", () => {
-  const { store } = fullStore(1);
-  const epoch: Epoch = { number: 1, members: members(1) };
-  const owner = new Owner({ self: "relief-0", start: 1, epoch, store }, 0);
-  owner.handle({ type: "epoch", epoch: { ...epoch, number: 2 } }, 0);
-  expect(owner.own("key 0", 2)).toBeDefined();
-  for (const number of [1, 3]) expect(owner.own("key 0", number)).toBeUndefined();
 });
 
 /** Two nodes that keep 3,000 records each, of which the second one lacks some. */
@@ -97,7 +77,8 @@ function pairLacking(lacking: readonly string[], forgottenBeforeMs = 0) {
   const stores = [fullStore(3_000), fullStore(3_000, forgottenBeforeMs)];
   for (const key of lacking) stores[1]?.records.delete(key);
   const owners = stores.map(
-    ({ store }, index) => new Owner({ self: `relief-${index}`, start: 1, epoch, store }, 0),
+    ({ store }, index) =>
+      new Owner({ self: `relief-${index}`, start: 1, epoch, store, terms: noTerms() }, 0),
   );
   let sent = 0;
   /** Lets both do what is due, and tells each what the other one says. */
@@ -109,13 +90,12 @@ function pairLacking(lacking: readonly string[], forgottenBeforeMs = 0) {
       const { from: at, effect } = next;
       const to = 1 - at;
       const from = `relief-${at}`;
-      if (effect.type === "changed") continue;
       if (effect.type === "answer" && effect.answer.type === "copied") {
         sent += effect.answer.entries.length;
       }
       const input =
         effect.type === "ask"
-          ? ({ type: "request", from: { nodeId: from, link: 1 }, request: effect.request } as const)
+          ? ({ type: "request", from, request: effect.request } as const)
           : ({ type: "answer", from, answer: effect.answer } as const);
       const answers = owners[to]?.handle(input, nowMs) ?? [];
       told.push(...answers.map((it) => ({ from: to, effect: it })));
@@ -152,13 +132,13 @@ test("what a node missed for longer than others remember it comes within five mi
 test("who starts with the newest epoch refuses a write from before it, and keeps nothing", () => {
   const { store, records } = fullStore(0);
   const epoch: Epoch = { number: 3, members: members(3) };
-  const owner = new Owner({ self: "relief-0", start: 2, epoch, store }, 0);
+  const owner = new Owner({ self: "relief-0", start: 2, epoch, store, terms: noTerms() }, 0);
   const stamp = { low: 1, high: 1 };
   const entry: Entry = ["key", { began: stamp, stamp, endsAtMs: 1e9, hardEndsAtMs: 1e9 }];
   const told = (number: number) => {
     const view = { epoch: { number, members: members(3) }, starts: new Map() };
     const request = { type: "write", call: 1, entry, view } as const;
-    const from = { nodeId: "relay", link: 1 };
+    const from = "relief-1";
     const effects = owner.handle({ type: "request", from, request }, 0);
     return effects.flatMap((it) => (it.type === "answer" ? it.answer.type : []));
   };
