@@ -5,11 +5,13 @@ import type { RecordToWrite } from "../sharing/next-record.ts";
 /** A call about one key, which its primary carries out. */
 export type KeyCall = { readonly key: string } & (
   | { readonly type: "read" }
+  /** A read for a list. It finds only a session with the tag, and the front may not cache it. */
+  | { readonly type: "peek"; readonly tag: string; readonly withValue: boolean }
   | { readonly type: "write"; readonly session: RecordToWrite }
   /** Without `ttlMs`, the session's own time to live is used. */
   | { readonly type: "touch"; readonly ttlMs?: number | undefined }
   /** With `ifTagged`, a session that does not have this tag is left as it is. */
-  | { readonly type: "end"; readonly revokes: boolean; readonly ifTagged?: string }
+  | { readonly type: "end"; readonly revokes: boolean; readonly ifTagged?: string | undefined }
 );
 
 /** Lists the keys that may have a tag. Any relief pod carries it out. */
@@ -26,10 +28,16 @@ export type Call = KeyCall | SearchCall;
 /** A live session. Only durations travel, so the clock of a front need not show the right date. */
 export interface SessionResult {
   readonly type: "session";
-  /** Absent in the response to a write, whose sender has it. */
+  /** Absent in the response to a write, whose sender has it, and to a peek without the value. */
   readonly value: Uint8Array | undefined;
   readonly version: Stamp;
   readonly expiresInMs: number;
+  /** No touch moves the expiry beyond this. */
+  readonly hardExpiresInMs: number;
+  /** Undefined: the session has the tier's time to live. */
+  readonly ownTtlMs: number | undefined;
+  /** Since the session was created. */
+  readonly ageMs: number;
   readonly isNew: boolean;
 }
 

@@ -1,5 +1,5 @@
 /** Decides what one call does to the record of its key. */
-import { compareStamps } from "../../../runtime/pure/stamp.ts";
+import { compareStamps, stampMs } from "../../../runtime/pure/stamp.ts";
 import { latestExpiryMs, type SessionRecord } from "../../ring/engine/index.ts";
 import {
   ended,
@@ -53,6 +53,12 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
   switch (call.type) {
     case "read":
       return { result: resultOf(found, nowMs) };
+    case "peek": {
+      const isListed = isAlive(found, nowMs) && found.tags?.includes(call.tag) === true;
+      if (!isListed) return { result: { type: "refused", reason: "none" } };
+      const value = call.withValue ? found.value : undefined;
+      return { result: { ...sessionOf(found, nowMs), value } };
+    }
     case "write": {
       const next = written(call.session, context);
       if (!next.ok) return { result: { type: "refused", reason: next.refusal } };
@@ -86,12 +92,15 @@ function resultOf(record: SessionRecord | undefined, nowMs: number): CallResult 
   return { type: "refused", reason: isTombstone ? "ended" : "none" };
 }
 
-function sessionOf({ value, stamp, endsAtMs }: SessionRecord, nowMs: number) {
+function sessionOf(record: SessionRecord, nowMs: number) {
   return {
     type: "session",
-    value,
-    version: stamp,
-    expiresInMs: endsAtMs - nowMs,
+    value: record.value,
+    version: record.stamp,
+    expiresInMs: record.endsAtMs - nowMs,
+    hardExpiresInMs: record.hardEndsAtMs - nowMs,
+    ownTtlMs: record.ownTtlMs,
+    ageMs: Math.max(0, nowMs - stampMs(record.began)),
     isNew: false,
   } as const;
 }

@@ -183,7 +183,7 @@ export class Primary {
 
   #finish(running: Running, result: CallResult, nowMs: number): void {
     const { channel, id, call } = running;
-    const mayCache = result.type === "session" && this.#leads(running);
+    const mayCache = call.type !== "peek" && result.type === "session" && this.#leads(running);
     const response = { type: "response", id, result, mayCache } as const;
     this.#options.leases.respond(channel, response, mayCache ? call.key : undefined, nowMs);
     this.#running.delete(call.key);

@@ -322,7 +322,7 @@ export class Router {
 }
 
 function isReadOnly({ type }: Call): boolean {
-  return type === "read" || type === "search";
+  return type === "read" || type === "peek" || type === "search";
 }
 
 function silentAtMs({ requests, heardAtMs }: Channel): number {

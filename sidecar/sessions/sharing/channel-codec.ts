@@ -1,0 +1,417 @@
+/**
+ * The wire format of a channel between a front and a relief pod. A channel is a link of the service
+ * `sessions`. Its first link message is the tier's name. Each later one is a sequence of the
+ * messages below, usually all that one tick of the event loop has produced.
+ *
+ * The format is fixed and not protobuf, because every read miss and every write passes through it.
+ * Numbers are little-endian. An id or a duration (ms) is a double, and an absent duration is -1. A
+ * key has 24 bytes, a tag 8, a version 8. A flag is one byte, 0 or 1, and `[x]` is a flag that says
+ * whether x follows. A value is a 32-bit length and the bytes. Each message begins with its code.
+ *
+ *     from a front                              from a relief pod
+ *     0 confirm                                 0 leaving
+ *     1 goodbye                                 1 invalidate  count(32) key…
+ *     2 renew   id                              2 recall      count(32) partition(16)…
+ *     3 read    id key                          3 renewed     id
+ *     4 peek    id key tag withValue            4 session     id mayCache isNew version expiresIn
+ *     5 write   id key ttl maxAge [expected]                  hardExpiresIn ownTtl age [value]
+ *               [count(8) tag…] value           5 ended       id wasAlive
+ *     6 touch   id key ttl                      6 refused     id reason(8)
+ *     7 end     id key revokes [tag]            7 keys        id [next] count(32) key…
+ *     8 search  id tag [after]                  8 moved       id
+ *                                               9 unknown     id
+ */
+import type { Stamp } from "../../../runtime/pure/stamp.ts";
+import { keyBytes } from "../../store/record-bytes.ts";
+import type { Call, CallResult, FrontMessage, ReliefMessage } from "../engine/messages.ts";
+import { tableLimits } from "../table/index.ts";
+
+/** The service whose links are channels. */
+export const channelService = "sessions";
+
+const tagBytes = 8;
+/** No message is longer, without its value and its list of keys or partitions. */
+const maxFixedBytes = 104;
+
+const frontCodes = {
+  confirm: 0,
+  goodbye: 1,
+  renew: 2,
+  read: 3,
+  peek: 4,
+  write: 5,
+  touch: 6,
+  end: 7,
+  search: 8,
+} as const;
+
+const reliefCodes = {
+  leaving: 0,
+  invalidate: 1,
+  recall: 2,
+  renewed: 3,
+  session: 4,
+  ended: 5,
+  refused: 6,
+  keys: 7,
+  moved: 8,
+  unknown: 9,
+} as const;
+
+const reasons = ["none", "ended", "revoked", "conflict", "full"] as const;
+
+/** @returns bytes that nobody else holds. */
+export function encodeFrontMessages(messages: readonly FrontMessage[]): Uint8Array {
+  let maxBytes = messages.length * maxFixedBytes;
+  for (const message of messages) {
+    if (message.type !== "request" || message.call?.type !== "write") continue;
+    maxBytes += message.call.session.value.length;
+  }
+  const writer = new Writer(maxBytes);
+  for (const message of messages) {
+    if (message.type !== "request") writer.byte(frontCodes[message.type]);
+    else {
+      writer.byte(frontCodes[message.call?.type ?? "renew"]);
+      writer.double(message.id);
+      if (message.call !== undefined) writeCall(writer, message.call);
+    }
+  }
+  return writer.written;
+}
+
+/** @returns undefined if a message is malformed or out of bounds. Values are views of `bytes`. */
+export function decodeFrontMessages(bytes: Uint8Array): FrontMessage[] | undefined {
+  return decodeAll(bytes, readFrontMessage);
+}
+
+/** @returns bytes that nobody else holds. */
+export function encodeReliefMessages(messages: readonly ReliefMessage[]): Uint8Array {
+  let maxBytes = 0;
+  for (const message of messages) maxBytes += maxFixedBytes + variableBytesOf(message);
+  const writer = new Writer(maxBytes);
+  for (const message of messages) {
+    if (message.type === "response") {
+      writer.byte(reliefCodes[message.result?.type ?? "renewed"]);
+      writer.double(message.id);
+      if (message.result !== undefined) writeResult(writer, message.result, message.mayCache);
+      continue;
+    }
+    writer.byte(reliefCodes[message.type]);
+    if (message.type === "invalidate") writer.keys(message.keys);
+    else if (message.type === "recall") writer.partitions(message.partitions);
+  }
+  return writer.written;
+}
+
+/** @returns undefined if a message is malformed or out of bounds. Values are views of `bytes`. */
+export function decodeReliefMessages(bytes: Uint8Array): ReliefMessage[] | undefined {
+  return decodeAll(bytes, readReliefMessage);
+}
+
+function decodeAll<T>(bytes: Uint8Array, read: (reader: Reader) => T): T[] | undefined {
+  const reader = new Reader(bytes);
+  const messages: T[] = [];
+  try {
+    while (!reader.isAtEnd) messages.push(read(reader));
+  } catch (error) {
+    if (error instanceof RangeError) return undefined;
+    throw error;
+  }
+  return messages;
+}
+
+function variableBytesOf(message: ReliefMessage): number {
+  if (message.type === "invalidate") return message.keys.length * keyBytes;
+  if (message.type === "recall") return message.partitions.length * 2;
+  const result = message.type === "response" ? message.result : undefined;
+  if (result?.type === "keys") return result.keys.length * keyBytes;
+  return result?.type === "session" ? (result.value?.length ?? 0) : 0;
+}
+
+function writeCall(writer: Writer, call: Call): void {
+  if (call.type === "search") {
+    writer.text(call.tag, tagBytes);
+    writer.optionalText(call.after, keyBytes);
+    return;
+  }
+  writer.text(call.key, keyBytes);
+  if (call.type === "peek") {
+    writer.text(call.tag, tagBytes);
+    writer.flag(call.withValue);
+  } else if (call.type === "write") {
+    const { value, ttlMs, maxAgeMs, expected, tags } = call.session;
+    writer.double(ttlMs ?? -1);
+    writer.double(maxAgeMs ?? -1);
+    writer.flag(expected !== undefined);
+    if (expected !== undefined) writer.version(expected);
+    writer.flag(tags !== undefined);
+    if (tags !== undefined) writer.tags(tags);
+    writer.value(value);
+  } else if (call.type === "touch") writer.double(call.ttlMs ?? -1);
+  else if (call.type === "end") {
+    writer.flag(call.revokes);
+    writer.optionalText(call.ifTagged, tagBytes);
+  }
+}
+
+function readFrontMessage(reader: Reader): FrontMessage {
+  const code = reader.byte();
+  if (code === frontCodes.confirm) return { type: "confirm" };
+  if (code === frontCodes.goodbye) return { type: "goodbye" };
+  const id = reader.double();
+  if (code === frontCodes.renew) return { type: "request", id };
+  return { type: "request", id, call: readCall(reader, code) };
+}
+
+function readCall(reader: Reader, code: number): Call {
+  if (code === frontCodes.search) {
+    return { type: "search", tag: reader.text(tagBytes), after: reader.optionalText(keyBytes) };
+  }
+  const key = reader.text(keyBytes);
+  switch (code) {
+    case frontCodes.read:
+      return { type: "read", key };
+    case frontCodes.peek:
+      return { type: "peek", key, tag: reader.text(tagBytes), withValue: reader.flag() };
+    case frontCodes.write: {
+      const session = {
+        ttlMs: reader.optionalDuration(),
+        maxAgeMs: reader.optionalDuration(),
+        expected: reader.flag() ? reader.version() : undefined,
+        tags: reader.flag() ? reader.tags() : undefined,
+        value: reader.value(),
+      };
+      return { type: "write", key, session };
+    }
+    case frontCodes.touch:
+      return { type: "touch", key, ttlMs: reader.optionalDuration() };
+    case frontCodes.end:
+      return { type: "end", key, revokes: reader.flag(), ifTagged: reader.optionalText(tagBytes) };
+    default:
+      return malformed();
+  }
+}
+
+function writeResult(writer: Writer, result: CallResult, mayCache = false): void {
+  if (result.type === "session") {
+    writer.flag(mayCache);
+    writer.flag(result.isNew);
+    writer.version(result.version);
+    writer.double(result.expiresInMs);
+    writer.double(result.hardExpiresInMs);
+    writer.double(result.ownTtlMs ?? -1);
+    writer.double(result.ageMs);
+    writer.flag(result.value !== undefined);
+    if (result.value !== undefined) writer.value(result.value);
+  } else if (result.type === "ended") writer.flag(result.wasAlive);
+  else if (result.type === "refused") writer.byte(reasons.indexOf(result.reason));
+  else if (result.type === "keys") {
+    writer.optionalText(result.next, keyBytes);
+    writer.keys(result.keys);
+  }
+}
+
+function readReliefMessage(reader: Reader): ReliefMessage {
+  const code = reader.byte();
+  if (code === reliefCodes.leaving) return { type: "leaving" };
+  if (code === reliefCodes.invalidate) return { type: "invalidate", keys: reader.keys() };
+  if (code === reliefCodes.recall) return { type: "recall", partitions: reader.partitions() };
+  const id = reader.double();
+  const mayCache = code === reliefCodes.session && reader.flag();
+  return { type: "response", id, result: readResult(reader, code), mayCache };
+}
+
+function readResult(reader: Reader, code: number): CallResult | undefined {
+  switch (code) {
+    case reliefCodes.renewed:
+      return undefined;
+    case reliefCodes.session:
+      return {
+        type: "session",
+        isNew: reader.flag(),
+        version: reader.version(),
+        expiresInMs: reader.double(),
+        hardExpiresInMs: reader.double(),
+        ownTtlMs: reader.optionalDuration(),
+        ageMs: reader.double(),
+        value: reader.flag() ? reader.value() : undefined,
+      };
+    case reliefCodes.ended:
+      return { type: "ended", wasAlive: reader.flag() };
+    case reliefCodes.refused:
+      return { type: "refused", reason: reasons[reader.byte()] ?? malformed() };
+    case reliefCodes.keys:
+      return { type: "keys", next: reader.optionalText(keyBytes), keys: reader.keys() };
+    case reliefCodes.moved:
+      return { type: "moved" };
+    case reliefCodes.unknown:
+      return { type: "unknown" };
+    default:
+      return malformed();
+  }
+}
+
+/** Throws the error that a `DataView` throws beyond its end. */
+function malformed(): never {
+  throw new RangeError("a message of a session channel is malformed");
+}
+
+class Writer {
+  readonly #bytes: Buffer;
+  readonly #view: DataView;
+  #at = 0;
+
+  constructor(maxBytes: number) {
+    this.#bytes = Buffer.allocUnsafe(maxBytes);
+    this.#view = new DataView(this.#bytes.buffer, this.#bytes.byteOffset, maxBytes);
+  }
+
+  get written(): Uint8Array {
+    return this.#bytes.subarray(0, this.#at);
+  }
+
+  byte(value: number): void {
+    this.#view.setUint8(this.#skip(1), value);
+  }
+
+  flag(value: boolean): void {
+    this.byte(Number(value));
+  }
+
+  double(value: number): void {
+    this.#view.setFloat64(this.#skip(8), value, true);
+  }
+
+  version({ low, high }: Stamp): void {
+    this.#word(low);
+    this.#word(high);
+  }
+
+  /** For so few characters a loop is faster than `Buffer.write`. */
+  text(text: string, sizeBytes: number): void {
+    const at = this.#skip(sizeBytes);
+    for (let index = 0; index < sizeBytes; index += 1) {
+      this.#bytes[at + index] = text.charCodeAt(index);
+    }
+  }
+
+  optionalText(text: string | undefined, sizeBytes: number): void {
+    this.flag(text !== undefined);
+    if (text !== undefined) this.text(text, sizeBytes);
+  }
+
+  tags(tags: readonly string[]): void {
+    this.byte(tags.length);
+    for (const tag of tags) this.text(tag, tagBytes);
+  }
+
+  keys(keys: readonly string[]): void {
+    this.#word(keys.length);
+    for (const key of keys) this.text(key, keyBytes);
+  }
+
+  partitions(partitions: readonly number[]): void {
+    this.#word(partitions.length);
+    for (const partition of partitions) this.#view.setUint16(this.#skip(2), partition, true);
+  }
+
+  value(value: Uint8Array): void {
+    this.#word(value.length);
+    this.#bytes.set(value, this.#skip(value.length));
+  }
+
+  #word(value: number): void {
+    this.#view.setInt32(this.#skip(4), value, true);
+  }
+
+  #skip(sizeBytes: number): number {
+    this.#at += sizeBytes;
+    return this.#at - sizeBytes;
+  }
+}
+
+/** Every method throws a `RangeError` if its field is cut off or out of bounds. */
+class Reader {
+  readonly #bytes: Buffer;
+  readonly #view: DataView;
+  #at = 0;
+
+  constructor({ buffer, byteOffset, byteLength }: Uint8Array) {
+    this.#bytes = Buffer.from(buffer, byteOffset, byteLength);
+    this.#view = new DataView(buffer, byteOffset, byteLength);
+  }
+
+  get isAtEnd(): boolean {
+    return this.#at === this.#bytes.length;
+  }
+
+  byte(): number {
+    return this.#view.getUint8(this.#skip(1));
+  }
+
+  flag(): boolean {
+    const value = this.byte();
+    return value > 1 ? malformed() : value === 1;
+  }
+
+  double(): number {
+    const value = this.#view.getFloat64(this.#skip(8), true);
+    return Number.isNaN(value) ? malformed() : value;
+  }
+
+  optionalDuration(): number | undefined {
+    const valueMs = this.double();
+    if (valueMs === -1) return undefined;
+    return valueMs < 0 ? malformed() : valueMs;
+  }
+
+  version(): Stamp {
+    return { low: this.#word(), high: this.#word() };
+  }
+
+  text(sizeBytes: number): string {
+    const at = this.#skip(sizeBytes);
+    return this.#bytes.toString("latin1", at, at + sizeBytes);
+  }
+
+  optionalText(sizeBytes: number): string | undefined {
+    return this.flag() ? this.text(sizeBytes) : undefined;
+  }
+
+  tags(): string[] {
+    const count = this.byte();
+    if (count > tableLimits.maxTags) malformed();
+    return this.#list(count, () => this.text(tagBytes));
+  }
+
+  keys(): string[] {
+    return this.#list(this.#word() >>> 0, () => this.text(keyBytes));
+  }
+
+  partitions(): number[] {
+    return this.#list(this.#word() >>> 0, () => this.#view.getUint16(this.#skip(2), true));
+  }
+
+  value(): Uint8Array {
+    const sizeBytes = this.#word() >>> 0;
+    if (sizeBytes > tableLimits.maxEntrySizeBytes) malformed();
+    const at = this.#skip(sizeBytes);
+    return this.#bytes.subarray(at, at + sizeBytes);
+  }
+
+  /** Grows with what is really there, whatever `count` claims. */
+  #list<T>(count: number, read: () => T): T[] {
+    const items: T[] = [];
+    while (items.length < count) items.push(read());
+    return items;
+  }
+
+  #word(): number {
+    return this.#view.getInt32(this.#skip(4), true);
+  }
+
+  #skip(sizeBytes: number): number {
+    this.#at += sizeBytes;
+    return this.#at > this.#bytes.length ? malformed() : this.#at - sizeBytes;
+  }
+}
