@@ -1,107 +1,130 @@
 /**
- * A record as bytes, on disk and between nodes: 48 bytes of its own, 8 for each tag, the value. All
- * numbers begin with their lowest byte.
+ * A record as bytes, on disk and between nodes: a header of 64 bytes, 8 bytes for each tag and each
+ * former tag, and the value. Numbers are little-endian.
  */
 import { type Stamp, stampMs } from "../../runtime/pure/stamp.ts";
 import type { SessionRecord } from "../ring/engine/index.ts";
 
 /** Of each key. The last 8 are the hash by which tables know it. */
 export const keyBytes = 24;
-/** Of the layout; a node of another release refuses what it cannot read. */
-const layoutVersion = 1;
-const headerBytes = 48;
+/** A node of another release refuses a layout that it cannot read. */
+const layoutVersion = 2;
+const headerBytes = 64;
 const tagBytes = 8;
 const maxTags = 4;
-/** As many of the first bytes have all of a record but its value. */
-export const mostBeforeValue = headerBytes + maxTags * tagBytes;
+/** Only writes that fail one after the other add to them, each by `maxTags` at most. */
+const maxFormerTags = 255;
+/** The first bytes that hold all of a record but its value, at most. */
+export const mostBeforeValue = headerBytes + (maxTags + maxFormerTags) * tagBytes;
 
-/** First bytes of what the header says. */
+/** Offsets in the header. */
 const at = {
   version: 0,
   flags: 1,
   tags: 2,
-  times: 8,
+  formerTags: 3,
+  began: 8,
+  stamp: 16,
+  ends: 24,
   hardEnds: 32,
   ttl: 40,
+  term: 48,
+  formerExpiry: 56,
 } as const;
 /** In the year 2200. Whoever writes over a record has to find a later stamp. */
 const lastMs = 7.258e12;
 const flag = { ended: 1, revoked: 2 } as const;
+const noTags: readonly string[] = [];
 
-/** What tells which of two records is the newer one. */
-type Times = Pick<SessionRecord, "began" | "stamp" | "endsAtMs">;
-
-/** Bytes of them. */
-export const timesBytes = 24;
-
-/** Writes them from a place on. */
-export function writeTimes(to: Buffer, first: number, { began, stamp, endsAtMs }: Times): void {
-  to.writeInt32LE(began.low | 0, first);
-  to.writeInt32LE(began.high | 0, first + 4);
-  to.writeInt32LE(stamp.low | 0, first + 8);
-  to.writeInt32LE(stamp.high | 0, first + 12);
-  to.writeDoubleLE(endsAtMs, first + 16);
+/** The number of bytes that `writeRecord` writes. */
+export function recordSize(record: SessionRecord): number {
+  const tagCount = (record.tags?.length ?? 0) + formerTagsOf(record).length;
+  return headerBytes + tagCount * tagBytes + (record.value?.length ?? 0);
 }
 
-/** @returns undefined: there are no such times. */
-export function timesAt(from: Buffer, first: number): Times | undefined {
-  const [began, stamp] = [stampAt(from, first), stampAt(from, first + 8)];
-  const endsAtMs = from.readDoubleLE(first + 16);
-  const isPossible = Math.max(stampMs(began), stampMs(stamp)) <= lastMs && isTime(endsAtMs);
-  return isPossible ? { began, stamp, endsAtMs } : undefined;
+/** Writes a record at an offset. */
+export function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
+  const { value, tags = noTags, began, stamp } = record;
+  const formerTags = formerTagsOf(record);
+  to[first + at.version] = layoutVersion;
+  to[first + at.flags] =
+    (value === undefined ? flag.ended : 0) | (record.isRevoked === true ? flag.revoked : 0);
+  to[first + at.tags] = tags.length;
+  to[first + at.formerTags] = formerTags.length;
+  to.writeInt32LE(0, first + 4);
+  to.writeInt32LE(began.low | 0, first + at.began);
+  to.writeInt32LE(began.high | 0, first + at.began + 4);
+  to.writeInt32LE(stamp.low | 0, first + at.stamp);
+  to.writeInt32LE(stamp.high | 0, first + at.stamp + 4);
+  to.writeDoubleLE(record.endsAtMs, first + at.ends);
+  to.writeDoubleLE(record.hardEndsAtMs, first + at.hardEnds);
+  to.writeDoubleLE(record.ownTtlMs ?? 0, first + at.ttl);
+  to.writeDoubleLE(record.term ?? 0, first + at.term);
+  to.writeDoubleLE(record.formerExpiryMs ?? 0, first + at.formerExpiry);
+  let next = first + headerBytes;
+  for (const tag of formerTags.length === 0 ? tags : [...tags, ...formerTags]) {
+    to.write(tag, next, tagBytes, "latin1");
+    next += tagBytes;
+  }
+  if (value !== undefined) to.set(value, next);
 }
 
 /** @returns bytes that nobody else holds. */
 export function recordBytes(record: SessionRecord): Buffer {
-  const { value, tags = [], ownTtlMs = 0 } = record;
-  const valueAt = headerBytes + tags.length * tagBytes;
-  // Of memory that is shared by many: an allocation for each would take longer than all else.
-  const bytes = Buffer.allocUnsafe(valueAt + (value?.length ?? 0)).fill(0, 0, headerBytes);
-  const flags =
-    (value === undefined ? flag.ended : 0) | (record.isRevoked === true ? flag.revoked : 0);
-  bytes[at.version] = layoutVersion;
-  bytes[at.flags] = flags;
-  bytes[at.tags] = tags.length;
-  writeTimes(bytes, at.times, record);
-  bytes.writeDoubleLE(record.hardEndsAtMs, at.hardEnds);
-  bytes.writeDoubleLE(ownTtlMs, at.ttl);
-  for (const [index, tag] of tags.entries()) {
-    bytes.write(tag, headerBytes + index * tagBytes, tagBytes, "latin1");
-  }
-  if (value !== undefined) bytes.set(value, valueAt);
+  // From Node's pool: an allocation for each record would take longer than all the rest.
+  const bytes = Buffer.allocUnsafe(recordSize(record));
+  writeRecord(bytes, 0, record);
   return bytes;
 }
 
 /**
  * @param bytes are held by the record from now on.
- * @returns undefined: they are none, or of another release.
+ * @returns undefined if they are malformed, or of another release.
  */
 export function recordOf(bytes: Uint8Array): SessionRecord | undefined {
-  const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const count = view[at.tags] ?? 0;
-  const valueAt = headerBytes + count * tagBytes;
-  if (view.length < valueAt || view[at.version] !== layoutVersion || count > maxTags) {
+  const view = Buffer.isBuffer(bytes)
+    ? bytes
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const tagCount = view[at.tags] ?? 0;
+  const formerAt = headerBytes + tagCount * tagBytes;
+  const valueAt = formerAt + (view[at.formerTags] ?? 0) * tagBytes;
+  if (view.length < valueAt || view[at.version] !== layoutVersion || tagCount > maxTags) {
     return undefined;
   }
-  const times = timesAt(view, at.times);
-  const [hardEndsAtMs, ownTtlMs] = [view.readDoubleLE(at.hardEnds), view.readDoubleLE(at.ttl)];
-  if (times === undefined || !isTime(hardEndsAtMs) || !isTime(ownTtlMs)) return undefined;
   const flags = view[at.flags] ?? 0;
-  return {
-    ...times,
-    hardEndsAtMs,
+  const ownTtlMs = view.readDoubleLE(at.ttl);
+  const record = {
+    term: view.readDoubleLE(at.term),
+    began: stampAt(view, at.began),
+    stamp: stampAt(view, at.stamp),
+    endsAtMs: view.readDoubleLE(at.ends),
+    hardEndsAtMs: view.readDoubleLE(at.hardEnds),
+    formerExpiryMs: view.readDoubleLE(at.formerExpiry),
     ownTtlMs: ownTtlMs === 0 ? undefined : ownTtlMs,
-    tags: Array.from({ length: count }, (_, index) => {
-      const first = headerBytes + index * tagBytes;
-      return view.toString("latin1", first, first + tagBytes);
-    }),
+    tags: tagsAt(view, headerBytes, formerAt),
+    formerTags: tagsAt(view, formerAt, valueAt),
     value: (flags & flag.ended) === 0 ? view.subarray(valueAt) : undefined,
     isRevoked: (flags & flag.revoked) !== 0,
   };
+  const { term, began, stamp, endsAtMs, hardEndsAtMs, formerExpiryMs } = record;
+  const isPossible =
+    Math.max(stampMs(began), stampMs(stamp)) <= lastMs &&
+    Math.min(term, endsAtMs, hardEndsAtMs, formerExpiryMs, ownTtlMs) >= 0 &&
+    Number.isSafeInteger(term);
+  return isPossible ? record : undefined;
 }
 
-function isTime(value: number): boolean {
-  return value >= 0;
+function formerTagsOf({ formerTags = noTags }: SessionRecord): readonly string[] {
+  return formerTags.length > maxFormerTags ? formerTags.slice(-maxFormerTags) : formerTags;
+}
+
+function tagsAt(view: Buffer, first: number, end: number): readonly string[] {
+  if (first === end) return noTags;
+  const tags: string[] = [];
+  for (let next = first; next < end; next += tagBytes) {
+    tags.push(view.toString("latin1", next, next + tagBytes));
+  }
+  return tags;
 }
 
 function stampAt(view: Buffer, first: number): Stamp {

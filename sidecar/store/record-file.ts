@@ -1,6 +1,9 @@
 /**
  * Records in one LMDB file, in the order of their partitions and keys, with a second list by tags.
- * One process uses it. What is in use stays in memory by the kernel's page cache.
+ * One process uses it. The kernel's page cache keeps the records that are in use in memory.
+ *
+ * Writes are buffered until `commit`, so that a turn of the event loop costs one transaction, and a
+ * turn that only reads costs none. Reads see the buffer.
  */
 import { statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
@@ -13,6 +16,7 @@ import {
   type Place,
   type RecordStore,
   type SessionRecord,
+  type TermStore,
 } from "../ring/engine/index.ts";
 import { flushFile, forgetTornFile } from "./flushed-file.ts";
 import { mostBeforeValue, recordBytes, recordOf } from "./record-bytes.ts";
@@ -21,10 +25,12 @@ const binary = { encoding: "binary", keyEncoding: "binary" } as const;
 const nothing = Buffer.alloc(0);
 
 /**
- * Changes in one transaction at most. Until the next one it takes a page for each, also of a file
- * that is nearly full.
+ * Changes in one transaction of a file that is nearly full. Until the next one it takes a page for
+ * each.
  */
-export const transactionSize = 32;
+const tightTransactionSize = 32;
+/** The pages that a transaction may copy for one change, bytes. */
+const copiedBytes = 16_384;
 
 /** What stays free for changes of what is there: this part of the room, and so many bytes. */
 const spare = { share: 0.05, bytes: 1_048_576, growthBytes: 4_096 } as const;
@@ -38,16 +44,26 @@ const recordHeadBytes = 256;
 const lookedBytes = 16 * 1_048_576;
 
 /** A key with the tags that lead to it. */
-type Forgotten = readonly [key: string, tags: SessionRecord["tags"]];
+type Forgotten = readonly [key: string, tags: readonly string[]];
 
-/** See the head of the file. */
+interface PendingRecord {
+  readonly record: SessionRecord;
+  /** The tags under which the file lists its key. */
+  readonly indexed: readonly string[];
+}
+
+/** The store of one owner. */
 export class RecordFile implements RecordStore {
+  readonly terms: TermStore;
   readonly #file: string;
   readonly #root: RootDatabase<Buffer, Buffer>;
   readonly #records: Database<Buffer, Buffer>;
   /** Tag, partition and key; no values. */
   readonly #tagged: Database<Buffer, Buffer>;
-  #isWriting = false;
+  readonly #termList: Database<Buffer, Buffer>;
+  readonly #pending = new Map<string, PendingRecord>();
+  readonly #pendingTerms = new Map<number, number>();
+  #pendingBytes = 0;
   #growthBytes = Infinity;
   /** What may be written before the room is measured again. */
   #unmeasuredBytes = 0;
@@ -61,57 +77,94 @@ export class RecordFile implements RecordStore {
     forgetTornFile(file);
     // Waiting for the disk takes thirty times as long as the write. Other nodes have it as well.
     const unsynced = { overlappingSync: false, noSync: true };
-    this.#root = open({ path: file, noSubdir: true, maxDbs: 2, ...unsynced, ...binary });
+    this.#root = open({ path: file, noSubdir: true, maxDbs: 3, ...unsynced, ...binary });
     this.#records = this.#root.openDB({ name: "records", ...binary });
     this.#tagged = this.#root.openDB({ name: "tagged", ...binary });
+    this.#termList = this.#root.openDB({ name: "terms", ...binary });
+    const all = new Map<number, number>();
+    for (const { key, value } of this.#termList.getRange()) {
+      all.set(key.readUInt16BE(), value.readDoubleLE());
+    }
+    this.terms = {
+      all,
+      set: (partition, term) => {
+        all.set(partition, term);
+        this.#pendingTerms.set(partition, term);
+      },
+    };
   }
 
-  /** Does all that `act` writes in one go, which takes half the time. */
-  together<T>(act: () => T): T {
-    // A transaction inside of another one costs as much as what it writes.
-    if (this.#isWriting) return act();
-    this.#isWriting = true;
-    try {
-      return this.#root.transactionSync(act);
-    } finally {
-      this.#isWriting = false;
-    }
+  /** Only groups calls: nothing is written before `commit`. */
+  together(act: () => void): void {
+    act();
   }
 
   get(key: string): SessionRecord | undefined {
+    const pending = this.#pending.get(key);
+    if (pending !== undefined) return pending.record;
     const bytes = this.#records.getBinary(placeOf(key));
     return bytes === undefined ? undefined : recordOf(bytes);
   }
 
   put([key, record]: Entry, replaced: SessionRecord | undefined): void {
-    const place = placeOf(key);
-    const before = replaced?.tags ?? [];
-    const { tags = [] } = record;
-    this.together(() => {
-      for (const tag of before) {
-        if (!tags.includes(tag)) this.#tagged.removeSync(taggedPlace(tag, place));
-      }
-      for (const tag of tags) {
-        if (!before.includes(tag)) this.#tagged.putSync(taggedPlace(tag, place), nothing);
-      }
-      this.#records.putSync(place, recordBytes(record));
-    });
+    const indexed = this.#pending.get(key)?.indexed ?? indexedTagsOf(replaced);
+    this.#pending.set(key, { record, indexed });
+    const sizeBytes = roomBytesOf(record.value?.length ?? 0);
+    this.#pendingBytes += sizeBytes;
+    this.#unmeasuredBytes -= sizeBytes;
   }
 
   /**
-   * Refuses a write that would take the last pages. Relays refuse earlier, but they hear of
-   * `growthBytes` a second late, and a burst fills megabytes in that time.
-   * @throws {Error} when it is new or larger than before, and there is no room.
+   * Writes the terms and records that were set since the last commit.
+   * @throws LMDB's errors. Only some of them may have been written then, and the rest is lost.
    */
-  checkRoomFor([key, { value }]: Entry): void {
-    if (value === undefined) return;
-    // Pages may be half empty.
-    this.#unmeasuredBytes -= 2 * (recordHeadBytes + value.length);
-    if (this.#unmeasuredBytes >= 0) return;
-    this.#measure();
-    this.#unmeasuredBytes -= value.length;
-    if (this.#unmeasuredBytes >= 0 || value.length <= (this.get(key)?.value?.length ?? -1)) return;
-    throw new Error("the volume for sessions is full");
+  commit(): void {
+    if (this.#pending.size === 0 && this.#pendingTerms.size === 0) return;
+    const [terms, records] = [[...this.#pendingTerms], [...this.#pending]];
+    this.#pendingTerms.clear();
+    this.#pending.clear();
+    this.#pendingBytes = 0;
+    if (terms.length > 0) {
+      this.#root.transactionSync(() => {
+        for (const [partition, term] of terms) {
+          this.#termList.putSync(partitionBytes(partition), bytesOfTerm(term));
+        }
+      });
+    }
+    const isRoomy = this.#unmeasuredBytes > records.length * copiedBytes;
+    const size = isRoomy ? records.length : tightTransactionSize;
+    for (let first = 0; first < records.length; first += size) {
+      this.#root.transactionSync(() => {
+        for (const [key, pending] of records.slice(first, first + size)) this.#write(key, pending);
+      });
+    }
+  }
+
+  #write(key: string, { record, indexed }: PendingRecord): void {
+    const place = placeOf(key);
+    const tags = indexedTagsOf(record);
+    for (const tag of indexed) {
+      if (!tags.includes(tag)) this.#tagged.removeSync(taggedPlace(tag, place));
+    }
+    for (const tag of tags) {
+      if (!indexed.includes(tag)) this.#tagged.putSync(taggedPlace(tag, place), nothing);
+    }
+    this.#records.putSync(place, recordBytes(record));
+  }
+
+  /**
+   * Whether entries fit without taking the last pages. Primaries refuse earlier, by `growthBytes`,
+   * but they hear of that late, and a burst fills megabytes meanwhile.
+   */
+  hasRoomFor(entries: readonly Entry[]): boolean {
+    let sizeBytes = 0;
+    for (const [, { value }] of entries) sizeBytes += roomBytesOf(value?.length ?? 0);
+    if (this.#unmeasuredBytes < sizeBytes) this.#measure();
+    if (this.#unmeasuredBytes >= sizeBytes) return true;
+    return entries.every(([key, { value }]) => {
+      const before = this.get(key);
+      return value === undefined || value.length <= (before?.value?.length ?? -1);
+    });
   }
 
   #measure(): void {
@@ -120,10 +173,11 @@ export class RecordFile implements RecordStore {
     // Half of it is for what takes no more room than before.
     if (freeBytes >= spareBytes) this.#growthBytes = Infinity;
     else this.#growthBytes = freeBytes < spareBytes / 2 ? 0 : spare.growthBytes;
-    this.#unmeasuredBytes = freeBytes - lastShare * spareBytes;
+    this.#unmeasuredBytes = freeBytes - this.#pendingBytes - lastShare * spareBytes;
   }
 
   *list({ partition, after }: Place): Iterable<Entry> {
+    this.commit();
     const start = after === undefined ? partitionBytes(partition) : justAfter(placeOf(after));
     for (const entry of this.#records.getRange({ start, end: partitionBytes(partition + 1) })) {
       const record = recordOf(entry.value);
@@ -132,6 +186,7 @@ export class RecordFile implements RecordStore {
   }
 
   *tagged(tag: string, partitions: ReadonlySet<number>, after?: string): Iterable<Entry> {
+    this.commit();
     const start = Buffer.from(tag, "latin1");
     const behind = after === undefined ? nothing : justAfter(placeOf(after));
     let seen = after === undefined ? -1 : partitionOf(after) - 1;
@@ -163,8 +218,8 @@ export class RecordFile implements RecordStore {
 
   drop(partition: number, count: number): number {
     const some: Forgotten[] = [];
-    for (const [key, { tags }] of this.list({ partition })) {
-      some.push([key, tags]);
+    for (const [key, record] of this.list({ partition })) {
+      some.push([key, indexedTagsOf(record)]);
       if (some.length >= count) break;
     }
     this.#forgetAll(some);
@@ -208,6 +263,7 @@ export class RecordFile implements RecordStore {
    * @returns how many were over.
    */
   forgetEnded(count: number, nowEpochMs: number): number {
+    this.commit();
     this.#forgottenBeforeMs = nowEpochMs;
     this.#measure();
     const ended: Forgotten[] = [];
@@ -216,7 +272,7 @@ export class RecordFile implements RecordStore {
     for (const { key, value } of this.#records.getRange({ start: this.#next, limit: count })) {
       const record = recordOf(value);
       const isOver = record === undefined || keptUntilMs(record) < nowEpochMs;
-      if (isOver) ended.push([keyOf(key), record?.tags]);
+      if (isOver) ended.push([keyOf(key), indexedTagsOf(record)]);
       next = justAfter(key);
       restBytes -= value.length;
       if (restBytes <= 0) break;
@@ -226,6 +282,7 @@ export class RecordFile implements RecordStore {
     return ended.length;
   }
 
+  /** Writes that were not committed are lost. */
   async close(): Promise<void> {
     await this.#root.close();
     flushFile(this.#file);
@@ -233,8 +290,8 @@ export class RecordFile implements RecordStore {
 
   /** What there is no room for now is there when it is looked at again. */
   #forgetAll(all: readonly Forgotten[]): void {
-    for (let first = 0; first < all.length; first += transactionSize) {
-      const some = all.slice(first, first + transactionSize);
+    for (let first = 0; first < all.length; first += tightTransactionSize) {
+      const some = all.slice(first, first + tightTransactionSize);
       if (this.#forgetTogether(some) === undefined) continue;
       // A full volume has no room for the pages of so many. One needs few, and leaves some free.
       const errors = some.flatMap((it) => this.#forgetTogether([it]) ?? []);
@@ -246,7 +303,7 @@ export class RecordFile implements RecordStore {
   /** @returns why they are there still; undefined: they are not. */
   #forgetTogether(all: readonly Forgotten[]): Error | undefined {
     try {
-      this.together(() => {
+      this.#root.transactionSync(() => {
         for (const it of all) this.#forget(...it);
       });
       return undefined;
@@ -255,7 +312,7 @@ export class RecordFile implements RecordStore {
     }
   }
 
-  #forget(key: string, tags: SessionRecord["tags"] = []): void {
+  #forget(key: string, tags: readonly string[]): void {
     const place = placeOf(key);
     for (const tag of tags) this.#tagged.removeSync(taggedPlace(tag, place));
     this.#records.removeSync(place);
@@ -264,7 +321,27 @@ export class RecordFile implements RecordStore {
 
 /** Where a record lies: its partition, the higher byte first, and its key. */
 function placeOf(key: string): Buffer {
-  return Buffer.concat([partitionBytes(partitionOf(key)), Buffer.from(key, "latin1")]);
+  const place = Buffer.allocUnsafe(2 + key.length);
+  place.writeUInt16BE(partitionOf(key));
+  for (let at = 0; at < key.length; at += 1) place[2 + at] = key.charCodeAt(at);
+  return place;
+}
+
+/** A search also finds a record by the tags that it may not have lost for good. */
+function indexedTagsOf(record: SessionRecord | undefined): readonly string[] {
+  const { tags = [], formerTags = [] } = record ?? {};
+  return formerTags.length === 0 ? tags : [...tags, ...formerTags];
+}
+
+/** Pages may be half empty. */
+function roomBytesOf(valueBytes: number): number {
+  return 2 * (recordHeadBytes + valueBytes);
+}
+
+function bytesOfTerm(term: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeDoubleLE(term);
+  return bytes;
 }
 
 function keyOf(place: Buffer): string {

@@ -17,12 +17,15 @@ const stamps = fc.record({ low: words, high: fc.nat({ max: 110_000_000 }) });
 const times = fc.nat({ max: 1_000 });
 const tags = fc.constantFrom("tag-0001", "tag-0002", "\u0000\u00ff--0003");
 const records: fc.Arbitrary<SessionRecord> = fc.record({
+  term: fc.maxSafeNat(),
   began: stamps,
   stamp: stamps,
   endsAtMs: times,
   hardEndsAtMs: times,
   ownTtlMs: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
+  formerExpiryMs: times,
   tags: fc.uniqueArray(tags),
+  formerTags: fc.subarray(["tag-0004"]),
   value: fc.option(
     fc.uint8Array().map((bytes) => Buffer.from(bytes)),
     { nil: undefined },
@@ -59,7 +62,7 @@ test("no record has a stamp that none can follow: its session could not be ended
 test("no bytes make a record that cannot be", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
-      if (bytes.length > 2) bytes[0] = 1;
+      if (bytes.length > 2) bytes[0] = 2;
       const record = recordOf(bytes);
       if (record === undefined) return;
       expect(record.tags?.length).toBeLessThanOrEqual(4);
@@ -88,9 +91,11 @@ test("a file keeps records and finds them by partition and tag, as a map would",
         expect([...file.list({ partition: partitionOf(key) })]).toEqual([[key, record]]);
         expect([...file.list({ partition: partitionOf(key), after: key })]).toEqual([]);
       }
-      for (const tag of ["tag-0001", "tag-0002"]) {
+      for (const tag of ["tag-0001", "tag-0002", "tag-0004"]) {
         const found = [...file.tagged(tag, allPartitions)].map(([key]) => key).toSorted();
-        const wanted = [...model].filter(([, it]) => it.tags?.includes(tag)).map(([key]) => key);
+        const wanted = [...model]
+          .filter(([, it]) => [it.tags, it.formerTags].flat().includes(tag))
+          .map(([key]) => key);
         expect(found).toEqual(wanted.toSorted());
       }
     }),
@@ -103,9 +108,7 @@ test("who looks for a tag in some partitions has no record of others read", () =
   const stamp = { low: 1, high: 1 };
   const record = { began: stamp, stamp, endsAtMs: 1_000, hardEndsAtMs: 1_000, tags: ["tag-0001"] };
   const all = Array.from({ length: 3_000 }, (_, index) => `key ${index}`);
-  file.together(() => {
-    for (const key of all) file.put([key, record], undefined);
-  });
+  for (const key of all) file.put([key, record], undefined);
   const read = vi.spyOn(file, "withoutValue");
   const partitions = new Set([7, 70, 700]);
   const found = [...file.tagged("tag-0001", partitions)].map(([key]) => key).toSorted();
@@ -166,6 +169,7 @@ test.skipIf(process.getuid?.() !== 0)(
       const times = { endsAtMs: 1_000, hardEndsAtMs: 1_000 };
       const record = { ...{ began: stamp, stamp }, ...times, value: Buffer.alloc(sizeBytes) };
       file.put([`key ${index}`, record], undefined);
+      file.commit();
     };
     let count = 0;
     for (const sizeBytes of [10_000, 1_000, 500, 100]) {
@@ -189,7 +193,7 @@ test("few large records are looked at in one go: all of them would fill the memo
   expect(forgotten).toEqual([16, 16, 8, 0]);
 });
 
-test("records are there after a start, and forgotten 5 minutes after their end", async () => {
+test("records and terms are there after a start, and records go 5 minutes after their end", async () => {
   const folder = temporaryFolder();
   const first = new RecordFile(join(folder, "x.mdb"));
   const stamp = { low: 1, high: 1 };
@@ -202,8 +206,11 @@ test("records are there after a start, and forgotten 5 minutes after their end",
     };
     first.put([`key ${index}`, record], undefined);
   }
+  first.terms.set(7, 2 ** 50);
+  first.commit();
   await first.close();
   const file = openFile(folder);
+  expect([...file.terms.all]).toEqual([[7, 2 ** 50]]);
   const count = (): number => [...file.tagged("tag-0001", allPartitions)].length;
   for (let turn = 0; turn < 5; turn += 1) file.forgetEnded(30, 301_000);
   expect(count()).toBe(100);
