@@ -4,8 +4,9 @@
  * For each partition a pod is in one of four states:
  *
  * - *Follower.* It becomes a candidate if it is fit, no earlier owner is, and a majority of the
- *   votes is free. To be *fit*, it must be ready, not be stopping, and hear a majority. Asking for
- *   free votes first (a pre-vote) keeps a pod that was cut off from deposing a working primary.
+ *   votes is free. To be *fit*, it must be ready, not be stopping, reach its backend, and hear a
+ *   majority. Asking for free votes first (a pre-vote) keeps a pod that was cut off from deposing a
+ *   working primary.
  * - *Candidate.* It has chosen a term above all that it knows. It wins with a majority that
  *   includes itself, and gives up after two heartbeats.
  * - *Primary.* Each heartbeat that gets a majority extends its lead. It resigns when the lead
@@ -60,6 +61,8 @@ export interface ElectionOptions {
   readonly owner: Pick<Owner, "epoch" | "isInSync" | "termOf" | "raiseTerm">;
   /** In ascending order. */
   readonly partitions: readonly number[];
+  /** A new term must be above this. Infinity: this pod is not fit. */
+  readonly termFloor: (nowMs: number) => number;
   readonly emit: (effect: ElectionEffect) => void;
 }
 
@@ -92,6 +95,7 @@ interface Round {
 export class Election {
   readonly #self: NodeId;
   readonly #owner: ElectionOptions["owner"];
+  readonly #termFloor: ElectionOptions["termFloor"];
   readonly #emit: ElectionOptions["emit"];
   readonly #partitions = new Map<number, Partition>();
   readonly #flagCount: number;
@@ -104,9 +108,10 @@ export class Election {
   #lapseAtMs = Infinity;
   #isStopping = false;
 
-  constructor({ self, owner, partitions, emit }: ElectionOptions) {
+  constructor({ self, owner, partitions, termFloor, emit }: ElectionOptions) {
     this.#self = self;
     this.#owner = owner;
+    this.#termFloor = termFloor;
     this.#emit = emit;
     this.#flagCount = (partitions.at(-1) ?? 0) + 1;
     for (const id of partitions) {
@@ -180,6 +185,11 @@ export class Election {
     if (partition?.lead?.term === term) this.#resign([partition], nowMs);
   }
 
+  /** Ends all terms. The pod may stand again. */
+  endTerms(nowMs: number): void {
+    this.#resign([...this.#partitions.values()], nowMs);
+  }
+
   /** Frees the votes of terms that this pod has resigned, so that nobody waits for their expiry. */
   release(ids: readonly number[], nowMs: number): void {
     const claims: Claim[] = [];
@@ -218,10 +228,11 @@ export class Election {
     this.#heartbeatAtMs = nowMs + heartbeatMs;
     this.review(nowMs);
     const claims: Claim[] = [];
+    const nextTerm = Math.max(this.#highestTerm, this.#termFloor(nowMs)) + 1;
     for (const partition of this.#partitions.values()) {
-      if (this.#mayStand(partition, nowMs)) {
+      if (nextTerm !== Infinity && this.#mayStand(partition, nowMs)) {
         partition.lead = {
-          term: this.#highestTerm + 1,
+          term: nextTerm,
           isWon: false,
           untilMs: nowMs + 2 * heartbeatMs,
         };
@@ -314,10 +325,11 @@ export class Election {
 
   #status(nowMs: number): Status {
     const flags = new Uint8Array(this.#flagCount);
+    const hasBackend = this.#termFloor(nowMs) !== Infinity;
     for (const partition of this.#partitions.values()) {
       flags[partition.id] =
         (this.#isReady(partition, nowMs) ? flag.ready : 0) |
-        (this.#isFit(partition, nowMs) ? flag.fit : 0) |
+        (hasBackend && this.#isFit(partition, nowMs) ? flag.fit : 0) |
         (isFree(partition, nowMs) ? flag.free : 0);
     }
     return { highestTerm: this.#highestTerm, flags };

@@ -8,17 +8,13 @@
  * acknowledged.
  */
 import { laterStamp, noStamp } from "../../../runtime/pure/stamp.ts";
-import { type Entry, partitionOf, type SessionRecord } from "../../ring/engine/index.ts";
+import { partitionOf } from "../../ring/engine/index.ts";
 import type { RecordContext } from "../sharing/next-record.ts";
+import type { BackendClient, BackendRequest, Loaded, Stored } from "./backend.ts";
 import type { Election } from "./election.ts";
 import type { Leases } from "./leases.ts";
 import type { CallResult, KeyCall } from "./messages.ts";
 import { type Plan, planCall } from "./plan-call.ts";
-
-/** A request to the backend. Each gets one `loaded` or `stored`, but never during its own call. */
-export type BackendRequest =
-  | { readonly type: "load"; readonly key: string; readonly term: number }
-  | { readonly type: "store"; readonly entry: Entry; readonly term: number };
 
 /** The dependencies and limits of a primary. */
 export interface PrimaryOptions {
@@ -43,7 +39,7 @@ interface Running extends Caller {
   term: number;
   plan: Plan | undefined;
   /** Undefined until the backend has responded. */
-  isStored: boolean | undefined;
+  stored: Stored | undefined;
   isInvalidated: boolean;
 }
 
@@ -58,7 +54,7 @@ const evictedShare = 0.01;
 const moved: CallResult = { type: "moved" };
 
 /** The calls of one relief pod. */
-export class Primary {
+export class Primary implements BackendClient {
   readonly #options: PrimaryOptions;
   /** The calls that wait, for each key that is busy with a call or an eviction. */
   readonly #queues = new Map<string, Running[]>();
@@ -78,7 +74,7 @@ export class Primary {
       call,
       term: 0,
       plan: undefined,
-      isStored: undefined,
+      stored: undefined,
       isInvalidated: true,
     };
     const queue = this.#queues.get(call.key);
@@ -89,12 +85,7 @@ export class Primary {
     }
   }
 
-  /** @param found undefined if the backend could not tell. */
-  loaded(
-    key: string,
-    found: { readonly record?: SessionRecord | undefined } | undefined,
-    nowMs: number,
-  ): void {
+  loaded(key: string, found: Loaded, nowMs: number): void {
     const running = this.#running.get(key);
     if (running === undefined) return;
     const { call, term, channel } = running;
@@ -117,7 +108,7 @@ export class Primary {
     }
     running.plan = plan;
     this.#lastVersion = laterStamp(this.#lastVersion, plan.record.stamp);
-    emit({ type: "store", entry: [key, plan.record], term });
+    emit({ type: "store", entry: [key, plan.record], term, over: found.record });
     if (plan.changes !== "version") return;
     running.isInvalidated = false;
     const onDone = (atMs: number): void => {
@@ -132,13 +123,12 @@ export class Primary {
     );
   }
 
-  /** @param isStored false if no majority has confirmed the record. Some owners may have it. */
-  stored(key: string, isStored: boolean, nowMs: number): void {
+  stored(key: string, result: Stored, nowMs: number): void {
     const running = this.#running.get(key);
     if (running === undefined) return;
-    running.isStored = isStored;
-    // This pod's file now has a record of the current term that nobody may be shown.
-    if (!isStored) this.#options.election.endTerm(partitionOf(key), running.term, nowMs);
+    running.stored = result;
+    // The backend may now have a record of the current term that nobody may be shown.
+    if (result === "unknown") this.#options.election.endTerm(partitionOf(key), running.term, nowMs);
     this.#finishWrite(running, nowMs);
   }
 
@@ -175,10 +165,9 @@ export class Primary {
   }
 
   #finishWrite(running: Running, nowMs: number): void {
-    const { plan, isStored, isInvalidated } = running;
-    if (plan === undefined || isStored === undefined || !isInvalidated) return;
-    const failed = plan.changes === "none" ? moved : ({ type: "unknown" } as const);
-    this.#finish(running, isStored ? plan.result : failed, nowMs);
+    const { plan, stored, isInvalidated } = running;
+    if (plan === undefined || stored === undefined || !isInvalidated) return;
+    this.#finish(running, stored === "stored" ? plan.result : failureOf(plan, stored), nowMs);
   }
 
   #finish(running: Running, result: CallResult, nowMs: number): void {
@@ -218,4 +207,10 @@ export class Primary {
       this.#options.election.release(partitions, nowMs);
     }
   }
+}
+
+/** A call that has changed nothing that programs can see may be sent again. */
+function failureOf({ changes }: Plan, stored: Exclude<Stored, "stored">): CallResult {
+  if (changes === "none" || stored === "rejected") return moved;
+  return stored === "full" ? { type: "refused", reason: "full" } : { type: "unknown" };
 }

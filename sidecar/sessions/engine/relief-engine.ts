@@ -37,29 +37,29 @@
  * - An owner restarts: it copies records and terms from the others, and votes one vote time later.
  * - No majority is left: calls fail, and never say "not found".
  *
+ * **Backends.** This describes a tier whose relief pods store the records (ring-backend.ts).
+ * server-backend.ts explains the differences when a Valkey stores them.
+ *
  * Sources: C. Gray, D. Cheriton, "Leases", 1989; J. Yin et al., "Volume Leases for Consistency in
  * Large-Scale Systems", 1999; M. Burrows, "The Chubby Lock Service", 2006.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import {
   type Answer,
-  type CallOutcome,
-  Coordinator,
-  type CoordinatorEffect,
-  type CoordinatorInput,
   type Epoch,
-  joinFound,
   Owner,
   type OwnerComponents,
   type OwnerEffect,
-  partitionOf,
   type Request,
   type View,
 } from "../../ring/engine/index.ts";
+import type { Backend, BackendRequest, ServerEffect, ServerInput } from "./backend.ts";
 import { Election, type ElectionEffect, type ElectionMessage } from "./election.ts";
 import { type ChannelEffect, Leases } from "./leases.ts";
 import type { CallResult, FrontMessage, SearchCall } from "./messages.ts";
-import { type BackendRequest, type Caller, Primary, type PrimaryOptions } from "./primary.ts";
+import { type Caller, Primary, type PrimaryOptions } from "./primary.ts";
+import { RingBackend } from "./ring-backend.ts";
+import { ServerBackend } from "./server-backend.ts";
 
 /** Between relief pods. Messages may be lost, but none is delivered to a later process. */
 export type PeerMessage =
@@ -76,12 +76,14 @@ export type ReliefInput =
   | { readonly type: "peer"; readonly from: NodeId; readonly message: PeerMessage }
   | { readonly type: "opened" | "closed"; readonly channel: number }
   | { readonly type: "front"; readonly channel: number; readonly message: FrontMessage }
+  | ServerInput
   /** Hands all partitions over. */
   | { readonly type: "stop" };
 
 /** Carry these out in order, and only after the writes to the store have been committed. */
 export type ReliefEffect =
   | ChannelEffect
+  | ServerEffect
   | { readonly type: "peer"; readonly to: NodeId; readonly message: PeerMessage };
 
 /** The initial state and the settings of a relief pod. */
@@ -90,6 +92,8 @@ export interface ReliefOptions
     Pick<PrimaryOptions, "life" | "epochMsOf" | "maxHeldKeys"> {
   /** The partitions that are used, in ascending order. */
   readonly partitions: readonly number[];
+  /** Whether an external server stores the records. `store` then stays empty. @default false */
+  readonly hasServer?: boolean;
 }
 
 type Step = ElectionEffect | BackendRequest | ReliefEffect;
@@ -97,16 +101,13 @@ type Step = ElectionEffect | BackendRequest | ReliefEffect;
 /** The owner, the election and the primary of one process, for one tier. */
 export class ReliefEngine {
   readonly #self: NodeId;
-  readonly #store: ReliefOptions["store"];
   readonly #owner: Owner;
-  readonly #coordinator: Coordinator;
+  readonly #backend: Backend;
   readonly #election: Election;
   readonly #leases: Leases;
   readonly #primary: Primary;
   /** Pending effects of the parts. They are queued, so that no part is reentered. */
   #steps: Step[] = [];
-  readonly #quorumCalls = new Map<number, (outcome: CallOutcome, nowMs: number) => void>();
-  #lastQuorumCall = 0;
   #epoch: Epoch;
   #isStopping = false;
 
@@ -114,11 +115,10 @@ export class ReliefEngine {
     const { self, epoch, partitions } = options;
     const emit = (step: Step): void => void this.#steps.push(step);
     this.#self = self;
-    this.#store = options.store;
     this.#epoch = epoch;
     this.#owner = new Owner(options, nowMs);
-    this.#coordinator = new Coordinator(epoch);
-    this.#election = new Election({ self, owner: this.#owner, partitions, emit });
+    const termFloor = (atMs: number): number => this.#backend.termFloor(atMs);
+    this.#election = new Election({ self, owner: this.#owner, partitions, termFloor, emit });
     this.#leases = new Leases(emit);
     this.#primary = new Primary({
       ...options,
@@ -126,6 +126,14 @@ export class ReliefEngine {
       leases: this.#leases,
       emit,
     });
+    const client = this.#primary;
+    const endTerms = (atMs: number): void => this.#election.endTerms(atMs);
+    const send = (to: NodeId, request: Request): void =>
+      emit({ type: "peer", to, message: { type: "request", by: "coordinator", request } });
+    this.#backend =
+      options.hasServer === true
+        ? new ServerBackend({ client, epochMsOf: options.epochMsOf, endTerms, emit })
+        : new RingBackend({ client, owner: this.#owner, store: options.store, send });
   }
 
   /** The newest epoch that this pod knows. */
@@ -144,7 +152,7 @@ export class ReliefEngine {
   }
 
   nextDeadlineMs(): number {
-    const parts = [this.#owner, this.#coordinator, this.#election, this.#leases];
+    const parts = [this.#owner, this.#backend, this.#election, this.#leases];
     return Math.min(...parts.map((part) => part.nextDeadlineMs()));
   }
 
@@ -152,7 +160,7 @@ export class ReliefEngine {
     const effects = this.#endLapsedTerms(nowMs);
     this.#leases.advance(nowMs);
     this.#fromOwner(this.#owner.advance(nowMs), "owner", nowMs);
-    this.#fromCoordinator(this.#coordinator.advance(nowMs), nowMs);
+    this.#backend.advance(nowMs);
     return this.#run(effects, nowMs);
   }
 
@@ -176,6 +184,10 @@ export class ReliefEngine {
       case "front":
         this.#fromFront(input.channel, input.message, nowMs);
         break;
+      case "server":
+      case "serverResponse":
+        this.#backend.handle(input, nowMs);
+        break;
       case "stop":
         this.#isStopping = true;
         this.#leases.broadcast({ type: "leaving" });
@@ -194,8 +206,8 @@ export class ReliefEngine {
     // Steps are added while this runs.
     for (const step of this.#steps) {
       if (step.type === "resigned") this.#primary.resigned(step.partitions, nowMs);
-      else if (step.type === "load") this.#load(step, nowMs);
-      else if (step.type === "store") this.#storeRecord(step, nowMs);
+      else if (step.type === "load") this.#backend.load(step, nowMs);
+      else if (step.type === "store") this.#backend.store(step, nowMs);
       else if (step.type === "elect") {
         const message = {
           type: "election",
@@ -234,7 +246,7 @@ export class ReliefEngine {
     } else {
       const input = { type: "answer", from, answer: message.answer } as const;
       if (message.by === "owner") this.#fromOwner(this.#owner.handle(input, nowMs), "owner", nowMs);
-      else this.#fromCoordinator(this.#coordinator.handle(input, nowMs), nowMs);
+      else this.#backend.handle(input, nowMs);
     }
   }
 
@@ -256,84 +268,13 @@ export class ReliefEngine {
     const { epoch } = this.#owner;
     if (epoch === this.#epoch) return;
     this.#epoch = epoch;
-    this.#coordinator.handle({ type: "epoch", epoch }, nowMs);
+    this.#backend.handle({ type: "epoch", epoch }, nowMs);
     this.#election.review(nowMs);
   }
 
-  #fromCoordinator(effects: readonly CoordinatorEffect[], nowMs: number): void {
-    for (const effect of effects) {
-      if (effect.type === "ask") {
-        const message = { type: "request", by: "coordinator", request: effect.request } as const;
-        this.#steps.push({ type: "peer", to: effect.to, message });
-      } else {
-        this.#quorumCalls.get(effect.call)?.(effect.outcome, nowMs);
-        this.#quorumCalls.delete(effect.call);
-      }
-    }
-  }
-
-  #askQuorum(
-    inputOf: (call: number) => CoordinatorInput,
-    onOutcome: (outcome: CallOutcome, nowMs: number) => void,
-    nowMs: number,
-  ): void {
-    this.#lastQuorumCall += 1;
-    this.#quorumCalls.set(this.#lastQuorumCall, onOutcome);
-    this.#fromCoordinator(this.#coordinator.handle(inputOf(this.#lastQuorumCall), nowMs), nowMs);
-  }
-
-  #load({ key, term }: Extract<BackendRequest, { type: "load" }>, nowMs: number): void {
-    const record = this.#store.get(key);
-    if (record?.term === term) {
-      this.#primary.loaded(key, { record }, nowMs);
-      return;
-    }
-    this.#askQuorum(
-      (call) => ({ type: "read", call, key, term }),
-      (outcome, atMs) =>
-        this.#primary.loaded(key, outcome.type === "found" ? outcome : undefined, atMs),
-      nowMs,
-    );
-  }
-
-  #storeRecord({ entry, term }: Extract<BackendRequest, { type: "store" }>, nowMs: number): void {
-    const [key] = entry;
-    const before = this.#store.get(key);
-    if (Math.max(this.#owner.termOf(partitionOf(key)), before?.term ?? 0) > term) {
-      this.#primary.stored(key, false, nowMs);
-      return;
-    }
-    // The other owners alone must not make a majority: reads are served from this pod's store.
-    this.#store.put(entry, before);
-    this.#askQuorum(
-      (call) => ({ type: "write", call, entry, term }),
-      (outcome, atMs) => this.#primary.stored(key, outcome.type === "written", atMs),
-      nowMs,
-    );
-  }
-
-  /** Asks a majority of each set of owners. The primary of each key then decides about it. */
-  #search({ channel, id }: Caller, { tag, after }: SearchCall, nowMs: number): void {
-    const { epoch, groups } = this.#coordinator;
-    const outcomes: CallOutcome[] = [];
-    const onOutcome = (outcome: CallOutcome, atMs: number): void => {
-      if (outcomes.push(outcome) < groups.length) return;
-      const found = outcomes.filter((it) => it.type === "searched");
-      const { entries, isWhole } = joinFound(found);
-      const keys = entries.map(([key]) => key);
-      // In another epoch the partitions are grouped in another way.
-      const result: CallResult =
-        found.length === groups.length && this.#coordinator.epoch === epoch
-          ? { type: "keys", keys, next: isWhole ? undefined : keys.at(-1) }
-          : { type: "moved" };
+  #search({ channel, id }: Caller, call: SearchCall, nowMs: number): void {
+    const respond = (result: CallResult, atMs: number): void =>
       this.#leases.respond(channel, { type: "response", id, result }, undefined, atMs);
-    };
-    for (const [partition = 0] of groups) {
-      this.#askQuorum(
-        (call) => ({ type: "search", call, tag, partition, after }),
-        onOutcome,
-        nowMs,
-      );
-    }
+    this.#backend.search(call, respond, nowMs);
   }
 }

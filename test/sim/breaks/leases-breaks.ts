@@ -151,7 +151,7 @@ export const leasesBreaks: readonly SourceBreak[] = [
   {
     name: "old-term-served-from-the-own-store",
     checker: "linearizable",
-    file: `${engine}relief-engine.ts`,
+    file: `${engine}ring-backend.ts`,
     from: "record?.term === term",
     to: "record !== undefined",
     firstSeed: 16,
@@ -176,7 +176,7 @@ export const leasesBreaks: readonly SourceBreak[] = [
     name: "acknowledged-without-a-backup",
     checker: "linearizable",
     file: `${engine}primary.ts`,
-    from: "isStored ? plan.result : failed",
+    from: 'stored === "stored" ? plan.result : failureOf(plan, stored)',
     to: "plan.result",
     firstSeed: 12,
   },
@@ -184,8 +184,8 @@ export const leasesBreaks: readonly SourceBreak[] = [
     name: "failed-write-keeps-the-term",
     checker: "linearizable",
     file: `${engine}primary.ts`,
-    from: "if (!isStored) this",
-    to: "if (false) this",
+    from: 'if (result === "unknown")',
+    to: "if (false)",
     firstSeed: 13,
   },
   {

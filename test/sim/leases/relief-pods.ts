@@ -114,7 +114,7 @@ export class ReliefPod {
     for (const effect of effects) {
       if (effect.type === "peer") this.#post(effect.to, effect.message);
       else if (effect.type === "send") this.channels.get(effect.channel)?.send(effect.message);
-      else this.channels.get(effect.channel)?.break();
+      else if (effect.type === "close") this.channels.get(effect.channel)?.break();
     }
     this.process.schedule(engine, () =>
       this.#carryOut(engine, engine.advance(this.process.clockMs)),

@@ -1,0 +1,138 @@
+/** The backend whose records are stored by the relief pods themselves, with quorum calls. */
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import {
+  type CallOutcome,
+  Coordinator,
+  type CoordinatorEffect,
+  type CoordinatorInput,
+  joinFound,
+  type Owner,
+  partitionOf,
+  type RecordStore,
+  type Request,
+} from "../../ring/engine/index.ts";
+import type {
+  Backend,
+  BackendClient,
+  BackendInput,
+  LoadRequest,
+  OnSearched,
+  StoreRequest,
+} from "./backend.ts";
+import type { CallResult, SearchCall } from "./messages.ts";
+
+/** The dependencies of the ring's backend. */
+export interface RingBackendOptions {
+  readonly owner: Pick<Owner, "epoch" | "termOf">;
+  /** This pod's own store. */
+  readonly store: RecordStore;
+  readonly client: BackendClient;
+  readonly send: (to: NodeId, request: Request) => void;
+}
+
+/** Loads and stores records at a majority of their owners. */
+export class RingBackend implements Backend {
+  readonly #options: RingBackendOptions;
+  readonly #coordinator: Coordinator;
+  readonly #quorumCalls = new Map<number, (outcome: CallOutcome, nowMs: number) => void>();
+  #lastQuorumCall = 0;
+
+  constructor(options: RingBackendOptions) {
+    this.#options = options;
+    this.#coordinator = new Coordinator(options.owner.epoch);
+  }
+
+  load({ key, term }: LoadRequest, nowMs: number): void {
+    const { store, client } = this.#options;
+    const record = store.get(key);
+    if (record?.term === term) {
+      client.loaded(key, { record }, nowMs);
+      return;
+    }
+    this.#askQuorum(
+      (call) => ({ type: "read", call, key, term }),
+      (outcome, atMs) => client.loaded(key, outcome.type === "found" ? outcome : undefined, atMs),
+      nowMs,
+    );
+  }
+
+  store({ entry, term }: StoreRequest, nowMs: number): void {
+    const { owner, store, client } = this.#options;
+    const [key] = entry;
+    const before = store.get(key);
+    if (Math.max(owner.termOf(partitionOf(key)), before?.term ?? 0) > term) {
+      client.stored(key, "unknown", nowMs);
+      return;
+    }
+    // The other owners alone must not make a majority: reads are served from this pod's store.
+    store.put(entry, before);
+    this.#askQuorum(
+      (call) => ({ type: "write", call, entry, term }),
+      ({ type }, atMs) => client.stored(key, type === "written" ? "stored" : "unknown", atMs),
+      nowMs,
+    );
+  }
+
+  /** Asks a majority of each set of owners. The primary of each key then decides about it. */
+  search({ tag, after }: SearchCall, onResult: OnSearched, nowMs: number): void {
+    const { epoch, groups } = this.#coordinator;
+    const outcomes: CallOutcome[] = [];
+    const onOutcome = (outcome: CallOutcome, atMs: number): void => {
+      if (outcomes.push(outcome) < groups.length) return;
+      const found = outcomes.filter((it) => it.type === "searched");
+      const { entries, isWhole } = joinFound(found);
+      const keys = entries.map(([key]) => key);
+      // In another epoch the partitions are grouped in another way.
+      const result: CallResult =
+        found.length === groups.length && this.#coordinator.epoch === epoch
+          ? { type: "keys", keys, next: isWhole ? undefined : keys.at(-1) }
+          : { type: "moved" };
+      onResult(result, atMs);
+    };
+    for (const [partition = 0] of groups) {
+      this.#askQuorum(
+        (call) => ({ type: "search", call, tag, partition, after }),
+        onOutcome,
+        nowMs,
+      );
+    }
+  }
+
+  /** Terms are stored and copied with the records, so the owners know all that matter. */
+  termFloor(): number {
+    return 0;
+  }
+
+  handle(input: BackendInput, nowMs: number): void {
+    if (input.type !== "epoch" && input.type !== "answer") return;
+    this.#carryOut(this.#coordinator.handle(input, nowMs), nowMs);
+  }
+
+  nextDeadlineMs(): number {
+    return this.#coordinator.nextDeadlineMs();
+  }
+
+  advance(nowMs: number): void {
+    this.#carryOut(this.#coordinator.advance(nowMs), nowMs);
+  }
+
+  #carryOut(effects: readonly CoordinatorEffect[], nowMs: number): void {
+    for (const effect of effects) {
+      if (effect.type === "ask") this.#options.send(effect.to, effect.request);
+      else {
+        this.#quorumCalls.get(effect.call)?.(effect.outcome, nowMs);
+        this.#quorumCalls.delete(effect.call);
+      }
+    }
+  }
+
+  #askQuorum(
+    inputOf: (call: number) => CoordinatorInput,
+    onOutcome: (outcome: CallOutcome, nowMs: number) => void,
+    nowMs: number,
+  ): void {
+    this.#lastQuorumCall += 1;
+    this.#quorumCalls.set(this.#lastQuorumCall, onOutcome);
+    this.#carryOut(this.#coordinator.handle(inputOf(this.#lastQuorumCall), nowMs), nowMs);
+  }
+}
