@@ -73,6 +73,8 @@ export type ReliefMessage =
       readonly id: number;
       readonly result?: CallResult;
       readonly mayCache?: boolean;
+      /** The entry may be used for this long after the request. Absent: until it is invalidated. */
+      readonly maxCacheMs?: number | undefined;
     }
   | { readonly type: "invalidate"; readonly keys: readonly string[] }
   /** Invalidates all entries of these partitions that came from this pod. */

@@ -25,6 +25,8 @@ export interface PrimaryOptions {
   readonly epochMsOf: (nowMs: number) => number;
   /** Holders are known for this many keys. */
   readonly maxHeldKeys: number;
+  /** Fronts may use a cache entry for this long. Undefined: until it is invalidated. */
+  readonly maxCacheMs: number | undefined;
   readonly emit: (request: BackendRequest) => void;
 }
 
@@ -173,7 +175,8 @@ export class Primary implements BackendClient {
   #finish(running: Running, result: CallResult, nowMs: number): void {
     const { channel, id, call } = running;
     const mayCache = call.type !== "peek" && result.type === "session" && this.#leads(running);
-    const response = { type: "response", id, result, mayCache } as const;
+    const { maxCacheMs } = this.#options;
+    const response = { type: "response", id, result, mayCache, maxCacheMs } as const;
     this.#options.leases.respond(channel, response, mayCache ? call.key : undefined, nowMs);
     this.#running.delete(call.key);
     this.#startNext(call.key, nowMs);

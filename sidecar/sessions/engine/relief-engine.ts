@@ -60,6 +60,7 @@ import type { CallResult, FrontMessage, SearchCall } from "./messages.ts";
 import { type Caller, Primary, type PrimaryOptions } from "./primary.ts";
 import { RingBackend } from "./ring-backend.ts";
 import { ServerBackend } from "./server-backend.ts";
+import { serverCacheMs } from "./timing.ts";
 
 /** Between relief pods. Messages may be lost, but none is delivered to a later process. */
 export type PeerMessage =
@@ -124,6 +125,7 @@ export class ReliefEngine {
       ...options,
       election: this.#election,
       leases: this.#leases,
+      maxCacheMs: options.hasServer === true ? serverCacheMs : undefined,
       emit,
     });
     const client = this.#primary;

@@ -11,6 +11,9 @@
  *
  * A primary does not invalidate the front that writes. That front drops its entry before it sends
  * the write, and caches only the response to its last request for a key.
+ *
+ * A response may limit the time for which its entry is used. The front drops such an entry before
+ * it renews the lease beyond that time, so programs need not know the limit.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
@@ -63,6 +66,8 @@ const silenceMs = 1_500;
 const callMs = 6_000;
 /** After all pods have said "moved". */
 const retryMs = 25;
+/** The entries whose time limits fall into one such interval are dropped together. */
+const limitStepMs = 250;
 
 interface PendingCall {
   readonly id: number;
@@ -84,6 +89,8 @@ interface Channel {
   hasResponded: boolean;
   isLeaving: boolean;
   hasCached: boolean;
+  /** The keys of the entries that have a time limit, by that time. */
+  readonly limited: Map<number, string[]>;
   heardAtMs: number;
   leaseEndMs: number;
   renewAtMs: number;
@@ -180,6 +187,7 @@ export class Router {
       hasResponded: false,
       isLeaving: false,
       hasCached: false,
+      limited: new Map(),
       heardAtMs: nowMs,
       leaseEndMs: -Infinity,
       renewAtMs: nowMs,
@@ -282,10 +290,15 @@ export class Router {
     channel.hasResponded = true;
     channel.leaseEndMs = Math.max(channel.leaseEndMs, sentAtMs + leaseMs);
     channel.renewAtMs = Math.max(channel.renewAtMs, sentAtMs + renewMs);
+    for (const [limitMs, keys] of channel.limited) {
+      if (limitMs >= channel.leaseEndMs) continue;
+      this.#effects.push({ type: "drop", keys });
+      channel.limited.delete(limitMs);
+    }
     this.#effects.push({ type: "lease", pod, untilMs: channel.leaseEndMs });
     if (pending === undefined) return;
     const { call } = pending;
-    const { result = { type: "unknown" }, mayCache } = response;
+    const { result = { type: "unknown" }, mayCache, maxCacheMs } = response;
     const isLast = this.#wasLast(call, response.id);
     if (result.type === "moved") {
       pending.tried.add(pod);
@@ -297,10 +310,22 @@ export class Router {
       const value = call.type === "write" ? call.session.value : result.value;
       const expiresAtMs = sentAtMs + result.expiresInMs / driftFactor;
       const entry = value && { key: call.key, pod, value, version: result.version, expiresAtMs };
-      if (entry !== undefined) this.#effects.push({ type: "cache", entry });
-      channel.hasCached = true;
+      const untilMs = sentAtMs + (maxCacheMs ?? Infinity) / driftFactor;
+      if (entry !== undefined) this.#cache(channel, entry, untilMs);
     }
     this.#end(pending, result);
+  }
+
+  #cache(channel: Channel, entry: CacheEntry, untilMs: number): void {
+    const limitMs = Math.floor(untilMs / limitStepMs) * limitStepMs;
+    // The call has waited so long that the current lease already outlasts the limit.
+    if (limitMs < channel.leaseEndMs) return;
+    this.#effects.push({ type: "cache", entry });
+    channel.hasCached = true;
+    if (limitMs === Infinity) return;
+    const keys = channel.limited.get(limitMs);
+    if (keys === undefined) channel.limited.set(limitMs, [entry.key]);
+    else keys.push(entry.key);
   }
 
   /** Call it once for each request that has ended. */

@@ -14,3 +14,6 @@ export const voteMs = (leadMs + leaseMs) * driftFactor;
 
 /** Between two requests for votes. */
 export const heartbeatMs = 250;
+
+/** An external server may lose a record without a sign, so its cache entry is used this long. */
+export const serverCacheMs = 5_000;

@@ -13,8 +13,8 @@
  *     1 goodbye                                 1 invalidate  count(32) key…
  *     2 renew   id                              2 recall      count(32) partition(16)…
  *     3 read    id key                          3 renewed     id
- *     4 peek    id key tag withValue            4 session     id mayCache isNew version expiresIn
- *     5 write   id key ttl maxAge [expected]                  hardExpiresIn ownTtl age [value]
+ *     4 peek    id key tag withValue            4 session     id mayCache maxCache isNew version
+ *     5 write   id key ttl maxAge [expected]                  expiresIn hardExpiresIn ownTtl age [value]
  *               [count(8) tag…] value           5 ended       id wasAlive
  *     6 touch   id key ttl                      6 refused     id reason(8)
  *     7 end     id key revokes [tag]            7 keys        id [next] count(32) key…
@@ -93,7 +93,11 @@ export function encodeReliefMessages(messages: readonly ReliefMessage[]): Uint8A
     if (message.type === "response") {
       writer.byte(reliefCodes[message.result?.type ?? "renewed"]);
       writer.double(message.id);
-      if (message.result !== undefined) writeResult(writer, message.result, message.mayCache);
+      if (message.result?.type === "session") {
+        writer.flag(message.mayCache === true);
+        writer.double(message.maxCacheMs ?? -1);
+      }
+      if (message.result !== undefined) writeResult(writer, message.result);
       continue;
     }
     writer.byte(reliefCodes[message.type]);
@@ -192,9 +196,8 @@ function readCall(reader: Reader, code: number): Call {
   }
 }
 
-function writeResult(writer: Writer, result: CallResult, mayCache = false): void {
+function writeResult(writer: Writer, result: CallResult): void {
   if (result.type === "session") {
-    writer.flag(mayCache);
     writer.flag(result.isNew);
     writer.version(result.version);
     writer.double(result.expiresInMs);
@@ -218,7 +221,8 @@ function readReliefMessage(reader: Reader): ReliefMessage {
   if (code === reliefCodes.recall) return { type: "recall", partitions: reader.partitions() };
   const id = reader.double();
   const mayCache = code === reliefCodes.session && reader.flag();
-  return { type: "response", id, result: readResult(reader, code), mayCache };
+  const maxCacheMs = code === reliefCodes.session ? reader.optionalDuration() : undefined;
+  return { type: "response", id, result: readResult(reader, code), mayCache, maxCacheMs };
 }
 
 function readResult(reader: Reader, code: number): CallResult | undefined {
