@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 const tickUs = 10_000;
 
 /** @returns the user and system time of all threads of these processes so far, µs. */
-function cpuTimeUs(pids: readonly number[]): number {
+export function cpuTimeUs(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => {
     const stat = readFileSync(`/proc/${String(pid)}/stat`, "utf8");
     // The command's name may contain spaces. The fields after it begin with number 3 of proc(5).

@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- NAME [--size small|real] [--json FILE]`: runs one benchmark, prints its table
- * and saves it. Exit 0 also when a goal is missed (the file says so), 1 when it could not run.
+ * `npm run bench -- NAME [PART…] [--size small|real] [--json FILE]`: runs one benchmark, prints its
+ * table and saves it. Only `sessions` has parts.
+ * Exit 0 also when a goal is missed (the file says so), 1 when it could not run.
  */
 import { writeFile } from "node:fs/promises";
 import { parseArgs } from "node:util";
@@ -24,18 +25,18 @@ async function main(): Promise<number> {
     allowPositionals: true,
     options: { size: { type: "string", default: "real" }, json: { type: "string" } },
   });
-  const [name = ""] = positionals;
+  const [name = "", ...parts] = positionals;
   const load = benches[name];
   const { size } = values;
   if (load === undefined || (size !== "small" && size !== "real")) {
     process.stderr.write(
-      `usage: npm run bench -- NAME [--size small|real] [--json FILE]; ` +
+      `usage: npm run bench -- NAME [PART…] [--size small|real] [--json FILE]; ` +
         `NAME is one of ${Object.keys(benches).join(", ")}\n`,
     );
     return 1;
   }
   const { runBench } = await load();
-  const outcome = await runBench(size, (line) => process.stderr.write(`${line}\n`));
+  const outcome = await runBench(size, (line) => process.stderr.write(`${line}\n`), parts);
   const report: BenchReport = { bench: name, size, machine: describeMachine(), ...outcome };
   process.stdout.write(renderReport(report));
   if (values.json !== undefined) {

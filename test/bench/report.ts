@@ -38,8 +38,16 @@ export interface BenchReport extends BenchOutcome {
   readonly machine: Machine;
 }
 
-/** A benchmark. @param progress gets lines for a person. */
-export type BenchRun = (size: BenchSize, progress: (line: string) => void) => Promise<BenchOutcome>;
+/**
+ * A benchmark.
+ * @param progress gets lines for a person.
+ * @param parts the ones to run, if the benchmark has parts. Empty: all.
+ */
+export type BenchRun = (
+  size: BenchSize,
+  progress: (line: string) => void,
+  parts: readonly string[],
+) => Promise<BenchOutcome>;
 
 /** @returns a row from single runs. */
 export function summarise(

@@ -1,26 +1,16 @@
-/** Calls kept under way for a while, and what came of them. */
+/** Keeps a number of calls in flight, and measures them. */
 
-/** What is wanted. */
+/** The size of a load. */
 export interface Load {
   readonly inFlight: number;
   readonly durationMs: number;
 }
 
-/** What came of it. */
+/** The result of a load. */
 export interface LoadFigures {
   readonly count: number;
   readonly perSecond: number;
   readonly medianMs: number;
-}
-
-/** One way in which a program stores sessions. */
-export interface SessionClient {
-  /** The sidecars or servers behind it. */
-  readonly serverPids: readonly number[];
-  /** Resolves when a second replica has the session. */
-  set(id: string, value: Buffer): Promise<unknown>;
-  /** Resolves to undefined when there is no such session. */
-  get(id: string): Promise<Buffer | undefined>;
 }
 
 /** @param call is given 0, 1, 2 … */
@@ -48,4 +38,18 @@ export async function measureLoad(
     perSecond,
     medianMs: tookMs[Math.floor(tookMs.length / 2)] ?? Number.NaN,
   };
+}
+
+/** Calls `call` with 0 … `count` - 1, at most `inFlight` at a time. */
+export async function forEachIndex(
+  count: number,
+  inFlight: number,
+  call: (index: number) => Promise<unknown>,
+): Promise<void> {
+  let next = 0;
+  await Promise.all(
+    Array.from({ length: inFlight }, async () => {
+      while (next < count) await call(next++);
+    }),
+  );
 }

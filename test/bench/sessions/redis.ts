@@ -1,23 +1,30 @@
 /** Redis as Debian has it: a server and its replica, over TCP with TLS. */
+import { spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import type { BenchPems } from "../transport/bench-credentials.ts";
-import { startServer } from "../work/server.ts";
-import type { Spawn } from "../work/system.ts";
-import type { SessionClient } from "./load.ts";
+import { makePems } from "../transport/bench-credentials.ts";
+import { missingProgram, startServer } from "../work/server.ts";
+import type { SessionClient } from "./part.ts";
 
-/** A primary, its replica, and a client with one connection for each write in flight. */
-export interface RedisPair extends SessionClient {
-  close(): void;
+/** The name of the rival in the report. */
+export const redisSystem = "redis-server";
+
+/** Starts a server. @throws {Error} when Redis is not installed. */
+export function startRedis(argsOf: Parameters<typeof startServer>[2]) {
+  const missing = missingProgram("redis-server");
+  if (missing !== undefined) throw new Error(missing);
+  const quietly = (program: string, args: readonly string[]) =>
+    spawn(program, args, { stdio: "ignore" });
+  return startServer(quietly, "redis-server", argsOf);
 }
 
+/** A primary, its replica, and a client with one connection for each write in flight. */
+type RedisPair = SessionClient & Disposable;
+
 /** @param connections the maximum number of writes in flight. */
-export async function startRedisPair(
-  spawn: Spawn,
-  pems: BenchPems,
-  connections: number,
-): Promise<RedisPair> {
+export async function startRedisPair(connections: number): Promise<RedisPair> {
+  const pems = await makePems();
   const tlsOf = (folder: string): readonly string[] => {
     mkdirSync(folder, { recursive: true });
     const files = {
@@ -32,7 +39,7 @@ export async function startRedisPair(
     });
   };
   const start = (more: readonly string[]) =>
-    startServer(spawn, "redis-server", (port, folder) => [
+    startRedis((port, folder) => [
       ...["--port", "0", "--tls-port", String(port), "--dir", folder, "--save", ""],
       ...["--tls-replication", "yes", "--repl-diskless-sync-delay", "0", ...tlsOf(folder), ...more],
     ]);
@@ -51,7 +58,7 @@ export async function startRedisPair(
   const idle = [...clients];
   const reader = new Redis({ port, tls });
   return {
-    serverPids: [...first.pids, ...second.pids],
+    pids: { servers: [...first.pids, ...second.pids] },
     get: async (key) => (await reader.getBuffer(key)) ?? undefined,
     set: async (key, value) => {
       const client = idle.pop();
@@ -63,7 +70,7 @@ export async function startRedisPair(
       idle.push(client);
       if (copies !== 1) throw new Error("the replica did not answer");
     },
-    close: () => {
+    [Symbol.dispose]: () => {
       for (const client of [reader, ...clients]) client.disconnect();
       second.close();
       first.close();

@@ -1,0 +1,117 @@
+/**
+ * An Express app with two replicas, once with Spillway's store and once with connect-redis. That is
+ * set up as its README shows: one Redis, with no replica and no TLS. Each of 1,000 users sends its
+ * requests to the replicas in turn, and every 20th adds to the cart. 32 requests are in flight. The
+ * CPU time is that of the replicas and their sidecars or server, without the users.
+ */
+import { type ChildProcess, fork } from "node:child_process";
+import { Pool } from "undici";
+import { nextMessage } from "../children.ts";
+import { ratio } from "../report.ts";
+import { Fleet, sharedTier } from "./fleet.ts";
+import { forEachIndex } from "./load.ts";
+import { activeSessions, measureCpu, type Part, type Pids, sdkClient } from "./part.ts";
+import { startRedis } from "./redis.ts";
+
+const inFlight = 32;
+const requestsPerWrite = 20;
+const requests = "Express, 2 replicas, 1 in 20 writes";
+
+/** The rate and the CPU time of a whole application, beside connect-redis. */
+export const measureExpress: Part = async (plan, figures, progress) => {
+  await using fleet = await Fleet.start({ fronts: 2 });
+  await fleet.connect(0);
+  const sidecars = sdkClient(fleet, await fleet.connect(1)).pids;
+  const redis = await startRedis((port, folder) => ["--port", String(port), "--dir", folder]);
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => redis.close());
+  const [ours, theirs] = [stack.use(new App(sidecars)), stack.use(new App({ server: redis.pids }))];
+  for (const { socketPath } of fleet.fronts) {
+    await ours.addReplica(["spillway", socketPath, sharedTier]);
+    await theirs.addReplica(["redis", String(redis.setup.port)]);
+  }
+  const apps = Object.entries({ spillway: ours, "connect-redis": theirs });
+  // Only one request in 20 warms the path of a write, so the users begin by filling their carts.
+  for (const [, app] of apps) {
+    await forEachIndex(plan.warmCalls / 2, inFlight, () => app.request(2));
+    await forEachIndex(plan.warmCalls / 2, inFlight, () => app.request(requestsPerWrite));
+  }
+  progress(`warm: ${JSON.stringify(ours.pids)}`);
+  const load = { inFlight, durationMs: plan.durationMs };
+  for (let round = 0; round < plan.rounds; round += 1) {
+    for (const [system, app] of apps) {
+      const found = await measureCpu(app.pids, load, () => app.request(requestsPerWrite));
+      figures.add(requests, system, "requests/s", found.perSecond);
+      figures.add(`${requests}, CPU`, system, "µs/request", found.cpuUs);
+      for (const [role, us] of found.cpuByRoleUs) {
+        figures.add(`${requests}, CPU of the ${role}`, system, "µs/request", us);
+      }
+    }
+  }
+  const value = figures.median(requests, "spillway") / figures.median(requests, "connect-redis");
+  return [
+    ratio("Express requests a second ÷ connect-redis", value, ">= 1"),
+    ratio("Express responses with an old cart", ours.wrongCarts, "<= 0"),
+  ];
+};
+
+interface User {
+  cookie: string | undefined;
+  requests: number;
+  cartSize: number;
+}
+
+/** The replicas of one app, and its users. */
+class App {
+  wrongCarts = 0;
+  readonly #backend: Pids;
+  readonly #replicas: ChildProcess[] = [];
+  readonly #pools: Pool[] = [];
+  /** They begin at different counts, so that their writes do not come together. */
+  readonly #idleUsers: User[] = Array.from({ length: activeSessions }, (_, index) => ({
+    cookie: undefined,
+    requests: index,
+    cartSize: 0,
+  }));
+
+  constructor(backend: Pids) {
+    this.#backend = backend;
+  }
+
+  get pids(): Pids {
+    return { replicas: this.#replicas.flatMap(({ pid }) => pid ?? []), ...this.#backend };
+  }
+
+  async addReplica(args: readonly string[]): Promise<void> {
+    const env = { ...process.env, NODE_ENV: "production" };
+    const child = fork(new URL("./express-process.ts", import.meta.url), args, { env });
+    this.#replicas.push(child);
+    const port = await nextMessage<number>(child, "an Express app");
+    this.#pools.push(new Pool(`http://127.0.0.1:${String(port)}`));
+  }
+
+  /** The next request of the user who has waited longest. */
+  async request(writesEvery: number): Promise<void> {
+    const user = this.#idleUsers.shift();
+    const pool = user && this.#pools[user.requests % this.#pools.length];
+    if (user === undefined || pool === undefined) throw new Error("no user or no replica is left");
+    const isWrite = user.cookie === undefined || user.requests % writesEvery === 0;
+    const { statusCode, headers, body } = await pool.request({
+      method: "GET",
+      path: isWrite ? "/add" : "/",
+      headers: { cookie: user.cookie },
+    });
+    const text = await body.text();
+    if (statusCode !== 200) throw new Error(`${String(statusCode)}: ${text}`);
+    if (Number(text) !== user.cartSize + (isWrite ? 1 : 0)) this.wrongCarts += 1;
+    user.cookie ??= String(headers["set-cookie"]).split(";", 1)[0];
+    user.cartSize = Number(text);
+    user.requests += 1;
+    this.#idleUsers.push(user);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#pools.map((pool) => pool.destroy()));
+    for (const child of this.#replicas) child.kill("SIGKILL");
+  }
+}

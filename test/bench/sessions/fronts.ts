@@ -1,0 +1,86 @@
+/**
+ * A tier with 100 fronts, beside one with 2. Every front is a real sidecar, and has cache entries
+ * from all relief pods, so it renews three leases. Unlike a sidecar in a cluster, it has no control
+ * stream to an operator.
+ *
+ * In each tier one program writes as in writes.ts, and the other fronts are idle. Their CPU time
+ * does not depend on the writes and has a goal of its own, so the CPU time of a write is that of all
+ * processes, less what they use in the same time without writes. The sum is reported too.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { eventually } from "../../support/eventually.ts";
+import { cpuTimeUs } from "../cpu-time.ts";
+import { ratio } from "../report.ts";
+import { Fleet } from "./fleet.ts";
+import { forEachIndex } from "./load.ts";
+import { activeId, measureCpu, type Part, sdkClient, sessionValue } from "./part.ts";
+
+const inFlight = 64;
+/** Enough that each relief pod is the primary of one. */
+const sessionsOfFront = 32;
+const idleFront = "idle front, CPU";
+const writeCpu = "writes at one front, CPU without idle time";
+
+/** The cost of fronts that take no part in a write. */
+export const measureFronts: Part = async (plan, figures, progress) => {
+  progress(`starting ${String(plan.manyFronts)} sidecars, each with about 50 MB of memory`);
+  await using few = await Fleet.start({ fronts: 2, entryCount: 4_000 });
+  await using many = await Fleet.start({ fronts: plan.manyFronts, entryCount: 4_000 });
+  const tiers = [await prepare(few, plan.warmCalls), await prepare(many, plan.warmCalls)] as const;
+  progress(`warm: ${JSON.stringify(tiers[1].client.pids)}`);
+  const load = { inFlight, durationMs: plan.durationMs };
+  for (let round = 0; round < plan.rounds; round += 1) {
+    const idle = tiers.map((tier) => ({ tier, read: idleMeter(tier.fleet) }));
+    await delay(3 * plan.durationMs);
+    for (const { tier, cores } of idle.map((it) => ({ ...it, cores: it.read() }))) {
+      const { system, client } = tier;
+      figures.add(idleFront, system, "% of a core", 100 * cores.front);
+      figures.add("idle relief pod, CPU", system, "% of a core", 100 * cores.relief);
+      const pids = { program: [process.pid], ...client.pids };
+      const { perSecond, cpuUs } = await measureCpu(pids, load, (index) =>
+        client.set(activeId(index), sessionValue),
+      );
+      figures.add("writes at one front", system, "writes/s", perSecond);
+      figures.add("writes at one front, CPU", system, "µs/write", cpuUs);
+      figures.add(writeCpu, system, "µs/write", cpuUs - (cores.all * 1e6) / perSecond);
+    }
+  }
+  for (const tier of tiers) await tier.checkLeases();
+  const [{ system: fewName }, { system }] = tiers;
+  const value = figures.median(writeCpu, system) / figures.median(writeCpu, fewName);
+  return [
+    ratio(`${system}: CPU of a write ÷ with 2 fronts`, value, "<= 1.3"),
+    ratio(`${system}: idle front, % of a core`, figures.median(idleFront, system), "<= 0.5"),
+  ];
+};
+
+async function prepare(fleet: Fleet, warmCalls: number) {
+  const client = sdkClient(fleet, await fleet.connect(0));
+  const hasEntry: (() => boolean)[] = [];
+  await forEachIndex(fleet.fronts.length - 1, 2, async (index) => {
+    const sessions = await fleet.connect(index + 1);
+    const ids = Array.from({ length: sessionsOfFront }, (_, it) => [index, it].join("-"));
+    await Promise.all(ids.map((id) => sessions.set(id, sessionValue)));
+    hasEntry.push(() => ids.some((id) => Buffer.isBuffer(sessions.getLocal(id))));
+  });
+  await forEachIndex(warmCalls, inFlight, (index) => client.set(activeId(index), sessionValue));
+  /** A front that had given up its leases would look cheaper than it is. */
+  const checkLeases = () =>
+    eventually(() => hasEntry.every((has) => has()), { what: "a lease at each idle front" });
+  return { system: `${String(fleet.fronts.length)} fronts`, fleet, client, checkLeases };
+}
+
+/** @returns a function that gives the CPU use since this call, in cores: means, and the sum. */
+function idleMeter(fleet: Fleet): () => { front: number; relief: number; all: number } {
+  const meterOf = (pids: readonly number[]) => {
+    const [startUs, startMs] = [cpuTimeUs(pids), performance.now()];
+    return () => (cpuTimeUs(pids) - startUs) / ((performance.now() - startMs) * 1_000);
+  };
+  const idleFronts = fleet.fronts.slice(1);
+  const fronts = meterOf(fleet.pidsOf(idleFronts));
+  const reliefs = meterOf(fleet.pidsOf(fleet.reliefs));
+  return () => {
+    const [front, relief] = [fronts() / idleFronts.length, reliefs() / fleet.reliefs.length];
+    return { front, relief, all: front * fleet.fronts.length + relief * fleet.reliefs.length };
+  };
+}
