@@ -55,6 +55,12 @@ export class NamedLinks {
     }
   }
 
+  /** Ends a link that was taken. Its owner is not called. */
+  close(link: LinkId): void {
+    this.#open.delete(link);
+    this.#links.close(link);
+  }
+
   #take(link: LinkId, peer: LinkPeer, message: Uint8Array): void {
     const owner = this.#open.get(link)?.owner;
     if (owner !== undefined) {

@@ -4,10 +4,7 @@
  */
 import { dirname, join } from "node:path";
 import { onTestFinished, vi } from "vitest";
-import { silentLogger, Health, realWallClock } from "../../runtime/index.ts";
-import { AgreedClock } from "../../sidecar/store/agreed-clock.ts";
-import { MemberLinks } from "../../sidecar/ring/member-links.ts";
-import { RingClient, type RingClientEvents } from "../../sidecar/ring/ring-client.ts";
+import { silentLogger, Health } from "../../runtime/index.ts";
 import type { TierSessions } from "../../sidecar/sessions/session-service.ts";
 import { Tiers } from "../../sidecar/sessions/tiers.ts";
 import type { SharedTierResource, Sharing } from "../../sidecar/sessions/tier-state.ts";
@@ -74,7 +71,8 @@ export class SharedSessionsRig {
     });
     for (const { nodeId } of rig.#sharing.epoch.members) await rig.startPod(nodeId);
     for (const nodeId of rig.#sharing.fronts) await rig.startPod(nodeId);
-    await rig.cluster.time.elapse(3_000);
+    // A relief pod votes one vote time after it has caught up.
+    await rig.cluster.time.elapse(5_000);
     return rig;
   }
 
@@ -143,19 +141,6 @@ export class SharedSessionsRig {
     const pod = this.#pods.get(nodeId);
     if (pod === undefined) throw new Error(`there is no pod ${nodeId}`);
     return pod;
-  }
-
-  /** A further way from a pod that keeps sessions to all of them. */
-  storeAt(nodeId: string, events: RingClientEvents): RingClient {
-    const { epoch, nodes } = this.#sharing;
-    const { links } = this.#podOf(nodeId).node.node.neighbourhood;
-    const { time: clock } = this.cluster;
-    const components = {
-      ...{ clock, timers: clock, logger: silentLogger },
-      wallClock: new AgreedClock(realWallClock, clock),
-      links: new MemberLinks(links, nodes),
-    };
-    return new RingClient({ tier: "web", epoch }, components, events);
   }
 
   /** Sessions as a pod has them. */

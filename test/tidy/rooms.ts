@@ -43,11 +43,7 @@ const engines: readonly Room[] = [
   ),
   pureRoom("sidecar/sessions/table", ["runtime/pure"]),
   pureRoom("sidecar/ring/engine", ["runtime/pure"]),
-  pureRoom("sidecar/sessions/engine", [
-    "runtime/pure",
-    "sidecar/ring/engine",
-    "sidecar/sessions/sharing/next-record.ts",
-  ]),
+  pureRoom("sidecar/sessions/engine", ["runtime/pure", "sidecar/ring/engine"]),
   pureRoom("sidecar/peers/discovery", ["proto/gen", "runtime/pure"], messages),
   pureRoom("sidecar/peers/negotiation", ["proto/gen", "runtime/pure"], messages),
   pureRoom(

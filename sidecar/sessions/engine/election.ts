@@ -141,6 +141,13 @@ export class Election {
     });
   }
 
+  /** Whether this pod votes in all partitions that it owns now. */
+  isVoting(nowMs: number): boolean {
+    return [...this.#partitions.values()].every(
+      ({ id, readyAtMs }) => nowMs >= readyAtMs || !this.#ownersOf(id).now.includes(this.#self),
+    );
+  }
+
   nextDeadlineMs(): number {
     return Math.min(this.#heartbeatAtMs, this.#lapseAtMs);
   }
@@ -344,8 +351,13 @@ export class Election {
     return this.#isReady(partition, nowMs) && !this.#isStopping && hearsMajority;
   }
 
+  /** Owners that are leaving come last, so that they have handed over by the time they go. */
   #hasEarlierFitOwner(id: number, nowMs: number): boolean {
-    for (const nodeId of this.#ownersOf(id).now) {
+    const { now, next } = this.#ownersOf(id);
+    const leaves = (nodeId: NodeId): number => Number(!next.includes(nodeId));
+    const order =
+      next.length === 0 ? now : now.toSorted((one, other) => leaves(one) - leaves(other));
+    for (const nodeId of order) {
       if (nodeId === this.#self) return false;
       if (has(this.#recent(nodeId, nowMs), id, flag.fit)) return true;
     }

@@ -1,6 +1,6 @@
 /** The messages of a channel between a front and a relief pod. A channel keeps their order. */
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
-import type { RecordToWrite } from "../sharing/next-record.ts";
+import type { RecordToWrite } from "./next-record.ts";
 
 /** A call about one key, which its primary carries out. */
 export type KeyCall = { readonly key: string } & (

@@ -1,14 +1,7 @@
 /** Decides what one call does to the record of its key. */
 import { compareStamps, stampMs } from "../../../runtime/pure/stamp.ts";
 import { latestExpiryMs, type SessionRecord } from "../../ring/engine/index.ts";
-import {
-  ended,
-  isAlive,
-  isRevoked,
-  type RecordContext,
-  used,
-  written,
-} from "../sharing/next-record.ts";
+import { ended, isAlive, isRevoked, type RecordContext, used, written } from "./next-record.ts";
 import type { CallResult, KeyCall } from "./messages.ts";
 
 /** The response to a call, and the write that it needs. */

@@ -6,21 +6,30 @@
  * then *stores* the new one and invalidates the holders at the same time, and responds after both.
  * Reads wait in the same queue, so nobody sees a record before the write of it could be
  * acknowledged.
+ *
+ * Under overload calls wait here, and not at the backend, where a slow write would end the term.
+ * Only so many calls use the backend at once. One that waits for a holder does not count.
  */
 import { laterStamp, noStamp } from "../../../runtime/pure/stamp.ts";
 import { partitionOf } from "../../ring/engine/index.ts";
-import type { RecordContext } from "../sharing/next-record.ts";
+import type { RecordContext } from "./next-record.ts";
 import type { BackendClient, BackendRequest, Loaded, Stored } from "./backend.ts";
 import type { Election } from "./election.ts";
 import type { Leases } from "./leases.ts";
 import type { CallResult, KeyCall } from "./messages.ts";
 import { type Plan, planCall } from "./plan-call.ts";
 
+/** The settings that may change while a pod runs. */
+export interface PrimarySettings {
+  readonly life: RecordContext["life"];
+  /** So many calls use the backend at once. @default no limit */
+  readonly maxInFlight?: number;
+}
+
 /** The dependencies and limits of a primary. */
-export interface PrimaryOptions {
+export interface PrimaryOptions extends PrimarySettings {
   readonly election: Pick<Election, "termOf" | "endTerm" | "release">;
   readonly leases: Leases;
-  readonly life: RecordContext["life"];
   /** The time on which the relief pods agree, ms since 1970, for a time of the monotonic clock. */
   readonly epochMsOf: (nowMs: number) => number;
   /** Holders are known for this many keys. */
@@ -38,6 +47,7 @@ export interface Caller {
 
 interface Running extends Caller {
   readonly call: KeyCall;
+  readonly partition: number;
   term: number;
   plan: Plan | undefined;
   /** Undefined until the backend has responded. */
@@ -47,11 +57,16 @@ interface Running extends Caller {
 
 interface Resignation {
   readonly partitions: readonly number[];
+  /** The calls of the ended terms that still run. */
+  readonly running: Set<Running>;
   isRecalled: boolean;
 }
 
 /** This share of the held keys is invalidated together when there are too many. */
 const evictedShare = 0.01;
+
+/** Memory for the calls that wait or run, and the cost of a call beside its value. */
+const callMemory = { allBytes: 64 * 1_048_576, channelBytes: 20 * 1_048_576, callBytes: 1_024 };
 
 const moved: CallResult = { type: "moved" };
 
@@ -62,10 +77,27 @@ export class Primary implements BackendClient {
   readonly #queues = new Map<string, Running[]>();
   readonly #running = new Map<string, Running>();
   readonly #resignations = new Set<Resignation>();
+  /** The keys whose next call waits for the backend, the oldest first. */
+  readonly #blocked = new Set<string>();
+  /** Of the channels that have calls. */
+  readonly #channelBytes = new Map<number, number>();
+  #allBytes = 0;
+  #inFlight = 0;
+  #settings: PrimarySettings;
   #lastVersion = noStamp;
 
   constructor(options: PrimaryOptions) {
     this.#options = options;
+    this.#settings = options;
+  }
+
+  /** Whether it has no calls, and has released every partition that it has resigned. */
+  get isIdle(): boolean {
+    return this.#queues.size === 0 && this.#resignations.size === 0;
+  }
+
+  configure(settings: PrimarySettings): void {
+    this.#settings = settings;
   }
 
   call(caller: Caller, call: KeyCall, nowMs: number): void {
@@ -74,11 +106,17 @@ export class Primary implements BackendClient {
       channel,
       id,
       call,
+      partition: partitionOf(call.key),
       term: 0,
       plan: undefined,
       stored: undefined,
       isInvalidated: true,
     };
+    const channelBytes = this.#reserve(channel, costOf(call));
+    if (channelBytes > callMemory.channelBytes || this.#allBytes > callMemory.allBytes) {
+      this.#respond(running, moved, false, nowMs);
+      return;
+    }
     const queue = this.#queues.get(call.key);
     if (queue !== undefined) queue.push(running);
     else {
@@ -91,20 +129,21 @@ export class Primary implements BackendClient {
     const running = this.#running.get(key);
     if (running === undefined) return;
     const { call, term, channel } = running;
-    const { leases, life, epochMsOf, emit } = this.#options;
+    const { leases, epochMsOf, emit } = this.#options;
     if (found === undefined || !this.#leads(running)) {
+      this.#leaveBackend(nowMs);
       this.#finish(running, moved, nowMs);
       return;
     }
     const context = {
       found: found.record,
       nowMs: epochMsOf(nowMs),
-      life,
-      relay: 0,
+      life: this.#settings.life,
       last: this.#lastVersion,
     };
     const plan = planCall(call, term, context);
     if (plan.record === undefined) {
+      this.#leaveBackend(nowMs);
       this.#finish(running, plan.result, nowMs);
       return;
     }
@@ -130,13 +169,17 @@ export class Primary implements BackendClient {
     if (running === undefined) return;
     running.stored = result;
     // The backend may now have a record of the current term that nobody may be shown.
-    if (result === "unknown") this.#options.election.endTerm(partitionOf(key), running.term, nowMs);
+    if (result === "unknown")
+      this.#options.election.endTerm(running.partition, running.term, nowMs);
+    this.#leaveBackend(nowMs);
     this.#finishWrite(running, nowMs);
   }
 
   /** Recalls the cache entries of partitions, and releases them when their calls have ended too. */
   resigned(partitions: readonly number[], nowMs: number): void {
-    const resignation = { partitions, isRecalled: false };
+    const resigned = new Set(partitions);
+    const running = [...this.#running.values()].filter((it) => resigned.has(it.partition));
+    const resignation = { partitions, running: new Set(running), isRecalled: false };
     this.#resignations.add(resignation);
     const onDone = (atMs: number): void => {
       resignation.isRecalled = true;
@@ -145,24 +188,55 @@ export class Primary implements BackendClient {
     this.#options.leases.recall(partitions, onDone, nowMs);
   }
 
-  #leads({ call, term }: Running): boolean {
-    return this.#options.election.termOf(partitionOf(call.key)) === term;
+  #leads({ partition, term }: Running): boolean {
+    return this.#options.election.termOf(partition) === term;
+  }
+
+  /** @returns the bytes of the channel's calls. */
+  #reserve(channel: number, sizeBytes: number): number {
+    const channelBytes = (this.#channelBytes.get(channel) ?? 0) + sizeBytes;
+    if (channelBytes === 0) this.#channelBytes.delete(channel);
+    else this.#channelBytes.set(channel, channelBytes);
+    this.#allBytes += sizeBytes;
+    return channelBytes;
+  }
+
+  #respond({ channel, id, call }: Running, result: CallResult, mayCache: boolean, nowMs: number) {
+    this.#reserve(channel, -costOf(call));
+    const { leases, maxCacheMs } = this.#options;
+    const response = { type: "response", id, result, mayCache, maxCacheMs } as const;
+    leases.respond(channel, response, mayCache ? call.key : undefined, nowMs);
+  }
+
+  get #isBackendBusy(): boolean {
+    return this.#inFlight >= (this.#settings.maxInFlight ?? Infinity);
+  }
+
+  #leaveBackend(nowMs: number): void {
+    this.#inFlight -= 1;
+    if (this.#blocked.size === 0) return;
+    for (const key of this.#blocked) {
+      if (this.#isBackendBusy) return;
+      this.#blocked.delete(key);
+      this.#startNext(key, nowMs);
+    }
   }
 
   #startNext(key: string, nowMs: number): void {
-    const { election, leases, emit } = this.#options;
-    const term = election.termOf(partitionOf(key));
+    const { election, emit } = this.#options;
     const queue = this.#queues.get(key) ?? [];
-    const next = term === 0 ? undefined : queue.shift();
-    if (next !== undefined) {
+    const [next] = queue;
+    const term = next === undefined ? 0 : election.termOf(next.partition);
+    if (next === undefined || term === 0) {
+      this.#queues.delete(key);
+      for (const waiting of queue) this.#respond(waiting, moved, false, nowMs);
+    } else if (this.#isBackendBusy) this.#blocked.add(key);
+    else {
+      queue.shift();
       next.term = term;
+      this.#inFlight += 1;
       this.#running.set(key, next);
       emit({ type: "load", key, term });
-      return;
-    }
-    this.#queues.delete(key);
-    for (const { channel, id } of queue) {
-      leases.respond(channel, { type: "response", id, result: moved }, undefined, nowMs);
     }
   }
 
@@ -173,14 +247,14 @@ export class Primary implements BackendClient {
   }
 
   #finish(running: Running, result: CallResult, nowMs: number): void {
-    const { channel, id, call } = running;
+    const { call } = running;
     const mayCache = call.type !== "peek" && result.type === "session" && this.#leads(running);
-    const { maxCacheMs } = this.#options;
-    const response = { type: "response", id, result, mayCache, maxCacheMs } as const;
-    this.#options.leases.respond(channel, response, mayCache ? call.key : undefined, nowMs);
+    this.#respond(running, result, mayCache, nowMs);
     this.#running.delete(call.key);
     this.#startNext(call.key, nowMs);
     if (mayCache) this.#evict(nowMs);
+    if (this.#resignations.size === 0) return;
+    for (const resignation of this.#resignations) resignation.running.delete(running);
     this.#releaseIdle(nowMs);
   }
 
@@ -201,15 +275,17 @@ export class Primary implements BackendClient {
   }
 
   #releaseIdle(nowMs: number): void {
-    if (this.#resignations.size === 0) return;
-    const busy = new Set([...this.#running.keys()].map(partitionOf));
     for (const resignation of this.#resignations) {
-      const { partitions, isRecalled } = resignation;
-      if (!isRecalled || partitions.some((partition) => busy.has(partition))) continue;
+      const { partitions, running, isRecalled } = resignation;
+      if (!isRecalled || running.size > 0) continue;
       this.#resignations.delete(resignation);
       this.#options.election.release(partitions, nowMs);
     }
   }
+}
+
+function costOf(call: KeyCall): number {
+  return callMemory.callBytes + (call.type === "write" ? call.session.value.length : 0);
 }
 
 /** A call that has changed nothing that programs can see may be sent again. */

@@ -57,8 +57,8 @@ import type { Backend, BackendRequest, ServerEffect, ServerInput } from "./backe
 import { Election, type ElectionEffect, type ElectionMessage } from "./election.ts";
 import { type ChannelEffect, Leases } from "./leases.ts";
 import type { CallResult, FrontMessage, SearchCall } from "./messages.ts";
-import { type Caller, Primary, type PrimaryOptions } from "./primary.ts";
-import { RingBackend } from "./ring-backend.ts";
+import { type Caller, Primary, type PrimaryOptions, type PrimarySettings } from "./primary.ts";
+import { RingBackend, type RingBackendOptions } from "./ring-backend.ts";
 import { ServerBackend } from "./server-backend.ts";
 import { serverCacheMs } from "./timing.ts";
 
@@ -74,6 +74,7 @@ type RingPart = "owner" | "coordinator";
 /** The inputs of a relief pod. */
 export type ReliefInput =
   | { readonly type: "epoch"; readonly epoch: Epoch }
+  | { readonly type: "settings"; readonly settings: PrimarySettings }
   | { readonly type: "peer"; readonly from: NodeId; readonly message: PeerMessage }
   | { readonly type: "opened" | "closed"; readonly channel: number }
   | { readonly type: "front"; readonly channel: number; readonly message: FrontMessage }
@@ -90,7 +91,9 @@ export type ReliefEffect =
 /** The initial state and the settings of a relief pod. */
 export interface ReliefOptions
   extends OwnerComponents,
-    Pick<PrimaryOptions, "life" | "epochMsOf" | "maxHeldKeys"> {
+    PrimarySettings,
+    Pick<PrimaryOptions, "epochMsOf" | "maxHeldKeys">,
+    Pick<RingBackendOptions, "knowsTime" | "isFullFor"> {
   /** The partitions that are used, in ascending order. */
   readonly partitions: readonly number[];
   /** Whether an external server stores the records. `store` then stays empty. @default false */
@@ -135,7 +138,7 @@ export class ReliefEngine {
     this.#backend =
       options.hasServer === true
         ? new ServerBackend({ client, epochMsOf: options.epochMsOf, endTerms, emit })
-        : new RingBackend({ client, owner: this.#owner, store: options.store, send });
+        : new RingBackend({ ...options, client, owner: this.#owner, send });
   }
 
   /** The newest epoch that this pod knows. */
@@ -148,14 +151,33 @@ export class ReliefEngine {
     return this.#owner.inSync && this.#election.isReady(nowMs);
   }
 
+  /** The same, but without the partitions that it is only going to own. */
+  isVoting(nowMs: number): boolean {
+    return this.#election.isVoting(nowMs);
+  }
+
+  /** Whether it has been told to stop, and nobody depends on it as a primary any more. */
+  get isStopped(): boolean {
+    return this.#isStopping && this.#primary.isIdle;
+  }
+
+  /** For the deletion of records that other pods own now. */
+  get owner(): Pick<Owner, "hasOthers" | "forgetOthers"> {
+    return this.#owner;
+  }
+
   /** @returns the term in which this pod is a partition's primary, or 0. */
   termOf(partition: number): number {
     return this.#election.termOf(partition);
   }
 
   nextDeadlineMs(): number {
-    const parts = [this.#owner, this.#backend, this.#election, this.#leases];
-    return Math.min(...parts.map((part) => part.nextDeadlineMs()));
+    return Math.min(
+      this.#owner.nextDeadlineMs(),
+      this.#backend.nextDeadlineMs(),
+      this.#election.nextDeadlineMs(),
+      this.#leases.nextDeadlineMs(),
+    );
   }
 
   advance(nowMs: number): readonly ReliefEffect[] {
@@ -171,6 +193,9 @@ export class ReliefEngine {
     switch (input.type) {
       case "epoch":
         this.#fromOwner(this.#owner.handle(input, nowMs), "owner", nowMs);
+        break;
+      case "settings":
+        this.#primary.configure(input.settings);
         break;
       case "peer":
         this.#fromPeer(input.from, input.message, nowMs);
@@ -194,6 +219,8 @@ export class ReliefEngine {
         this.#isStopping = true;
         this.#leases.broadcast({ type: "leaving" });
         this.#election.stop(nowMs);
+        // A front that confirms this has sent its last write, also to a pod that led nothing.
+        this.#primary.resigned([], nowMs);
     }
     return this.#run(effects, nowMs);
   }

@@ -10,6 +10,7 @@ import {
   partitionOf,
   type RecordStore,
   type Request,
+  type SessionRecord,
 } from "../../ring/engine/index.ts";
 import type {
   Backend,
@@ -27,6 +28,13 @@ export interface RingBackendOptions {
   /** This pod's own store. */
   readonly store: RecordStore;
   readonly client: BackendClient;
+  /** Whether this pod knows the time on which the others agree. @default it does */
+  readonly knowsTime?: (() => boolean) | undefined;
+  /**
+   * Whether the owners of a key lack the room for a value that grows by so many bytes. Infinity: a
+   * new record. @default they have room
+   */
+  readonly isFullFor?: ((key: string, moreBytes: number) => boolean) | undefined;
   readonly send: (to: NodeId, request: Request) => void;
 }
 
@@ -56,9 +64,14 @@ export class RingBackend implements Backend {
     );
   }
 
-  store({ entry, term }: StoreRequest, nowMs: number): void {
-    const { owner, store, client } = this.#options;
-    const [key] = entry;
+  store({ entry, term, over }: StoreRequest, nowMs: number): void {
+    const { owner, store, client, isFullFor } = this.#options;
+    const [key, record] = entry;
+    const moreBytes = growthOf(over, record);
+    if (moreBytes > 0 && isFullFor?.(key, moreBytes) === true) {
+      client.stored(key, "full", nowMs);
+      return;
+    }
     const before = store.get(key);
     if (Math.max(owner.termOf(partitionOf(key)), before?.term ?? 0) > term) {
       client.stored(key, "unknown", nowMs);
@@ -98,9 +111,12 @@ export class RingBackend implements Backend {
     }
   }
 
-  /** Terms are stored and copied with the records, so the owners know all that matter. */
+  /**
+   * Terms are stored and copied with the records, so the owners know all that matter.
+   * A pod with a wrong clock would expire sessions early, so it does not lead.
+   */
   termFloor(): number {
-    return 0;
+    return this.#options.knowsTime?.() === false ? Infinity : 0;
   }
 
   handle(input: BackendInput, nowMs: number): void {
@@ -135,4 +151,11 @@ export class RingBackend implements Backend {
     this.#quorumCalls.set(this.#lastQuorumCall, onOutcome);
     this.#carryOut(this.#coordinator.handle(inputOf(this.#lastQuorumCall), nowMs), nowMs);
   }
+}
+
+/** Infinity for a new session, and for the tombstone of an unknown id, which takes room too. */
+function growthOf(before: SessionRecord | undefined, { value }: SessionRecord): number {
+  if (before === undefined) return Infinity;
+  if (value === undefined) return 0;
+  return before.value === undefined ? Infinity : value.length - before.value.length;
 }

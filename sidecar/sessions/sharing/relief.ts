@@ -1,133 +1,142 @@
-/** This node as one that relays for the pods which use a tier, and keeps its sessions. */
-import type { Health, WallClock } from "../../../runtime/index.ts";
-import type { NamedLinks } from "../../peers/named-links.ts";
-import { membersOf } from "../../ring/engine/index.ts";
-import type { RingComponents } from "../../ring/owner-host.ts";
-import {
-  lifeOf,
-  memberAt,
-  ownersOf,
-  type SharedTierResource,
-  type TierState,
-} from "../tier-state.ts";
-import type { Keeping, KeepingEvents } from "./keeping.ts";
-import { Relay, type RelayOptions } from "./relay.ts";
+/** This node as a relief pod of one tier: its file, its host and its health. */
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import type { Health } from "../../../runtime/index.ts";
+import { RecordFile } from "../../store/record-file.ts";
+import { memberAt, type SharedTierResource, type TierState } from "../tier-state.ts";
+import { ReliefHost, type ReliefHostComponents } from "./relief-host.ts";
 
-/** Who the node is, and where it keeps records. */
+/** The node, and its folders. */
 export interface ReliefPlace {
   readonly nodeId: string;
   /** Greater than that of every start before. */
   readonly incarnation: number;
-  /** Outlives the process. */
+  /** For the store. It outlives the process. */
   readonly folder: string;
-  /** What whoever keeps the sessions elsewhere wants to see. */
+  /** With the credentials of an external server. */
   readonly secrets: string;
 }
 
-/** What it works with. */
-export interface ReliefComponents extends Omit<RingComponents, "wallClock"> {
-  /** Of this machine. */
-  readonly wallClock: WallClock;
+/** The dependencies of a relief pod. */
+export interface ReliefComponents extends ReliefHostComponents {
   readonly health: Pick<Health, "set">;
-  /** Links of those who ask for records, and of pods that use tiers. */
-  readonly served: { readonly ring: NamedLinks; readonly sessions: NamedLinks };
 }
 
-/** See the head of the file. */
+/** Between two checks of the health. */
+const checkMs = 250;
+/** A pod that has heard no majority for this long is not ready. */
+const silenceMs = 15_000;
+/** After a failure. Start numbers are times, so this keeps them below that of the next process. */
+const restartMs = 1_000;
+
+/** Keeps a host running for a tier, and starts another after a failure. */
 export class Relief {
-  readonly #name: string;
   readonly #place: ReliefPlace;
   readonly #components: ReliefComponents;
-  readonly #keeping: Keeping;
-  readonly #relay: Relay;
-  #relays = 0;
+  readonly #startedMs: number;
+  #tier: SharedTierResource;
+  /** Undefined after a failure, until the next start. */
+  #running: { readonly host: ReliefHost; readonly file: RecordFile } | undefined;
+  /** When the next start is due. Infinity: none is. */
+  #restartAtMs = Infinity;
+  #closingFile: Promise<void> = Promise.resolve();
+  #starts = 0;
+  #isLeaving = false;
+  #cancelCheck: () => void = () => undefined;
 
-  private constructor(
-    tier: SharedTierResource,
-    place: ReliefPlace,
-    components: ReliefComponents,
-    keep: (events: KeepingEvents) => Keeping,
-  ) {
-    this.#name = tier.name;
+  /** @throws LMDB's error if the file cannot be opened. */
+  constructor(tier: SharedTierResource, place: ReliefPlace, components: ReliefComponents) {
+    this.#tier = tier;
     this.#place = place;
     this.#components = components;
-    this.#keeping = keep({
-      changed: (changes) => {
-        this.#relay.changed(changes);
-      },
-      restarted: () => {
-        this.#relay.restarted();
-      },
-      state: (problem) => {
-        const reason = problem && `SessionTier ${tier.name}: ${problem}`;
-        components.health.set(`relief ${tier.name}`, reason);
-      },
-    });
-    const { store, clock: wallClock } = this.#keeping;
-    this.#relay = new Relay(relayOptionsOf(tier, place), { ...components, store, wallClock });
-    this.configure(tier);
+    this.#startedMs = components.clock.nowMs();
+    this.#start();
+    this.#check();
   }
 
-  /**
-   * Opens what a tier needs; its library is loaded where it is needed only.
-   * @throws what LMDB says when the file cannot be opened.
-   */
-  static async open(
-    tier: SharedTierResource,
-    place: ReliefPlace,
-    components: ReliefComponents,
-  ): Promise<Relief> {
-    const settings = tier.settings.relief?.valkey;
-    if (settings !== undefined) {
-      const { ValkeyKeeping } = await import("./valkey-keeping.ts");
-      const { secrets } = place;
-      return new Relief(
-        tier,
-        place,
-        components,
-        (events) => new ValkeyKeeping(tier, { settings, secrets }, components, events),
-      );
-    }
-    const { RingKeeping } = await import("./ring-keeping.ts");
-    const ofRing = { ...components, served: components.served.ring };
-    return new Relief(
-      tier,
-      place,
-      components,
-      (events) => new RingKeeping(tier, place, ofRing, events),
-    );
-  }
-
-  /** Takes over who takes part, and how long sessions live. */
+  /** Takes over the members, the fronts and the timeouts. */
   configure(tier: SharedTierResource): void {
-    this.#relays = ownersOf(tier.sharing).size;
-    this.#keeping.configure(tier);
-    this.#relay.configure(relayOptionsOf(tier, this.#place));
-    // Only pods that use the tier ask for sessions.
-    this.#components.served.sessions.serve(this.#name, {
-      from: new Set(tier.sharing.fronts),
-      accept: (link, { nodeId }) => this.#relay.accept(link, nodeId),
-    });
+    this.#tier = tier;
+    this.#running?.host.configure(tier);
   }
 
-  /** What it keeps, as a tier's state. */
+  /** Its store, as a tier's state. */
   get state(): TierState {
-    return { name: this.#name, ...this.#keeping.figures, hits: 0, misses: 0, evictions: 0 };
+    const { host, file } = this.#running ?? {};
+    const figures = {
+      ...(file?.figures ?? { entries: 0, capacity: 0 }),
+      wholeEpoch: host?.wholeEpoch,
+    };
+    return { name: this.#tier.name, ...figures, hits: 0, misses: 0, evictions: 0 };
   }
 
-  /** Pods that use the tier go to another relay, if there is one. */
+  /** Hands its partitions over to the other pods. */
   async leave(): Promise<void> {
-    if (this.#relays > 1) await this.#relay.leave();
+    this.#isLeaving = true;
+    await this.#running?.host.stop();
   }
 
+  /** The file stays. */
   async close(): Promise<void> {
-    this.#components.served.sessions.serve(this.#name, undefined);
-    await this.#keeping.close();
-    this.#components.health.set(`relief ${this.#name}`, undefined);
+    this.#cancelCheck();
+    this.#stop();
+    await this.#closingFile;
+    this.#components.health.set(`relief ${this.#tier.name}`, undefined);
   }
-}
 
-function relayOptionsOf(tier: SharedTierResource, { nodeId }: ReliefPlace): RelayOptions {
-  const number = [...membersOf(tier.sharing.epoch)].indexOf(memberAt(nodeId, tier.sharing)) & 15;
-  return { life: lifeOf(tier), number, entrySizeBytes: tier.settings.table.entrySizeBytes };
+  #start(): void {
+    const { nodeId, incarnation, folder } = this.#place;
+    const tier = this.#tier;
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const file = new RecordFile(join(folder, `${tier.name}.mdb`));
+    const start = incarnation + this.#starts;
+    this.#starts += 1;
+    // Later, because it may come before the constructor has returned.
+    const onFailure = (error: unknown): void => queueMicrotask(() => this.#fail(error));
+    const options = { tier, self: memberAt(nodeId, tier.sharing), start, file, onFailure };
+    this.#running = { host: new ReliefHost(options, this.#components), file };
+  }
+
+  #stop(): void {
+    const running = this.#running;
+    this.#running = undefined;
+    running?.host.close();
+    if (running !== undefined) this.#closingFile = running.file.close();
+  }
+
+  #fail(error: unknown): void {
+    const { logger, clock } = this.#components;
+    const tier = this.#tier.name;
+    logger.error({ err: error, tier }, "the store of a SessionTier failed, and is opened again");
+    this.#stop();
+    this.#closingFile = this.#closingFile
+      .catch((err: unknown) => logger.error({ err, tier }, "the store cannot be closed"))
+      .then(() => {
+        this.#restartAtMs = clock.nowMs() + restartMs;
+      });
+  }
+
+  #check(): void {
+    const { health, timers, clock } = this.#components;
+    if (clock.nowMs() >= this.#restartAtMs && !this.#isLeaving) {
+      this.#restartAtMs = Infinity;
+      try {
+        this.#start();
+      } catch (error) {
+        this.#fail(error);
+      }
+    }
+    const [{ name }, problem] = [this.#tier, this.#problem];
+    health.set(`relief ${name}`, problem && `SessionTier ${name}: ${problem}`);
+    this.#cancelCheck = timers.after(checkMs, () => this.#check());
+  }
+
+  get #problem(): string | undefined {
+    const host = this.#running?.host;
+    if (host === undefined) return "the file with its sessions cannot be used. The log says why";
+    if (!host.isVoting) return "this pod is still catching up with the others";
+    const sinceMs = this.#components.clock.nowMs() - silenceMs;
+    if (this.#startedMs >= sinceMs || host.hasHeardMajority(sinceMs)) return undefined;
+    return "too few of the other relief pods respond";
+  }
 }

@@ -4,10 +4,11 @@ import type { Clock, Random } from "../../../runtime/pure/ports.ts";
 import type { Health, Logger, Timers, WallClock } from "../../../runtime/index.ts";
 import { NamedLinks } from "../../peers/named-links.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
-import { ringService } from "../../ring/owner-links.ts";
+
 import { ownersOf, type SharedTierResource, type TierState } from "../tier-state.ts";
-import { Relief } from "./relief.ts";
-import { relayService } from "./relay.ts";
+import { channelService } from "./channel-codec.ts";
+import { peerService } from "./peer-codec.ts";
+import type { Relief, ReliefComponents } from "./relief.ts";
 
 /** This node among others. */
 export interface SharingNetwork {
@@ -22,7 +23,7 @@ export interface SharingNetwork {
   readonly random: Random;
 }
 
-/** What they work with. */
+/** The dependencies of the relief pods of a node. */
 export interface ReliefsComponents {
   readonly network: SharingNetwork;
   readonly timers: Timers;
@@ -30,10 +31,10 @@ export interface ReliefsComponents {
   readonly health: Pick<Health, "set">;
 }
 
-/** See the head of the file. */
+/** One `Relief` for each tier of which this node is a member. */
 export class Reliefs {
   readonly #components: ReliefsComponents;
-  readonly #served: { readonly ring: NamedLinks; readonly sessions: NamedLinks };
+  readonly #served: ReliefComponents["served"];
   #reliefs = new Map<string, Relief>();
   /** Names of tiers whose sessions cannot be kept. */
   #failed: readonly string[] = [];
@@ -43,8 +44,8 @@ export class Reliefs {
     this.#components = components;
     const { links } = components.network.neighbourhood;
     this.#served = {
-      ring: new NamedLinks(links, ringService),
-      sessions: new NamedLinks(links, relayService),
+      peers: new NamedLinks(links, peerService),
+      fronts: new NamedLinks(links, channelService),
     };
   }
 
@@ -52,7 +53,10 @@ export class Reliefs {
   configure(tiers: readonly SharedTierResource[]): Promise<void> {
     const { neighbourhood, nodeId } = this.#components.network;
     // Whoever uses a tier asks those who keep it, and these ask each other.
-    neighbourhood.want(relayService, new Set(tiers.flatMap((tier) => [...ownersOf(tier.sharing)])));
+    neighbourhood.want(
+      channelService,
+      new Set(tiers.flatMap((tier) => [...ownersOf(tier.sharing)])),
+    );
     const kept = tiers.filter((tier) => ownersOf(tier.sharing).has(nodeId));
     this.#configuring = this.#configuring.then(() => this.#keep(kept));
     return this.#configuring;
@@ -63,7 +67,7 @@ export class Reliefs {
     return [...this.#reliefs.values()].map(({ state }) => state);
   }
 
-  /** This node is about to end: pods go to others. */
+  /** Hands all partitions over, before this node ends. */
   async leave(): Promise<void> {
     await Promise.all([...this.#reliefs.values()].map((relief) => relief.leave()));
   }
@@ -105,12 +109,14 @@ export class Reliefs {
     }
   }
 
-  #open(tier: SharedTierResource): Promise<Relief> {
+  async #open(tier: SharedTierResource): Promise<Relief> {
+    // Most sidecars store no sessions, and never load LMDB.
+    const { Relief } = await import("./relief.ts");
     const { network, timers, logger, health } = this.#components;
     const { nodeId, incarnation, stateFolder, neighbourhood, clock, wallClock } = network;
     const folder = join(stateFolder, "sessions");
     const secrets = join(stateFolder, "valkey");
-    return Relief.open(
+    return new Relief(
       tier,
       { nodeId, incarnation, folder, secrets },
       {

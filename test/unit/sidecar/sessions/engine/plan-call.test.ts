@@ -7,7 +7,7 @@ const life = { ttlMs: 100_000, maxAgeMs: 1_000_000 };
 const key = "k";
 
 function plan(call: KeyCall, found?: SessionRecord, { term = 1, nowMs = 0 } = {}) {
-  return planCall(call, term, { found, nowMs, life, relay: 0 });
+  return planCall(call, term, { found, nowMs, life });
 }
 
 function write(options: { readonly tags?: string[]; readonly ttlMs?: number } = {}): KeyCall {

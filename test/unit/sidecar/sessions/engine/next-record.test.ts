@@ -6,7 +6,7 @@ import {
   type RecordToWrite,
   used,
   written,
-} from "../../../../../sidecar/sessions/sharing/next-record.ts";
+} from "../../../../../sidecar/sessions/engine/next-record.ts";
 import { anyStamp, noStamp } from "../../../../../sidecar/sessions/table/index.ts";
 
 const life = { ttlMs: 1_000, maxAgeMs: 10_000 };
@@ -22,7 +22,7 @@ function write(
   nowMs: number,
   asked: Partial<RecordToWrite> = {},
 ): NextRecord {
-  return written({ value, ...asked }, { found, nowMs, life, relay: 0 });
+  return written({ value, ...asked }, { found, nowMs, life });
 }
 
 test("what a write does not say is as it was", () => {
@@ -55,24 +55,22 @@ test("is written only over the version that was named", () => {
   expect(write(undefined, 1_000, { expected: anyStamp })).toMatchObject({ refusal: "conflict" });
 });
 
-test("an end counts against every save of a session that began before it", () => {
+test("a tombstone lasts as long as its session could have, and allows a new one", () => {
   const first = recordOf(write(undefined, 1_000));
-  const savedLate = recordOf(write(first, 1_500));
-  const mark = ended(false, { found: first, nowMs: 1_200, life, relay: 0 });
+  const mark = ended(false, { found: first, nowMs: 1_200, life });
   expect(mark.endsAtMs).toBe(first.hardEndsAtMs);
-  expect(compareRecords(mark, savedLate)).toBeGreaterThan(0);
   expect(write(mark, 1_600)).toMatchObject({ ok: true, isNew: true });
 });
 
 test("revoking an invented id is remembered for half a minute, also the second time", () => {
-  const context = { nowMs: 1_000, life: { ttlMs: 1_000, maxAgeMs: 86_400_000 }, relay: 0 };
+  const context = { nowMs: 1_000, life: { ttlMs: 1_000, maxAgeMs: 86_400_000 } };
   const mark = ended(true, { ...context, found: undefined });
   expect(mark).toMatchObject({ endsAtMs: 31_000, isRevoked: true });
   expect(ended(true, { ...context, found: mark }).endsAtMs).toBe(31_000);
 });
 
 test("a second end is remembered as long as the first: an owner may have missed both", () => {
-  const context = { nowMs: 1_000, life: { ttlMs: 1_000, maxAgeMs: 86_400_000 }, relay: 0 };
+  const context = { nowMs: 1_000, life: { ttlMs: 1_000, maxAgeMs: 86_400_000 } };
   const first = recordOf(written({ value }, { ...context, found: undefined }));
   const mark = ended(false, { ...context, found: first });
   expect(ended(false, { ...context, found: mark }).endsAtMs).toBe(first.hardEndsAtMs);
@@ -80,40 +78,31 @@ test("a second end is remembered as long as the first: an owner may have missed 
 
 test("nothing is written under a revoked id until its session would have ended", () => {
   const first = recordOf(write(undefined, 1_000));
-  const mark = ended(true, { found: first, nowMs: 1_200, life, relay: 0 });
+  const mark = ended(true, { found: first, nowMs: 1_200, life });
   expect(write(mark, 10_999)).toMatchObject({ refusal: "revoked" });
   expect(write(mark, 11_000).ok).toBe(true);
   // A deletion that comes later does not free it.
-  expect(write(ended(false, { found: mark, nowMs: 1_300, life, relay: 0 }), 10_999).ok).toBe(false);
+  expect(write(ended(false, { found: mark, nowMs: 1_300, life }), 10_999).ok).toBe(false);
 });
 
 test("a session lives on by its own time, and never beyond its end", () => {
   const first = recordOf(write(undefined, 1_000, { ttlMs: 4_000 }));
   const at = (nowMs: number, ttlMs?: number): NextRecord =>
-    used(ttlMs, { found: first, nowMs, life, relay: 0 });
+    used(ttlMs, { found: first, nowMs, life });
   expect(recordOf(at(2_000)).endsAtMs).toBe(6_000);
   expect(recordOf(at(2_000, 60_000)).endsAtMs).toBe(11_000);
   expect(at(5_000)).toMatchObject({ refusal: "none" });
 });
 
-test("two relays that write in the same millisecond make two versions", () => {
-  const before = recordOf(write(undefined, 1_000));
-  const contexts = [0, 15].map((relay) => ({ found: before, nowMs: 1_000, life, relay }));
-  const [one, other] = contexts.map((context) => recordOf(written({ value }, context)).stamp);
-  expect(one).not.toEqual(other);
-});
-
 test("a use that lets a session end earlier counts against the later end", () => {
   const first = recordOf(write(undefined, 1_000, { ttlMs: 4_000 }));
-  const shorter = recordOf(used(10, { found: first, nowMs: 1_100, life, relay: 0 }));
+  const shorter = recordOf(used(10, { found: first, nowMs: 1_100, life }));
   expect(shorter.endsAtMs).toBe(1_110);
   expect(compareRecords(shorter, first)).toBeGreaterThan(0);
 });
 
-test("a use by a relay whose clock is a little behind undoes no write that is on its way", () => {
+test("a touch by a primary whose clock is a little behind makes no new version", () => {
   const first = recordOf(write(undefined, 1_000));
-  const onItsWay = recordOf(write(first, 1_010));
-  const sameUse = recordOf(used(undefined, { found: first, nowMs: 501, life, relay: 1 }));
+  const sameUse = recordOf(used(undefined, { found: first, nowMs: 501, life }));
   expect(sameUse).toEqual(first);
-  expect(compareRecords(onItsWay, sameUse)).toBeGreaterThan(0);
 });

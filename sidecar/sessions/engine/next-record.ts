@@ -1,0 +1,113 @@
+/** The record of a session after a write, a touch or its end. */
+import {
+  isExpected,
+  laterStamp,
+  noStamp,
+  type Stamp,
+  stampAfter,
+} from "../../../runtime/pure/stamp.ts";
+import type { SessionRecord } from "../../ring/engine/index.ts";
+
+/** The record that is to be stored, or why there is none. */
+export type NextRecord =
+  | { readonly ok: true; readonly record: SessionRecord; readonly isNew: boolean }
+  | { readonly ok: false; readonly refusal: "none" | "revoked" | "conflict" };
+
+/** The state in which a call is decided. */
+export interface RecordContext {
+  readonly found: SessionRecord | undefined;
+  /** Since 1970. */
+  readonly nowMs: number;
+  /** The tier's idle and absolute timeouts. */
+  readonly life: { readonly ttlMs: number; readonly maxAgeMs: number };
+  /** The last version that this primary has made, of any key. @default none */
+  readonly last?: Stamp | undefined;
+}
+
+/** A write. An absent field is inherited from the session, or else from the tier. */
+export interface RecordToWrite {
+  readonly value: Uint8Array;
+  readonly ttlMs?: number | undefined;
+  readonly maxAgeMs?: number | undefined;
+  readonly tags?: readonly string[] | undefined;
+  /** `noStamp`: only if there is no session. `anyStamp`: only if there is one. */
+  readonly expected?: Stamp | undefined;
+}
+
+/** The clocks of two primaries differ by less than this, ms. */
+const toleratedMs = 1_000;
+/** The life of the tombstone of an unknown id. A write of it may still be on its way. */
+const shortTombstoneMs = 30_000;
+
+/** Whether a session is there to be read. */
+export function isAlive(
+  record: SessionRecord | undefined,
+  nowMs: number,
+): record is SessionRecord & { readonly value: Uint8Array } {
+  return record?.value !== undefined && record.endsAtMs > nowMs;
+}
+
+/** Whether nothing may be written under the key. */
+export function isRevoked(record: SessionRecord | undefined, nowMs: number): boolean {
+  return record?.isRevoked === true && record.endsAtMs > nowMs;
+}
+
+/** The record after a write. */
+export function written(write: RecordToWrite, context: RecordContext): NextRecord {
+  const { found, nowMs, life } = context;
+  if (isRevoked(found, nowMs)) return { ok: false, refusal: "revoked" };
+  const before = isAlive(found, nowMs) ? found : undefined;
+  const { value, expected } = write;
+  if (expected !== undefined && !isExpected(before?.stamp ?? noStamp, expected)) {
+    return { ok: false, refusal: "conflict" };
+  }
+  const stamp = nextVersion(context);
+  const ownTtlMs = write.ttlMs ?? before?.ownTtlMs;
+  const maxAgeMs = Math.min(write.maxAgeMs ?? life.maxAgeMs, life.maxAgeMs);
+  const keepsEnd = before !== undefined && write.maxAgeMs === undefined;
+  const hardEndsAtMs = keepsEnd ? before.hardEndsAtMs : nowMs + maxAgeMs;
+  const record = {
+    began: before?.began ?? stamp,
+    stamp,
+    endsAtMs: Math.min(nowMs + (ownTtlMs ?? life.ttlMs), hardEndsAtMs),
+    hardEndsAtMs,
+    ownTtlMs,
+    tags: write.tags ?? before?.tags,
+    value,
+  };
+  return { ok: true, record, isNew: before === undefined };
+}
+
+/** The record after a touch. @param ttlMs absent: the session's own time to live. */
+export function used(ttlMs: number | undefined, context: RecordContext): NextRecord {
+  const { found, nowMs, life } = context;
+  if (isRevoked(found, nowMs)) return { ok: false, refusal: "revoked" };
+  if (!isAlive(found, nowMs)) return { ok: false, refusal: "none" };
+  const endMs = nowMs + (ttlMs ?? found.ownTtlMs ?? life.ttlMs);
+  const endsAtMs = Math.min(endMs, found.hardEndsAtMs);
+  // Shortening a life makes a new version, which would fail a conditional write. So an expiry that
+  // is earlier only by the difference of two clocks is ignored.
+  const isSooner = endsAtMs <= found.endsAtMs - toleratedMs;
+  const record = isSooner
+    ? { ...found, stamp: nextVersion(context), endsAtMs }
+    : { ...found, endsAtMs: Math.max(endsAtMs, found.endsAtMs) };
+  return { ok: true, record, isNew: false };
+}
+
+/** The tombstone. @param revokes nothing may be written while the session could have lived. */
+export function ended(revokes: boolean, context: RecordContext): SessionRecord {
+  const { found, nowMs, life } = context;
+  const stamp = nextVersion(context);
+  // A visitor can have invented ids revoked, by signing out. Long tombstones would fill the store.
+  const wasThere = found?.value !== undefined;
+  const otherwiseMs = nowMs + (revokes && wasThere ? life.maxAgeMs : shortTombstoneMs);
+  const untilMs = isAlive(found, nowMs) ? found.hardEndsAtMs : otherwiseMs;
+  // A second sign-out does not shorten the tombstone of the first.
+  const endsAtMs = Math.max(untilMs, wasThere ? 0 : (found?.endsAtMs ?? 0));
+  const isStillRevoked = revokes || isRevoked(found, nowMs);
+  return { began: stamp, stamp, endsAtMs, hardEndsAtMs: endsAtMs, isRevoked: isStillRevoked };
+}
+
+function nextVersion({ found, nowMs, last = noStamp }: RecordContext): Stamp {
+  return stampAfter(nowMs, laterStamp(found?.stamp ?? noStamp, last));
+}

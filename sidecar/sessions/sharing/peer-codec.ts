@@ -1,0 +1,354 @@
+/**
+ * The wire format between the relief pods of a tier. A link of the service `ring` begins with the
+ * tier's name. Each later link message is a sequence of the messages below. The fields are those of
+ * channel-codec.ts. A record is a value in the layout of record-bytes.ts, a name is a value in
+ * UTF-8, and `x…` is a 32-bit count and so many x.
+ *
+ *     from the pod that opened the link                  back on the same link
+ *     0 ping       sentAt                                7 pong      sentAt time growth
+ *     1 heartbeat  view status round claim…              8 votes     view status round
+ *     2 release    view status claim…                    9 written   by call inSync
+ *     3 write      by call view [term] entry             10 found    by call inSync [record]
+ *     4 read       by call view term key                 11 searched by call inSync isWhole entry…
+ *     5 search     by call view tag partition [after]    12 copied   by call inSync view [place]
+ *     6 copy       by call view place endsAfter sums                 (partition term)… entry…
+ *                                                        13 outdated by call view
+ *
+ *     entry   key record              place   partition [after]
+ *     claim   partition term isWon    status  highestTerm flags
+ *     view    a value: epoch member… next… (name start)…, where a member is two names
+ */
+import {
+  type Answer,
+  type Entry,
+  type Member,
+  partitionCount,
+  type Place,
+  type Request,
+  sumBytes,
+  type View,
+} from "../../ring/engine/index.ts";
+import { keyBytes, recordSize } from "../../store/record-bytes.ts";
+import type { Claim, ElectionMessage } from "../engine/election.ts";
+import type { PeerMessage } from "../engine/relief-engine.ts";
+import { decodeAll, malformed, Reader, tagBytes, Writer } from "./wire.ts";
+
+/** The service whose links join relief pods. */
+export const peerService = "ring";
+
+/** The state of a pod that the engine does not know. */
+export interface Pong {
+  readonly type: "pong";
+  /** Of the ping, on the clock of its sender. */
+  readonly sentAtMs: number;
+  /** The wall clock of the machine, ms since 1970. */
+  readonly epochMs: number;
+  /** By how much a value may grow in its store. Infinity: new records fit too. */
+  readonly growthBytes: number;
+}
+
+/** A message on a link between relief pods. */
+export type LinkMessage = PeerMessage | { readonly type: "ping"; readonly sentAtMs: number } | Pong;
+
+const kinds = [
+  ...["ping", "heartbeat", "release", "write", "read", "search", "copy"],
+  ...["pong", "votes", "written", "found", "searched", "copied", "outdated"],
+] as const;
+const codes = new Map<string, number>(kinds.map((kind, code) => [kind, code]));
+
+/** No message is longer, without its view, lists and records. */
+const maxFixedBytes = 80;
+/** Each pod works out the owners of all partitions, which takes a minute for thousands. */
+const maxMembers = 128;
+/** The last time that a `Date` can have. */
+const maxEpochMs = 8.64e15;
+
+/** An upper bound of the bytes of a message. */
+export function maxBytesOf(message: LinkMessage): number {
+  return maxFixedBytes + variableBytesOf(message);
+}
+
+/** @returns bytes that nobody else holds. */
+export function encodeLinkMessages(messages: readonly LinkMessage[]): Uint8Array {
+  const writer = new Writer(messages.reduce((sum, it) => sum + maxBytesOf(it), 0));
+  for (const message of messages) {
+    if (message.type === "election") writeElection(writer, message.view, message.message);
+    else if (message.type === "ping" || message.type === "pong") {
+      writeKind(writer, message.type);
+      writer.double(message.sentAtMs);
+      if (message.type === "ping") continue;
+      writer.double(message.epochMs);
+      writer.double(message.growthBytes);
+    } else {
+      const { type, call } = message.type === "request" ? message.request : message.answer;
+      writeKind(writer, type);
+      writer.flag(message.by === "owner");
+      writer.double(call);
+      if (message.type === "request") writeRequest(writer, message.request);
+      else writeAnswer(writer, message.answer);
+    }
+  }
+  return writer.written;
+}
+
+/** @returns undefined if a message is malformed or out of bounds. Values are views of `bytes`. */
+export function decodeLinkMessages(bytes: Uint8Array): LinkMessage[] | undefined {
+  return decodeAll(bytes, readMessage);
+}
+
+function writeKind(writer: Writer, kind: (typeof kinds)[number]): void {
+  writer.byte(codes.get(kind) ?? kinds.length);
+}
+
+function readMessage(reader: Reader): LinkMessage {
+  const type = kinds[reader.byte()] ?? malformed();
+  switch (type) {
+    case "ping":
+      return { type, sentAtMs: reader.double() };
+    case "pong": {
+      const [sentAtMs, epochMs] = [reader.double(), reader.double()];
+      if (epochMs < 0 || epochMs > maxEpochMs) malformed();
+      return { type, sentAtMs, epochMs, growthBytes: reader.double() };
+    }
+    case "heartbeat":
+    case "votes":
+    case "release":
+      return { type: "election", view: readView(reader), message: readElection(reader, type) };
+    case "write":
+    case "read":
+    case "search":
+    case "copy":
+      return { type: "request", by: readPart(reader), request: readRequest(reader, type) };
+    default:
+      return { type: "response", by: readPart(reader), answer: readAnswer(reader, type) };
+  }
+}
+
+function readPart(reader: Reader): "owner" | "coordinator" {
+  return reader.flag() ? "owner" : "coordinator";
+}
+
+function variableBytesOf(message: LinkMessage): number {
+  if (message.type === "ping" || message.type === "pong") return 0;
+  if (message.type === "election") {
+    const { view, message: election } = message;
+    const claimCount = election.type === "votes" ? 0 : election.claims.length;
+    return bytesOfView(view).length + election.status.flags.length + 17 * claimCount;
+  }
+  const body = message.type === "request" ? message.request : message.answer;
+  const viewBytes = "view" in body ? bytesOfView(body.view).length : 0;
+  switch (body.type) {
+    case "write":
+      return viewBytes + recordSize(body.entry[1]);
+    case "copy":
+      return viewBytes + body.sums.bytes.length;
+    case "found":
+      return body.record === undefined ? 0 : recordSize(body.record);
+    case "searched":
+      return entryBytesOf(body.entries);
+    case "copied":
+      return viewBytes + entryBytesOf(body.entries) + 16 * body.terms.size;
+    default:
+      return viewBytes;
+  }
+}
+
+function entryBytesOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, [, record]) => sum + keyBytes + 4 + recordSize(record), 0);
+}
+
+function writeElection(writer: Writer, view: View, message: ElectionMessage): void {
+  writeKind(writer, message.type);
+  writer.value(bytesOfView(view));
+  writer.double(message.status.highestTerm);
+  writer.value(message.status.flags);
+  if (message.type !== "release") writer.double(message.round);
+  if (message.type === "votes") return;
+  writer.word(message.claims.length);
+  for (const { partition, term, isWon } of message.claims) {
+    writer.double(partition);
+    writer.double(term);
+    writer.flag(isWon);
+  }
+}
+
+function readElection(reader: Reader, type: ElectionMessage["type"]): ElectionMessage {
+  const status = { highestTerm: reader.integer(), flags: reader.value(partitionCount) };
+  const readClaim = (): Claim => {
+    return { partition: readPartition(reader), term: reader.integer(), isWon: reader.flag() };
+  };
+  if (type === "release") return { type, status, claims: reader.list(readClaim) };
+  const round = reader.integer();
+  if (type === "votes") return { type, status, round };
+  return { type, status, round, claims: reader.list(readClaim) };
+}
+
+function writeRequest(writer: Writer, request: Request): void {
+  writer.value(bytesOfView(request.view));
+  switch (request.type) {
+    case "write":
+      writer.flag(request.term !== undefined);
+      if (request.term !== undefined) writer.double(request.term);
+      writeEntry(writer, request.entry);
+      return;
+    case "read":
+      writer.double(request.term);
+      writer.text(request.key, keyBytes);
+      return;
+    case "search":
+      writer.text(request.tag, tagBytes);
+      writePlace(writer, request);
+      return;
+    case "copy":
+      writePlace(writer, request.from);
+      writer.double(request.sums.endsAfterMs);
+      writer.value(request.sums.bytes);
+  }
+}
+
+function readRequest(reader: Reader, type: Request["type"]): Request {
+  const call = reader.integer();
+  const view = readView(reader);
+  switch (type) {
+    case "write": {
+      const term = reader.flag() ? reader.integer() : undefined;
+      return { type, call, view, term, entry: readEntry(reader) };
+    }
+    case "read":
+      return { type, call, view, term: reader.integer(), key: reader.text(keyBytes) };
+    case "search":
+      return { type, call, view, tag: reader.text(tagBytes), ...readPlace(reader) };
+    case "copy": {
+      const from = readPlace(reader);
+      const sums = { endsAfterMs: reader.double(), bytes: reader.value(sumBytes * partitionCount) };
+      return sums.bytes.length % sumBytes === 0 ? { type, call, view, from, sums } : malformed();
+    }
+  }
+}
+
+function writeAnswer(writer: Writer, answer: Answer): void {
+  if (answer.type !== "outdated") writer.flag(answer.inSync);
+  if ("view" in answer) writer.value(bytesOfView(answer.view));
+  if (answer.type === "found") {
+    writer.flag(answer.record !== undefined);
+    if (answer.record !== undefined) writer.record(answer.record);
+  } else if (answer.type === "searched") writer.flag(answer.isWhole);
+  else if (answer.type === "copied") {
+    writer.flag(answer.next !== undefined);
+    if (answer.next !== undefined) writePlace(writer, answer.next);
+    writer.word(answer.terms.size);
+    for (const [partition, term] of answer.terms) {
+      writer.double(partition);
+      writer.double(term);
+    }
+  }
+  if (!("entries" in answer)) return;
+  writer.word(answer.entries.length);
+  for (const entry of answer.entries) writeEntry(writer, entry);
+}
+
+function readAnswer(reader: Reader, type: Answer["type"]): Answer {
+  const call = reader.integer();
+  if (type === "outdated") return { type, call, view: readView(reader) };
+  const inSync = reader.flag();
+  switch (type) {
+    case "written":
+      return { type, call, inSync };
+    case "found":
+      return { type, call, inSync, record: reader.flag() ? reader.record() : undefined };
+    case "searched": {
+      const isWhole = reader.flag();
+      return { type, call, inSync, isWhole, entries: reader.list(() => readEntry(reader)) };
+    }
+    case "copied": {
+      const view = readView(reader);
+      const next = reader.flag() ? readPlace(reader) : undefined;
+      const terms = new Map(reader.list(() => [readPartition(reader), reader.integer()] as const));
+      const entries = reader.list(() => readEntry(reader));
+      return { type, call, inSync, view, next, terms, entries };
+    }
+  }
+}
+
+function writeEntry(writer: Writer, [key, record]: Entry): void {
+  writer.text(key, keyBytes);
+  writer.record(record);
+}
+
+function readEntry(reader: Reader): Entry {
+  return [reader.text(keyBytes), reader.record()];
+}
+
+function writePlace(
+  writer: Writer,
+  { partition, after }: { readonly partition: number; readonly after?: string | undefined },
+): void {
+  writer.double(partition);
+  writer.optionalText(after, keyBytes);
+}
+
+function readPlace(reader: Reader): Place {
+  const partition = readPartition(reader);
+  const after = reader.optionalText(keyBytes);
+  return after === undefined ? { partition } : { partition, after };
+}
+
+function readPartition(reader: Reader): number {
+  return reader.integer(partitionCount - 1);
+}
+
+/** The same few views come with thousands of requests, so both directions are cached. */
+const encodedViews = new WeakMap<View, Uint8Array>();
+const decodedViews = new Map<string, View>();
+const maxDecodedViews = 256;
+const maxViewBytes = 131_072;
+
+function bytesOfView(view: View): Uint8Array {
+  const known = encodedViews.get(view);
+  if (known !== undefined) return known;
+  const { number, members, next = [] } = view.epoch;
+  const names = [...members, ...next].flatMap(({ nodeId, zone = "" }) => [nodeId, zone]);
+  const allNames = [...names, ...view.starts.keys()];
+  const writer = new Writer(allNames.reduce((sum, { length }) => sum + 12 + 3 * length, 20));
+  writer.double(number);
+  for (const list of [members, next]) {
+    writer.word(list.length);
+    for (const { nodeId, zone = "" } of list) {
+      writer.value(Buffer.from(nodeId));
+      writer.value(Buffer.from(zone));
+    }
+  }
+  writer.word(view.starts.size);
+  for (const [nodeId, start] of view.starts) {
+    writer.value(Buffer.from(nodeId));
+    writer.double(start);
+  }
+  // Not a part of Node's pool, which it would keep alive.
+  const bytes = new Uint8Array(writer.written);
+  encodedViews.set(view, bytes);
+  return bytes;
+}
+
+function readView(reader: Reader): View {
+  const bytes = reader.value(maxViewBytes);
+  const text = bytes.toString("latin1");
+  const known = decodedViews.get(text);
+  if (known !== undefined) return known;
+  const view = decodeView(new Reader(bytes));
+  if (decodedViews.size >= maxDecodedViews) decodedViews.clear();
+  decodedViews.set(text, view);
+  return view;
+}
+
+function decodeView(reader: Reader): View {
+  const readName = (): string => reader.value().toString();
+  const readMember = (): Member => {
+    const [nodeId, zone] = [readName(), readName()];
+    return zone === "" ? { nodeId } : { nodeId, zone };
+  };
+  const number = reader.integer();
+  const [members, next] = [reader.list(readMember), reader.list(readMember)];
+  if (members.length === 0 || Math.max(members.length, next.length) > maxMembers) malformed();
+  const starts = new Map(reader.list(() => [readName(), reader.integer()] as const));
+  return { epoch: next.length === 0 ? { number, members } : { number, members, next }, starts };
+}

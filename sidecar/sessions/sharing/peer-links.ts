@@ -1,0 +1,140 @@
+/**
+ * The links of a relief pod to the other relief pods of its tier.
+ *
+ * A pod opens two links to each other member: one for elections and pings, and one for records, so
+ * that a heartbeat never waits behind megabytes. A response goes back on the link of its request.
+ * It can therefore never reach a later process, whose requests have the same numbers.
+ *
+ * Pings carry the two facts that the engine does not know: the other pod's wall clock, and the room
+ * in its store.
+ */
+import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
+import type { LinkId, LinkOwner } from "../../peers/links.ts";
+import { KeptLink, type KeptLinkComponents } from "../../peers/named-links.ts";
+import type { PeerMessage } from "../engine/relief-engine.ts";
+import { Outbox } from "./outbox.ts";
+import {
+  decodeLinkMessages,
+  encodeLinkMessages,
+  type LinkMessage,
+  maxBytesOf,
+  peerService,
+  type Pong,
+} from "./peer-codec.ts";
+
+/** One end of a link. */
+export type PeerLink = Pick<KeptLink, "send" | "refuse">;
+
+/** The pod that owns the links. */
+export interface PeerLinksClient {
+  /** @param link for the response. */
+  readonly onMessage: (from: NodeId, message: PeerMessage, link: PeerLink) => void;
+  readonly onPong: (from: NodeId, pong: Pong) => void;
+  readonly ownState: () => Pick<Pong, "epochMs" | "growthBytes">;
+}
+
+interface Peer {
+  readonly election: KeptLink;
+  readonly records: KeptLink;
+}
+
+/** Sends and receives the messages between relief pods. Those of a link that is down are lost. */
+export class PeerLinks {
+  readonly #tier: string;
+  readonly #client: PeerLinksClient;
+  readonly #components: KeptLinkComponents & { readonly clock: Clock };
+  readonly #peers = new Map<NodeId, Peer>();
+  readonly #outbox = new Outbox<PeerLink, LinkMessage>({
+    bytesOf: maxBytesOf,
+    encode: encodeLinkMessages,
+    send: (link, bytes) => void link.send(bytes),
+  });
+
+  /** @param components its links lead to members by their names. */
+  constructor(
+    tier: string,
+    client: PeerLinksClient,
+    components: KeptLinkComponents & { readonly clock: Clock },
+  ) {
+    this.#tier = tier;
+    this.#client = client;
+    this.#components = components;
+  }
+
+  /** Keeps links to these members, and to no others. */
+  keep(members: ReadonlySet<NodeId>): void {
+    for (const [member, { election, records }] of this.#peers) {
+      if (members.has(member)) continue;
+      this.#peers.delete(member);
+      election.close();
+      records.close();
+    }
+    for (const member of members) {
+      if (this.#peers.has(member)) continue;
+      const election = this.#open(member, () => this.#ping(election));
+      this.#peers.set(member, { election, records: this.#open(member, () => undefined) });
+    }
+  }
+
+  /** Takes a link that a member has opened. */
+  accept(id: LinkId, member: NodeId): LinkOwner {
+    const { links } = this.#components;
+    const link: PeerLink = {
+      send: (bytes) => {
+        links.send(id, bytes);
+        return true;
+      },
+      refuse: (reason) => links.refuse(id, reason),
+    };
+    return {
+      onMessage: (_id, bytes) => this.#receive(member, link, bytes),
+      onLost: () => undefined,
+    };
+  }
+
+  /** Queues a message until `flush`. @param requestLink of the request that it may respond to. */
+  send(to: NodeId, message: PeerMessage, requestLink: PeerLink | undefined): void {
+    const isElection = message.type === "election";
+    const isResponse = isElection ? message.message.type === "votes" : message.type === "response";
+    const peer = this.#peers.get(to);
+    const link = isResponse ? requestLink : peer?.[isElection ? "election" : "records"];
+    if (link !== undefined) this.#outbox.add(link, message);
+  }
+
+  flush(): void {
+    this.#outbox.flush();
+  }
+
+  pingAll(): void {
+    for (const { election } of this.#peers.values()) this.#ping(election);
+  }
+
+  close(): void {
+    this.keep(new Set());
+  }
+
+  #ping(link: PeerLink): void {
+    link.send(encodeLinkMessages([{ type: "ping", sentAtMs: this.#components.clock.nowMs() }]));
+  }
+
+  #open(member: NodeId, opened: () => void): KeptLink {
+    const link: KeptLink = new KeptLink(
+      { nodeId: member, service: peerService, name: this.#tier },
+      { opened, message: (bytes) => this.#receive(member, link, bytes), lost: () => undefined },
+      this.#components,
+    );
+    return link;
+  }
+
+  #receive(from: NodeId, link: PeerLink, bytes: Uint8Array): void {
+    // The engine gets the messages after this call, when `bytes` is no longer valid.
+    const messages = decodeLinkMessages(Buffer.from(bytes));
+    if (messages === undefined) link.refuse("a message of a relief pod is malformed");
+    for (const message of messages ?? []) {
+      if (message.type === "pong") this.#client.onPong(from, message);
+      else if (message.type !== "ping") this.#client.onMessage(from, message, link);
+      else
+        link.send(encodeLinkMessages([{ ...message, type: "pong", ...this.#client.ownState() }]));
+    }
+  }
+}

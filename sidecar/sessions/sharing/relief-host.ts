@@ -1,0 +1,331 @@
+/**
+ * Runs a `ReliefEngine` with real links, time and files.
+ *
+ * The engine gets all inputs of a turn of the event loop together. Then the file commits, and only
+ * then do the turn's messages leave: no vote or acknowledgement is sent before it is stored. If the
+ * engine or the file fails, the engine's state can no longer be trusted, and the host stops as if
+ * its process had been killed.
+ */
+import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
+import type { WallClock } from "../../../runtime/index.ts";
+import { TurnPump } from "../../../runtime/turn-pump.ts";
+import type { LinkId, LinkOwner, Links } from "../../peers/links.ts";
+import type { KeptLinkComponents, NamedLinks } from "../../peers/named-links.ts";
+import {
+  type Epoch,
+  isMajority,
+  membersOf,
+  partitionCount,
+  partitionOf,
+  ringOf,
+} from "../../ring/engine/index.ts";
+import { MemberLinks } from "../../ring/member-links.ts";
+import { AgreedClock } from "../../store/agreed-clock.ts";
+import type { RecordFile } from "../../store/record-file.ts";
+import type { ReliefMessage } from "../engine/messages.ts";
+import type { PrimarySettings } from "../engine/primary.ts";
+import {
+  type PeerMessage,
+  type ReliefEffect,
+  ReliefEngine,
+  type ReliefInput,
+} from "../engine/relief-engine.ts";
+import { lifeOf, memberAt, ownersOf, type SharedTierResource } from "../tier-state.ts";
+import { decodeFrontMessages, encodeReliefMessages, variableBytesOf } from "./channel-codec.ts";
+import { Outbox } from "./outbox.ts";
+import type { Pong } from "./peer-codec.ts";
+import { type PeerLink, PeerLinks } from "./peer-links.ts";
+
+/** One run of a relief pod's engine. */
+export interface ReliefHostOptions {
+  readonly tier: SharedTierResource;
+  /** The member's name in the ring. */
+  readonly self: NodeId;
+  /** Greater than that of every run before. */
+  readonly start: number;
+  readonly file: RecordFile;
+  /** Called once. The host has closed its links by then, but not the file. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** The dependencies of a host. */
+export interface ReliefHostComponents extends KeptLinkComponents {
+  readonly links: KeptLinkComponents["links"] & Pick<Links, "flush">;
+  readonly clock: Clock;
+  /** Of this machine. */
+  readonly wallClock: WallClock;
+  /** The links that relief pods and fronts open. */
+  readonly served: { readonly peers: NamedLinks; readonly fronts: NamedLinks };
+}
+
+type Input = ReliefInput & { readonly link?: PeerLink };
+
+const partitions = Array.from({ length: partitionCount }, (_, partition) => partition);
+
+/** About 30 MB. */
+const maxHeldKeys = 200_000;
+/** The calls at the backend, and the bytes of their values. More would not end within a second. */
+const inFlight = { calls: 256, bytes: 4 * 1_048_576 } as const;
+/** A turn's messages wait for its commit, so a long turn would let the other pods idle. */
+const maxInputs = 256;
+/** Between two pings, and between two looks for expired records. */
+const periodMs = 500;
+/** So many records are looked at each time. While some are expired, the next look comes soon. */
+const sweep = { count: 500, soonMs: 25 } as const;
+
+/** The running engine of one tier. */
+export class ReliefHost {
+  readonly #options: ReliefHostOptions;
+  readonly #components: ReliefHostComponents;
+  readonly #engine: ReliefEngine;
+  readonly #pump: TurnPump<Input, never>;
+  readonly #memberLinks: MemberLinks;
+  readonly #peers: PeerLinks;
+  readonly #toFronts: Outbox<LinkId, ReliefMessage>;
+  readonly #agreedClock: AgreedClock;
+  /** The last pong of each member, and when it came. */
+  readonly #pongs = new Map<NodeId, Pong & { readonly atMs: number }>();
+  readonly #cancelTimers = new Map<string, () => void>();
+  #linkedEpoch: Epoch | undefined;
+  #onStopped: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(options: ReliefHostOptions, components: ReliefHostComponents) {
+    const { tier, self, start, file } = options;
+    const { clock, links, wallClock } = components;
+    this.#options = options;
+    this.#components = components;
+    this.#agreedClock = new AgreedClock(wallClock, clock);
+    this.#engine = new ReliefEngine(
+      {
+        ...{ self, start, partitions, maxHeldKeys, ...settingsOf(tier) },
+        ...{ epoch: tier.sharing.epoch, store: file, terms: file.terms },
+        epochMsOf: () => this.#agreedClock.nowEpochMs(),
+        knowsTime: () => this.#knowsTime,
+        isFullFor: (key, moreBytes) => this.#isFullFor(key, moreBytes),
+      },
+      clock.nowMs(),
+    );
+    this.#memberLinks = new MemberLinks(links, tier.sharing.nodes);
+    this.#peers = new PeerLinks(
+      tier.name,
+      {
+        onMessage: (from, message, link) => this.#pump.later({ type: "peer", from, message, link }),
+        onPong: (from, pong) => this.#onPong(from, pong),
+        ownState: () => ({ epochMs: wallClock.nowEpochMs(), growthBytes: file.growthBytes }),
+      },
+      { ...components, links: this.#memberLinks },
+    );
+    this.#toFronts = new Outbox({
+      bytesOf: variableBytesOf,
+      encode: encodeReliefMessages,
+      send: (channel, bytes) => links.send(channel, bytes),
+    });
+    this.#pump = this.#newPump();
+    this.#repeat("ping", () => this.#ping());
+    // Before it says what it has, so that it copies no expired records.
+    this.#repeat("sweep", () => this.#sweep());
+    this.configure(tier);
+  }
+
+  /** Whether the pod counts for the majorities of the partitions that it owns now. */
+  get isVoting(): boolean {
+    return this.#engine.isVoting(this.#components.clock.nowMs());
+  }
+
+  /** The epoch in which it has all that it is to have, and no more. Undefined: in none yet. */
+  get wholeEpoch(): number | undefined {
+    const engine = this.#engine;
+    const isWhole = engine.isReady(this.#components.clock.nowMs()) && !engine.owner.hasOthers;
+    return isWhole ? engine.epoch.number : undefined;
+  }
+
+  /** Whether a majority of the members, itself included, has responded since then. */
+  hasHeardMajority(sinceMs: number): boolean {
+    const members = this.#engine.epoch.members.map(({ nodeId }) => nodeId);
+    return isMajority(members, (it) => (this.#pongs.get(it)?.atMs ?? -Infinity) >= sinceMs);
+  }
+
+  configure(tier: SharedTierResource): void {
+    const { name, sharing } = tier;
+    const { served } = this.#components;
+    this.#memberLinks.configure(sharing.nodes);
+    this.#pump.handle({ type: "settings", settings: settingsOf(tier) });
+    this.#pump.handle({ type: "epoch", epoch: sharing.epoch });
+    if (this.#isClosed) return;
+    served.peers.serve(name, {
+      from: ownersOf(sharing),
+      accept: (link, { nodeId }) => this.#peers.accept(link, memberAt(nodeId, sharing)),
+    });
+    served.fronts.serve(name, {
+      from: new Set(sharing.fronts),
+      accept: (channel) => this.#acceptFront(channel),
+    });
+  }
+
+  /** Hands all partitions over. Resolves when nobody depends on this pod as a primary any more. */
+  stop(): Promise<void> {
+    if (this.#isClosed) return Promise.resolve();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const earlier = this.#onStopped;
+    this.#onStopped = () => {
+      earlier?.();
+      resolve();
+    };
+    this.#pump.handle({ type: "stop" });
+    return promise;
+  }
+
+  /** Ends at once, and leaves the file open. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#pump.close();
+    for (const cancel of this.#cancelTimers.values()) cancel();
+    this.#peers.close();
+    const { peers, fronts } = this.#components.served;
+    for (const served of [peers, fronts]) served.serve(this.#options.tier.name, undefined);
+    this.#onStopped?.();
+  }
+
+  #newPump(): TurnPump<Input, never> {
+    const { clock, timers, links } = this.#components;
+    const engine = this.#engine;
+    return new TurnPump<Input, never>(
+      {
+        nextDeadlineMs: () => engine.nextDeadlineMs(),
+        begin: (nowMs) => {
+          if (nowMs >= engine.nextDeadlineMs()) this.#queue(engine.advance(nowMs), undefined);
+        },
+        take: (input, nowMs) => {
+          if (this.#isClosed || (input.type === "peer" && !this.#fits(input.message))) return;
+          this.#queue(engine.handle(input, nowMs), input.link);
+        },
+        finish: () => this.#finishTurn(),
+      },
+      {
+        ...{ clock, timers, maxInputs },
+        afterTurn: queueMicrotask,
+        perform: () => undefined,
+        onWaiting: () => undefined,
+        flush: () => links.flush(),
+        onFailure: (error) => this.#fail(error),
+      },
+    );
+  }
+
+  #queue(effects: readonly ReliefEffect[], requestLink: PeerLink | undefined): void {
+    for (const effect of effects) {
+      if (effect.type === "peer") this.#peers.send(effect.to, effect.message, requestLink);
+      else if (effect.type === "send") this.#toFronts.add(effect.channel, effect.message);
+      else if (effect.type === "close") this.#components.served.fronts.close(effect.channel);
+    }
+  }
+
+  #finishTurn(): readonly never[] {
+    if (this.#isClosed) return [];
+    this.#options.file.commit();
+    this.#peers.flush();
+    this.#toFronts.flush();
+    // The engine may hear of an epoch from another pod.
+    if (this.#engine.epoch !== this.#linkedEpoch) this.#linkMembers(this.#engine.epoch);
+    if (this.#engine.isStopped) this.#onStopped?.();
+    return [];
+  }
+
+  #fail(error: unknown): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.#options.onFailure(error);
+  }
+
+  #acceptFront(channel: LinkId): LinkOwner {
+    this.#pump.later({ type: "opened", channel });
+    return {
+      onMessage: (_channel, bytes) => {
+        // The engine gets the messages after this call, when `bytes` is no longer valid.
+        const messages = decodeFrontMessages(Buffer.from(bytes));
+        if (messages === undefined) {
+          this.#components.links.refuse(channel, "a message of a front is malformed");
+        }
+        for (const message of messages ?? []) this.#pump.later({ type: "front", channel, message });
+      },
+      onLost: () => this.#pump.later({ type: "closed", channel }),
+    };
+  }
+
+  #linkMembers(epoch: Epoch): void {
+    this.#linkedEpoch = epoch;
+    const others = new Set(membersOf(epoch));
+    others.delete(this.#options.self);
+    this.#peers.keep(others);
+    for (const member of this.#pongs.keys()) {
+      if (!membersOf(epoch).has(member)) this.#pongs.delete(member);
+    }
+  }
+
+  get #knowsTime(): boolean {
+    return this.#agreedClock.knowsMostOf(this.#engine.epoch.members);
+  }
+
+  #ping(): number {
+    const { self, file } = this.#options;
+    const { clock, wallClock } = this.#components;
+    const own = { epochMs: wallClock.nowEpochMs(), growthBytes: file.growthBytes };
+    this.#onPong(self, { type: "pong", sentAtMs: clock.nowMs(), ...own });
+    this.#agreedClock.keep(membersOf(this.#engine.epoch));
+    this.#peers.pingAll();
+    return periodMs;
+  }
+
+  #onPong(from: NodeId, pong: Pong): void {
+    const atMs = this.#components.clock.nowMs();
+    this.#pongs.set(from, { ...pong, atMs });
+    this.#agreedClock.heard(from, pong.epochMs, (atMs - pong.sentAtMs) / 2);
+  }
+
+  /** A write needs room in this pod's store, and in those of a majority. */
+  #isFullFor(key: string, moreBytes: number): boolean {
+    if (this.#options.file.growthBytes < moreBytes) return true;
+    const isFull = (it: NodeId): boolean =>
+      (this.#pongs.get(it)?.growthBytes ?? Infinity) < moreBytes;
+    return isMajority(ringOf(this.#engine.epoch).ownersOf(partitionOf(key)).now, isFull);
+  }
+
+  /** A message whose records do not fit is dropped, so that nothing counts that is not stored. */
+  #fits(message: PeerMessage): boolean {
+    const { file } = this.#options;
+    if (message.type === "request" && message.request.type === "write") {
+      return file.hasRoomFor([message.request.entry]);
+    }
+    if (message.type !== "response" || message.answer.type !== "copied") return true;
+    return file.hasRoomFor(message.answer.entries);
+  }
+
+  /** Deletes expired records, and those that other pods own now. @returns the pause, ms. */
+  #sweep(): number {
+    const { file, tier } = this.#options;
+    const { owner } = this.#engine;
+    try {
+      // By a wrong clock, records would be expired that are not.
+      const count = this.#knowsTime ? sweep.count : 0;
+      const expired = file.forgetEnded(count, this.#agreedClock.nowEpochMs());
+      owner.forgetOthers(sweep.count);
+      return expired > 0 || owner.hasOthers ? sweep.soonMs : periodMs;
+    } catch (error) {
+      this.#components.logger.error({ err: error, tier: tier.name }, "cannot delete old records");
+      return 2 * periodMs;
+    }
+  }
+
+  /** Runs a task now, and again after each pause that it returns. */
+  #repeat(name: string, task: () => number): void {
+    const cancel = this.#components.timers.after(task(), () => this.#repeat(name, task));
+    this.#cancelTimers.set(name, cancel);
+  }
+}
+
+function settingsOf(tier: SharedTierResource): PrimarySettings {
+  const largeCalls = Math.ceil(inFlight.bytes / tier.settings.table.entrySizeBytes);
+  return { life: lifeOf(tier), maxInFlight: Math.min(inFlight.calls, largeCalls) };
+}
