@@ -73,6 +73,12 @@ export const tierMetrics = declareMetrics("sidecar/sessions", {
     help: "1 while this pod has all shared sessions that it should keep, else 0.",
     labels: tier,
   },
+  reliefEpoch: {
+    kind: "gauge",
+    name: "spillway_relief_epoch",
+    help: "The epoch in which this pod is in sync, or 0. A change of members waits until all have the same.",
+    labels: tier,
+  },
   repairs: {
     kind: "counter",
     name: "spillway_tier_repairs_total",
@@ -91,11 +97,12 @@ export function mirrorTiers(tiers: Tiers, metrics: Metrics): void {
   const gauges = [usable, sessions, room, away, reliefSessions, reliefCapacity, reliefWhole];
   const seen = new Map<string, Counts>();
   metrics.onCollect(() => {
-    for (const gauge of gauges) gauge.reset();
+    for (const gauge of [...gauges, handles.reliefEpoch]) gauge.reset();
     for (const { name, entries, capacity, wholeEpoch } of tiers.kept) {
       handles.reliefSessions.set({ tier: name }, entries);
       handles.reliefCapacity.set({ tier: name }, capacity);
       handles.reliefWhole.set({ tier: name }, wholeEpoch === undefined ? 0 : 1);
+      handles.reliefEpoch.set({ tier: name }, wholeEpoch ?? 0);
     }
     for (const [name, { host, shared }] of tiers.fronts) {
       const { counts, view } = host;

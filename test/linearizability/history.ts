@@ -30,3 +30,14 @@ export type Operation = Action & {
   /** Null: its outcome is unknown. It may succeed at any later time, or never. */
   readonly endMs: number | null;
 };
+
+/** A call of a real program. */
+export type RecordedOperation = Operation & {
+  /** The front from whose shared memory it was read, if that is known. */
+  readonly hitAt?: string | undefined;
+};
+
+/** The monotonic clock that all processes of a machine share, ms. */
+export function machineNowMs(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
+}

@@ -1,6 +1,6 @@
 /**
- * A history of real processes that share sessions without primaries and leases, recorded with
- * `npm run torture -- linearizability --save FILE`. It is cut to one key, up to a violation.
+ * A history of real processes that shared sessions without primaries and leases, and without any
+ * fault. It is cut to one key, up to a violation.
  */
 import { readFileSync } from "node:fs";
 import type { Operation } from "./history.ts";

@@ -7,20 +7,20 @@ import type { Action, Operation } from "./history.ts";
 import { leaderlessHistory } from "./leaderless.ts";
 import { checkWithPorcupine } from "./porcupine.ts";
 
-test("Porcupine rejects the history of sessions without primaries", () => {
-  expect(checkWithPorcupine([leaderlessHistory])).toEqual(["Illegal"]);
+test("Porcupine rejects the history of sessions without primaries", async () => {
+  expect(await checkWithPorcupine([leaderlessHistory])).toEqual(["Illegal"]);
 });
 
-test("Porcupine accepts the histories of the simulation", () => {
+test("Porcupine accepts the histories of the simulation", async () => {
   const histories = [1, 2, 3, 5, 6, 7].map((seed) => runLeasesSimulation(seed).facts.registers);
   expect(histories.flat().length).toBeGreaterThan(3_000);
-  expect(checkWithPorcupine(histories)).toEqual(histories.map(() => "Ok"));
+  expect(await checkWithPorcupine(histories)).toEqual(histories.map(() => "Ok"));
 });
 
-test("the simulation's checker has Porcupine's result on 3,000 random histories", () => {
+test("the simulation's checker has Porcupine's result on 3,000 random histories", async () => {
   const random = new SeededRandom(1);
   const histories = Array.from({ length: 3_000 }, () => randomHistory(random));
-  const results = checkWithPorcupine(histories);
+  const results = await checkWithPorcupine(histories);
   expect(histories.map((it) => (findViolation(it) === undefined ? "Ok" : "Illegal"))).toEqual(
     results,
   );

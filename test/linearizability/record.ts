@@ -1,91 +1,172 @@
-/** Records a history of programs that use the SDK, with 3 real sidecars and 3 relief processes. */
-import { spawn } from "node:child_process";
+/**
+ * Records histories of programs that use the SDK, with 3 real fronts and real relief processes,
+ * while faults happen to all of them. A tier serves many histories, and each has keys of its own.
+ */
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { SessionCacheManager } from "../../sidecar/sdk/index.ts";
-import type { SessionEntry } from "../../sidecar/sdk/sessions/managed-sessions.ts";
-import { startSidecars } from "../bench/sidecars.ts";
-import { eventually } from "../support/eventually.ts";
-import { tierManifest } from "../support/manifests.ts";
+import { errorText } from "../../runtime/error-text.ts";
+import { nextMessage } from "../bench/children.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
-import type { Action, Operation } from "./history.ts";
+import { TierProcesses } from "../support/tier-processes.ts";
+import { type PlannedFault, planFaults, type Program } from "./faults.ts";
+import { machineNowMs, type RecordedOperation } from "./history.ts";
+import type { Workload } from "./program.ts";
 
-const fronts = ["web-a", "web-b", "web-c"];
-const keys = ["a", "b", "c"];
+/** A fault that has happened, with its times in the history. */
+export interface RecordedFault {
+  readonly family: string;
+  readonly description: string;
+  readonly startMs: number;
+  readonly endMs: number;
+}
 
-/** Six programs each make `callsEach` calls. Like a load balancer, they choose a front for each. */
-export async function recordHistory(callsEach: number, seed: number): Promise<Operation[]> {
-  const manifest = tierManifest(({ spec }) => {
-    spec.front.selector = { matchExpressions: [{ key: "app", operator: "In", values: fronts }] };
-    spec.relief = {};
-  });
-  const sidecars = await startSidecars(
-    (program, args) => spawn(program, args, { stdio: "ignore" }),
-    {
-      programs: fronts,
-      manifests: [manifest],
-      flags: ["--relief", "3"],
-    },
-  );
-  const tier = String(manifest.metadata.name);
-  const managers = sidecars.socketPaths.map(
-    (socketPath) => new SessionCacheManager({ sidecar: { socketPath, tier } }),
-  );
-  try {
-    // A history without cache hits would show little.
-    const isCaching = async (sessions: SessionCacheManager): Promise<boolean> => {
-      await sessions.set("ready", "1");
-      return sessions.getLocal("ready") instanceof Buffer;
-    };
-    for (const sessions of managers) await eventually(() => isCaching(sessions));
-    const random = new SeededRandom(seed);
-    const programs = ["p", "q", "r", "s", "t", "u"].map((client) =>
-      runProgram(managers, { client, callsEach }, random.fork()),
-    );
-    return (await Promise.all(programs))
-      .flat()
-      .toSorted((one, other) => one.startMs - other.startMs);
-  } finally {
-    await Promise.all(managers.map((sessions) => sessions.close()));
-    await sidecars.close();
+/** One history. */
+export interface Recording {
+  readonly seed: number;
+  /** Time 0 of the history, to find it in the log. */
+  readonly startedAtEpochMs: number;
+  readonly durationMs: number;
+  /** By their start. */
+  readonly operations: readonly RecordedOperation[];
+  readonly faults: readonly RecordedFault[];
+  /** Processes that have crashed, or a recovery that has failed. The tier is then of no more use. */
+  readonly failures: readonly string[];
+}
+
+const keysOfHistory = 5;
+
+class ProgramProcess implements Program {
+  readonly #sidecars: string;
+  #child: ChildProcess | undefined;
+  #workload: Workload | undefined;
+
+  constructor(tier: TierProcesses, front: string) {
+    const fronts = [front, ...tier.fronts.filter((it) => it !== front)];
+    this.#sidecars = JSON.stringify(fronts.map((it) => tier.sidecarOf(it)));
+  }
+
+  async start(): Promise<void> {
+    this.#child = fork(new URL("program.ts", import.meta.url), [this.#sidecars]);
+    await nextMessage(this.#child, "a program");
+    // Values must stay unique.
+    if (this.#workload) this.begin({ ...this.#workload, client: `${this.#workload.client}'` });
+  }
+
+  begin(workload: Workload): void {
+    this.#workload = workload;
+    this.#running().send(workload);
+  }
+
+  async finish(): Promise<void> {
+    this.#running().send("finish");
+    await nextMessage(this.#running(), "a program");
+  }
+
+  pause(): () => void {
+    const child = this.#running();
+    child.kill("SIGSTOP");
+    return () => void child.kill("SIGCONT");
+  }
+
+  async kill(): Promise<void> {
+    if (this.#child?.kill("SIGKILL") === true) await once(this.#child, "exit");
+  }
+
+  #running(): ChildProcess {
+    if (this.#child?.connected !== true) throw new Error("a program has ended by itself");
+    return this.#child;
   }
 }
 
-async function runProgram(
-  managers: readonly SessionCacheManager[],
-  { client, callsEach }: { readonly client: string; readonly callsEach: number },
-  random: SeededRandom,
-): Promise<Operation[]> {
-  const history: Operation[] = [];
-  const lastRead = new Map<string, SessionEntry | undefined>();
-  /** @param action its result is completed by `call`, unless that fails. */
-  const record = async (key: string, action: Action, call: () => Promise<Partial<Action>>) => {
-    const startMs = performance.now();
-    const result = await call().catch(() => undefined);
-    if (result === undefined && action.kind === "get") return;
-    const endMs = result === undefined ? null : performance.now();
-    history.push({ ...action, ...result, key, client, startMs, endMs } as Operation);
-  };
-  for (let count = 0; count < callsEach; count += 1) {
-    // A write is followed at once by a read of its key, as after a redirect.
-    const last = history.at(-1);
-    const written = last?.kind === "get" ? undefined : last?.key;
-    if (written === undefined) await delay(random.integer(0, 20));
-    const [sessions, key] = [random.pick(managers), written ?? random.pick(keys)];
-    const [value, roll] = [`${client}${count}`, random.next()];
-    if (written !== undefined || roll < 0.6) {
-      await record(key, { kind: "get", value: null }, async () => {
-        lastRead.set(key, await sessions.getEntry(key));
-        return { value: lastRead.get(key)?.value.toString() ?? null };
-      });
-    } else if (roll < 0.85) {
-      const read = lastRead.get(key);
-      const expected = read?.value.toString() ?? null;
-      await record(key, { kind: "cas", expected, value, succeeded: false }, async () => ({
-        succeeded: (await sessions.compareAndSet(key, read?.version, value)) !== undefined,
-      }));
-    } else if (roll < 0.95) {
-      await record(key, { kind: "put", value }, () => sessions.set(key, value).then(() => ({})));
-    } else await record(key, { kind: "delete" }, () => sessions.delete(key).then(() => ({})));
+/** A tier with a program at each front. */
+export class HistoryRecorder {
+  readonly #tier: TierProcesses;
+  readonly #usualReliefs: number;
+  readonly #programs: ReadonlyMap<string, ProgramProcess>;
+
+  private constructor(tier: TierProcesses) {
+    this.#tier = tier;
+    this.#usualReliefs = tier.reliefs.length;
+    this.#programs = new Map(tier.fronts.map((it) => [it, new ProgramProcess(tier, it)]));
+    process.once("exit", this.close);
   }
-  return history;
+
+  static async start(reliefs: number): Promise<HistoryRecorder> {
+    const recorder = new HistoryRecorder(await TierProcesses.start({ fronts: 3, reliefs }));
+    await Promise.all([...recorder.#programs.values()].map((program) => program.start()));
+    return recorder;
+  }
+
+  /** The output of the sidecars so far. */
+  get log(): string {
+    return readFileSync(this.#tier.logFile, "utf8");
+  }
+
+  /** Records until the tier has recovered from the faults of the seed. */
+  async record(seed: number): Promise<Recording> {
+    const random = new SeededRandom(seed);
+    const planned = planFaults(this.#tier, this.#usualReliefs, random);
+    const keys = Array.from({ length: keysOfHistory }, (_, index) => `${seed}-${index}`);
+    const fileOf = (front: string) => join(dirname(this.#tier.logFile), `${front}.jsonl`);
+    const [originMs, startedAtEpochMs] = [machineNowMs(), Date.now()];
+    const faults: RecordedFault[] = [];
+    const failures: string[] = [];
+    const noteFailure = (error: unknown): void => void failures.push(errorText(error));
+    try {
+      for (const [client, program] of this.#programs) {
+        writeFileSync(fileOf(client), "");
+        program.begin({ client, keys, seed: random.fork().seed, file: fileOf(client), originMs });
+      }
+      const inject = async (fault: PlannedFault) => faults.push(await this.#inject(fault, originMs));
+      await Promise.all(planned.map((fault) => inject(fault).catch(noteFailure)));
+      await this.#tier.ready();
+      await Promise.all([...this.#programs.values()].map((program) => program.finish()));
+    } catch (error) {
+      noteFailure(error);
+    }
+    return {
+      seed,
+      startedAtEpochMs,
+      durationMs: machineNowMs() - originMs,
+      operations: readOperations(this.#tier.fronts.map(fileOf)),
+      faults: faults.toSorted((one, other) => one.startMs - other.startMs),
+      failures: [...this.#tier.crashes, ...failures],
+    };
+  }
+
+  /** Kills every process, and removes all files. */
+  readonly close = (): void => {
+    process.off("exit", this.close);
+    for (const program of this.#programs.values()) void program.kill();
+    this.#tier.close();
+  };
+
+  async #inject(fault: PlannedFault, originMs: number): Promise<RecordedFault> {
+    const { kind, victim, peer } = fault;
+    await delay(fault.atMs);
+    const startMs = machineNowMs() - originMs;
+    const undo = await kind.begin({
+      tier: this.#tier,
+      programOf: (front) => this.#programs.get(front) as Program,
+      usualReliefs: this.#usualReliefs,
+      victim,
+      peer,
+    });
+    await delay(fault.durationMs);
+    await undo();
+    const description = `${victim} ${kind.name.replace("one relief pod", peer)}`;
+    return { family: kind.family, description, startMs, endMs: machineNowMs() - originMs };
+  }
+}
+
+/** The result of a write replaces the line that was written before it was sent. */
+function readOperations(files: readonly string[]): RecordedOperation[] {
+  // The last line of a killed program is complete, because the kernel finishes a small write.
+  const lines = files.flatMap((file) => readFileSync(file, "utf8").split("\n").slice(0, -1));
+  const operations = lines.map((line) => JSON.parse(line) as RecordedOperation);
+  const byCall = new Map(operations.map((it) => [`${it.client} ${it.startMs}`, it]));
+  return [...byCall.values()].toSorted((one, other) => one.startMs - other.startMs);
 }

@@ -2,18 +2,24 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 
+/** `toTarget`: the bytes that the dialling side sends. */
+export type Direction = "toTarget" | "fromTarget";
+
+const both: readonly Direction[] = ["toTarget", "fromTarget"];
+
 /** One proxy before one address. */
 export class TcpProxy {
   readonly #server: Server;
-  readonly #sockets = new Set<Socket>();
-  #frozen = false;
+  /** With the direction of the bytes that are read from each. */
+  readonly #sockets = new Map<Socket, Direction>();
+  readonly #frozen = new Set<Direction>();
 
   private constructor(target: { readonly host: string; readonly port: number }) {
     // Half-open is kept: an end passes through as an end.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => {
       const far = connect({ ...target, allowHalfOpen: true, noDelay: true });
-      this.#join(near, far);
-      this.#join(far, near);
+      this.#join(near, far, "toTarget");
+      this.#join(far, near, "fromTarget");
     });
   }
 
@@ -41,29 +47,33 @@ export class TcpProxy {
    * read.
    */
   cut(): void {
-    for (const socket of this.#sockets) socket.resetAndDestroy();
+    for (const socket of this.#sockets.keys()) socket.resetAndDestroy();
   }
 
   /** Ends every connection at once in order, as a killed process's system does on loopback. */
   end(): void {
-    for (const socket of this.#sockets) socket.end();
+    for (const socket of this.#sockets.keys()) socket.end();
   }
 
   /** Holds back everything, in existing and new connections. */
-  freeze(): void {
-    this.#frozen = true;
-    for (const socket of this.#sockets) socket.pause();
+  freeze(directions = both): void {
+    for (const direction of directions) this.#frozen.add(direction);
+    for (const [socket, direction] of this.#sockets) {
+      if (directions.includes(direction)) socket.pause();
+    }
   }
 
   /** Holds back everything in connections that are open, as a firewall that forgot them. */
   strand(): void {
-    for (const socket of this.#sockets) socket.pause();
+    for (const socket of this.#sockets.keys()) socket.pause();
   }
 
   /** Lets everything pass again. */
-  thaw(): void {
-    this.#frozen = false;
-    for (const socket of this.#sockets) socket.resume();
+  thaw(directions = both): void {
+    for (const direction of directions) this.#frozen.delete(direction);
+    for (const [socket, direction] of this.#sockets) {
+      if (directions.includes(direction)) socket.resume();
+    }
   }
 
   /** Ends everything. */
@@ -73,8 +83,8 @@ export class TcpProxy {
     await once(this.#server, "close");
   }
 
-  #join(from: Socket, to: Socket): void {
-    this.#sockets.add(from);
+  #join(from: Socket, to: Socket, direction: Direction): void {
+    this.#sockets.set(from, direction);
     from.on("data", (chunk: Buffer) => {
       if (!to.destroyed) to.write(chunk);
     });
@@ -83,8 +93,8 @@ export class TcpProxy {
     from.on("close", () => {
       this.#sockets.delete(from);
       // What a frozen path holds back stays there: the other end must not hear of this one's.
-      if (!this.#frozen) to.destroy();
+      if (!this.#frozen.has(direction)) to.destroy();
     });
-    if (this.#frozen) from.pause();
+    if (this.#frozen.has(direction)) from.pause();
   }
 }

@@ -1,8 +1,6 @@
 /** `npm run torture -- NAME --kills N`: faults on real processes; the last line has every count. */
-import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { checkWithPorcupine } from "../linearizability/porcupine.ts";
-import { recordHistory } from "../linearizability/record.ts";
+import { runCampaign } from "../linearizability/campaign.ts";
 import { runOperations } from "./operations.ts";
 import { tortureSessions } from "./sessions.ts";
 import { tortureStreams } from "./streams.ts";
@@ -16,8 +14,8 @@ const { positionals, values } = parseArgs({
     count: { type: "string", default: "20000000" },
     uploads: { type: "string", default: "200" },
     sessions: { type: "string", default: "100000" },
-    calls: { type: "string", default: "500" },
-    save: { type: "string" },
+    histories: { type: "string", default: "100" },
+    relief: { type: "string", default: "3,5" },
     seed: { type: "string", default: "1" },
     "own-pids": { type: "boolean", default: false },
   },
@@ -114,13 +112,13 @@ async function streams(): Promise<boolean> {
   return isMet && wrong.length === 0;
 }
 
-async function linearizability(): Promise<boolean> {
-  const history = await recordHistory(Number(values.calls), seed);
-  const lines = history.map((operation) => `${JSON.stringify(operation)}\n`);
-  if (values.save !== undefined) writeFileSync(values.save, lines.join(""));
-  const [result] = checkWithPorcupine([history]);
-  process.stdout.write(`${history.length} calls, and Porcupine says: ${result}\n`);
-  return result === "Ok";
+function linearizability(): Promise<boolean> {
+  return runCampaign({
+    firstSeed: seed,
+    histories: Number(values.histories),
+    reliefs: values.relief.split(",").map(Number),
+    print: (line) => process.stdout.write(`${line}\n`),
+  });
 }
 
 const tortures: Readonly<Record<string, () => Promise<boolean>>> = {
@@ -137,10 +135,12 @@ if (torture === undefined) {
     "usage: npm run torture -- thumbnails [--kills N] [--uploads N] [--seed N]\n" +
       "       npm run torture -- table [--kills N] [--seed N] [--own-pids]\n" +
       "       npm run torture -- sessions [--sessions N] [--seed N]\n" +
-      "       npm run torture -- linearizability [--calls N] [--seed N] [--save FILE]\n" +
+      "       npm run torture -- linearizability [--histories N] [--relief 3,5] [--seed N]\n" +
       "       npm run torture -- streams [--kills N] [--seed N]\n" +
       "       npm run torture -- operations [--count N] [--seed N]\n",
   );
   process.exit(2);
 }
+// Handlers of "exit" kill the processes that are paused.
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 process.exitCode = (await torture()) ? 0 : 1;

@@ -1,0 +1,138 @@
+/** The faults of a recorded history. Its seed decides which happen, to whom, when and how long. */
+import type { SeededRandom } from "../support/seeded-random.ts";
+import type { TierProcesses } from "../support/tier-processes.ts";
+
+/** The program of a front. */
+export interface Program {
+  /** @returns a function that lets it continue. */
+  pause(): () => void;
+  kill(): Promise<void>;
+  start(): Promise<void>;
+}
+
+/** The target of a fault. */
+export interface Scene {
+  readonly tier: TierProcesses;
+  readonly programOf: (front: string) => Program;
+  /** The number of relief pods at the start of the tier. */
+  readonly usualReliefs: number;
+  readonly victim: string;
+  /** A relief pod other than the victim. */
+  readonly peer: string;
+}
+
+type Undo = () => unknown;
+
+/** A kind of fault. */
+export interface FaultKind {
+  readonly name: string;
+  readonly family: (typeof faultFamilies)[number];
+  readonly begin: (scene: Scene) => Undo | Promise<Undo>;
+}
+
+/** A fault of one history. */
+export interface PlannedFault extends Pick<Scene, "victim" | "peer"> {
+  readonly kind: FaultKind;
+  readonly atMs: number;
+  readonly durationMs: number;
+}
+
+/** A campaign must have faults of each. */
+export const faultFamilies = ["SIGKILL", "SIGTERM", "SIGSTOP", "partition", "members"] as const;
+
+const everyone = ({ tier }: Scene): string[] => [...tier.fronts, ...tier.reliefs];
+
+function all(...undos: readonly Undo[]): Undo {
+  return () => Promise.all(undos.map(async (undo) => undo()));
+}
+
+async function end(tier: TierProcesses, name: string, signal: "SIGKILL" | "SIGTERM") {
+  await tier.end(name, signal);
+  return () => tier.start(name);
+}
+
+function kind(family: FaultKind["family"], name: string, begin: FaultKind["begin"]): FaultKind {
+  return { family, name, begin };
+}
+
+/** These can happen to any sidecar. */
+const ofSidecar = [
+  kind("SIGKILL", "is killed", ({ tier, victim }) => end(tier, victim, "SIGKILL")),
+  kind("SIGSTOP", "is paused", ({ tier, victim }) => tier.pause(victim)),
+  kind("partition", "sends but does not hear", (it) => it.tier.cut(everyone(it), [it.victim])),
+  kind("partition", "hears but is not heard", (it) => it.tier.cut([it.victim], everyone(it))),
+  kind("partition", "does not hear one relief pod", (it) => it.tier.cut([it.peer], [it.victim])),
+  kind("SIGTERM", "is restarted", ({ tier, victim }) => end(tier, victim, "SIGTERM")),
+];
+
+const ofFront = [
+  ...ofSidecar,
+  kind("SIGSTOP", "has its program paused", (it) => it.programOf(it.victim).pause()),
+  kind("SIGSTOP", "is paused with its program", ({ tier, programOf, victim }) =>
+    all(programOf(victim).pause(), tier.pause(victim)),
+  ),
+  kind("SIGKILL", "has its program killed", async ({ programOf, victim }) => {
+    await programOf(victim).kill();
+    return () => programOf(victim).start();
+  }),
+];
+
+const ofRelief = [
+  ...ofSidecar,
+  // The fronts still reach the deposed primary.
+  kind("partition", "does not hear the other relief pods", ({ tier, victim }) =>
+    tier.cut(tier.reliefs, [victim]),
+  ),
+  kind("partition", "is not heard by the other relief pods", ({ tier, victim }) =>
+    tier.cut([victim], tier.reliefs),
+  ),
+];
+
+/** One more relief pod than usual, or the usual number again. */
+const resize = kind("members", "joins or leaves", ({ tier, usualReliefs }) => {
+  const resized = tier.resize(usualReliefs + (tier.reliefs.length === usualReliefs ? 1 : 0));
+  // Its failure is reported when it is awaited.
+  resized.catch(() => undefined);
+  return () => resized;
+});
+
+const replace = kind("members", "is replaced by an empty pod", async ({ tier, victim }) => {
+  const resume = tier.pause(victim);
+  const killOld = await tier.replace(victim);
+  // The old pod comes back, as when its node was only cut off.
+  resume();
+  return killOld;
+});
+
+const killAll = kind("SIGKILL", "is killed with all other relief pods", async ({ tier }) =>
+  all(...(await Promise.all(tier.reliefs.map((name) => end(tier, name, "SIGKILL"))))),
+);
+
+/** The first fault of a history. They take turns, so that a few histories have all families. */
+const firstFaults = [resize, ...ofRelief.slice(0, 4), resize, replace, ...ofRelief.slice(4), killAll];
+
+/** One or two faults of relief pods and two of fronts, which overlap and have different victims. */
+export function planFaults(
+  { fronts, reliefs }: Pick<TierProcesses, "fronts" | "reliefs">,
+  usualReliefs: number,
+  random: SeededRandom,
+): PlannedFault[] {
+  const staying = reliefs.slice(0, usualReliefs);
+  const planned: PlannedFault[] = [];
+  const plan = (kind: FaultKind, candidates: readonly string[], atMs: number): void => {
+    const free = candidates.filter((name) => !planned.some(({ victim }) => victim === name));
+    const victim = kind === resize ? `relief-${usualReliefs}` : random.pick(free);
+    const peer = random.pick(staying.filter((name) => name !== victim));
+    // A lease ends after 1 s, a lead after 1.5 s, and a vote after 2.6 s.
+    const longestMs = kind.family.startsWith("SIG") && kind.family !== "SIGSTOP" ? 1_500 : 4_500;
+    planned.push({ kind, victim, peer, atMs, durationMs: random.integer(300, longestMs) });
+  };
+  const first = firstFaults[random.seed % firstFaults.length] ?? resize;
+  plan(first, staying, random.integer(500, 1_500));
+  if (first !== killAll && random.chance(0.5)) {
+    plan(random.pick(ofRelief), staying, random.integer(1_500, 4_000));
+  }
+  plan(random.pick(ofFront), fronts, random.integer(300, 2_000));
+  plan(random.pick(ofFront), fronts, random.integer(2_000, 5_000));
+  return planned.toSorted((one, other) => one.atMs - other.atMs);
+}

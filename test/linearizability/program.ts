@@ -1,0 +1,179 @@
+/**
+ * A program whose calls are recorded: `program.ts SIDECARS`, with the options `sidecar` of all
+ * fronts as JSON, its own first.
+ *
+ * It calls its own sidecar on a fixed beat, without waiting for earlier calls, so a key that is
+ * stuck does not stop the others. It also maps the tables of the other fronts. Right after each of
+ * its writes it reads the key from them, microseconds after the acknowledgement.
+ *
+ * It appends its calls to a file, a write also before it is sent, so that it can be killed.
+ */
+import { appendFileSync } from "node:fs";
+import { SdkError, SessionCacheManager } from "../../sidecar/sdk/index.ts";
+import type { SessionEntry } from "../../sidecar/sdk/sessions/managed-sessions.ts";
+import { eventually } from "../support/eventually.ts";
+import { SeededRandom } from "../support/seeded-random.ts";
+import { type Action, machineNowMs, type RecordedOperation } from "./history.ts";
+
+/** The part of one process in a history. */
+export interface Workload {
+  readonly client: string;
+  readonly keys: readonly string[];
+  readonly seed: number;
+  readonly file: string;
+  /** Time 0 of the history, by `machineNowMs`. */
+  readonly originMs: number;
+}
+
+const beatMs = 25;
+/** On every so many beats, all programs try a compare-and-set of the same key. */
+const raceEvery = 8;
+/** Each write whose outcome is unknown can double the search of the checker. */
+const maxCallsOfKey = 2;
+
+const sidecars = JSON.parse(process.argv[2] ?? "") as { socketPath: string; tier: string }[];
+const fronts = sidecars.map((sidecar) => new SessionCacheManager({ sidecar, waitMs: 60_000 }));
+const [own] = fronts as [SessionCacheManager];
+
+class Recorder {
+  readonly #workload: Workload;
+  readonly #random: SeededRandom;
+  readonly #running = new Map<Promise<unknown>, string>();
+  #lines = "";
+  #writes = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(workload: Workload) {
+    this.#workload = workload;
+    this.#random = new SeededRandom(workload.seed);
+    this.#awaitBeat();
+  }
+
+  /** Ends the beat. Then each key must be read, written and cached again. */
+  async finish(): Promise<void> {
+    clearTimeout(this.#timer);
+    await Promise.all(this.#running.keys());
+    for (const key of this.#workload.keys) {
+      const steps = {
+        "a read": async () => (await this.#get(key)) !== undefined,
+        "a cache hit": async () => (await this.#put(key)) && this.#getCached(own, key),
+      };
+      for (const [what, step] of Object.entries(steps)) {
+        await eventually(step, { what: `${what} after the faults`, timeoutMs: 30_000 });
+      }
+    }
+    this.#flush();
+  }
+
+  #nowMs(): number {
+    return machineNowMs() - this.#workload.originMs;
+  }
+
+  #awaitBeat(): void {
+    const beat = Math.floor(this.#nowMs() / beatMs + 1.2);
+    this.#timer = setTimeout(
+      () => {
+        this.#act(beat);
+        this.#awaitBeat();
+      },
+      beat * beatMs - this.#nowMs(),
+    );
+  }
+
+  #act(beat: number): void {
+    const { keys } = this.#workload;
+    const random = this.#random;
+    // After a pause this comes first, before any message of the sidecar.
+    this.#getCached(own, random.pick(keys));
+    const isRace = beat % raceEvery === 0;
+    const key = isRace ? (keys[(beat / raceEvery) % keys.length] ?? "") : random.pick(keys);
+    if ([...this.#running.values()].filter((it) => it === key).length >= maxCallsOfKey) return;
+    const call = isRace ? this.#readAndSwap(key) : this.#randomCall(key);
+    this.#running.set(call, key);
+    void call.then(() => this.#running.delete(call));
+  }
+
+  #randomCall(key: string): Promise<unknown> {
+    const roll = this.#random.next();
+    if (roll < 0.84) return this.#get(key);
+    if (roll < 0.94) return this.#put(key);
+    if (roll < 0.98) return this.#readAndSwap(key);
+    return this.#write(key, { kind: "delete" }, () => own.delete(key).then(() => ({})));
+  }
+
+  #getCached(front: SessionCacheManager, key: string): boolean {
+    const startMs = this.#nowMs();
+    const value = front.getLocal(key);
+    if (!Buffer.isBuffer(value)) return false;
+    const action = { kind: "get", value: value.toString() } as const;
+    const hitAt = sidecars[fronts.indexOf(front)]?.socketPath.split("/").at(-2);
+    this.#note({ ...action, key, startMs, endMs: this.#nowMs(), hitAt });
+    return true;
+  }
+
+  /** @returns undefined if the call has failed. */
+  async #get(key: string): Promise<{ readonly entry: SessionEntry | undefined } | undefined> {
+    const startMs = this.#nowMs();
+    const read = await own.getEntry(key).then((entry) => ({ entry }), unlessUnavailable);
+    if (read === undefined) return undefined;
+    const action = { kind: "get", value: read.entry?.value.toString() ?? null } as const;
+    this.#note({ ...action, key, startMs, endMs: this.#nowMs() });
+    return read;
+  }
+
+  #put(key: string): Promise<boolean> {
+    const value = this.#nextValue();
+    return this.#write(key, { kind: "put", value }, () => own.set(key, value).then(() => ({})));
+  }
+
+  async #readAndSwap(key: string): Promise<void> {
+    const read = await this.#get(key);
+    if (read === undefined) return;
+    const [expected, value] = [read.entry?.value.toString() ?? null, this.#nextValue()];
+    await this.#write(key, { kind: "cas", expected, value, succeeded: false }, async () => ({
+      succeeded: (await own.compareAndSet(key, read.entry?.version, value)) !== undefined,
+    }));
+  }
+
+  /** @param call returns the fields of the action that are its result. */
+  async #write(key: string, action: Action, call: () => Promise<object>): Promise<boolean> {
+    const begun = { ...action, key, startMs: this.#nowMs(), endMs: null };
+    this.#note(begun);
+    this.#flush();
+    const result = await call().catch(unlessUnavailable);
+    if (result === undefined) return false;
+    const endMs = this.#nowMs();
+    for (const front of fronts) this.#getCached(front, key);
+    this.#note({ ...begun, ...result, endMs });
+    return true;
+  }
+
+  #nextValue(): string {
+    return `${this.#workload.client}:${(this.#writes += 1)}`;
+  }
+
+  #note(operation: Action & Omit<RecordedOperation, keyof Action | "client">): void {
+    this.#lines += `${JSON.stringify({ ...operation, client: this.#workload.client })}\n`;
+  }
+
+  #flush(): void {
+    appendFileSync(this.#workload.file, this.#lines);
+    this.#lines = "";
+  }
+}
+
+/** Any other error ends the program, and the history fails. */
+function unlessUnavailable(error: unknown): undefined {
+  const code = error instanceof SdkError ? error.code : undefined;
+  if (code !== "SESSIONS_AWAY" && code !== "TABLE_BUSY") throw error;
+  return undefined;
+}
+
+let recorder: Recorder | undefined;
+process.on("disconnect", () => process.exit());
+process.on("message", (message: Workload | "finish") => {
+  if (message === "finish") void recorder?.finish().then(() => process.send?.("finished"));
+  else recorder = new Recorder(message);
+});
+await Promise.all(fronts.map(({ ready }) => ready));
+process.send?.("ready");

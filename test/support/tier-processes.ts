@@ -1,0 +1,366 @@
+/**
+ * The sidecars of one shared SessionTier, as compiled programs on loopback, and the faults that can
+ * happen to them. It needs no root. The fronts are `web-0` …, and the relief pods `relief-0` ….
+ *
+ * This class does the work of the operator and the kubelet: it writes each sidecar's configuration
+ * file, starts and ends the processes, and changes the members in the operator's steps. Each pod
+ * reaches each relief pod through a proxy of its own, so that any link can be cut in one direction.
+ */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { sidecarResource } from "../../resources/index.ts";
+import { sessionTierSpec } from "../../resources/session-tier.ts";
+import type { SidecarAddresses } from "../../sidecar/process/sidecar.ts";
+import { createTestCluster, type TestCluster } from "./certificates.ts";
+import { eventually } from "./eventually.ts";
+import { type Json, tierManifest } from "./manifests.ts";
+import { type Direction, TcpProxy } from "./tcp-proxy.ts";
+
+/** The size and the settings of a tier. */
+export interface TierPlan {
+  readonly fronts: number;
+  readonly reliefs: number;
+  /** Fields of the SessionTier's spec. @default none */
+  readonly spec?: Json;
+  /** Further environment variables of a pod, at each of its starts. @default none */
+  readonly envOf?: (name: string) => NodeJS.ProcessEnv | undefined;
+  /** The volume for a pod's state. @default one in shared memory */
+  readonly volumeOf?: (name: string) => string | undefined;
+}
+
+interface Pod {
+  readonly name: string;
+  /** A replaced pod has the same name and another id. */
+  readonly nodeId: string;
+  readonly folder: string;
+  /** In front of its listener, by the pod that dials. */
+  readonly proxies: Map<Pod, TcpProxy>;
+  /** Undefined from the moment at which it is meant to end. */
+  child: ChildProcess | undefined;
+  addresses: SidecarAddresses | undefined;
+}
+
+const tier = "web";
+const host = "127.0.0.1";
+const sidecarMain = join(import.meta.dirname, "../../dist/sidecar/main.js");
+
+/** A running tier. `dist/` must have been built. */
+export class TierProcesses {
+  readonly fronts: readonly string[];
+  /** The output of all sidecars. `close` removes it. */
+  readonly logFile: string;
+  /** One sentence for each process that has ended by itself. */
+  readonly crashes: string[] = [];
+  readonly #plan: TierPlan;
+  readonly #authority: TestCluster;
+  readonly #folder = fs.mkdtempSync("/dev/shm/spillway-tier-");
+  readonly #logFolder = fs.mkdtempSync(join(tmpdir(), "spillway-tier-"));
+  readonly #pods = new Map<string, Pod>();
+  /** Also those that have been replaced. */
+  readonly #allPods: Pod[] = [];
+  readonly #children = new Set<ChildProcess>();
+  readonly #cuts = new Set<{ readonly from: string; readonly to: string }>();
+  #ring: { readonly epoch: number; readonly members: number; readonly next: number };
+  #publishing: Promise<void> = Promise.resolve();
+
+  private constructor(plan: TierPlan, authority: TestCluster) {
+    this.#plan = plan;
+    this.#authority = authority;
+    this.fronts = namesOf("web", plan.fronts);
+    this.logFile = join(this.#logFolder, "sidecars.log");
+    this.#ring = { epoch: 1, members: plan.reliefs, next: plan.reliefs };
+    process.once("exit", this.close);
+  }
+
+  /** Starts all sidecars, and waits until the relief pods are ready. */
+  static async start(plan: TierPlan): Promise<TierProcesses> {
+    const started = new TierProcesses(plan, await createTestCluster("test", 24 * 3_600_000));
+    try {
+      await Promise.all([...started.reliefs, ...started.fronts].map((it) => started.start(it)));
+      await started.ready();
+      return started;
+    } catch (error) {
+      const log = fs.readFileSync(started.logFile, "utf8").slice(-2_000);
+      started.close();
+      throw new Error(`the tier has not started. Its log ends with:\n${log}`, { cause: error });
+    }
+  }
+
+  /** The members, and those that are joining. */
+  get reliefs(): readonly string[] {
+    return namesOf("relief", Math.max(this.#ring.members, this.#ring.next));
+  }
+
+  /** The option `sidecar` of a `SessionCacheManager` at a front. */
+  sidecarOf(name: string): { readonly socketPath: string; readonly tier: string } {
+    return { socketPath: join(this.#pod(name).folder, "app.sock"), tier };
+  }
+
+  /** Starts a sidecar, with the files that it had before, and waits until it listens. */
+  async start(name: string): Promise<void> {
+    const pod = this.#pods.get(name) ?? (await this.#createPod(name));
+    const readyFile = join(pod.folder, "ready.json");
+    fs.rmSync(readyFile, { force: true });
+    await this.#publish();
+    this.#spawn(pod);
+    const read = () => JSON.parse(fs.readFileSync(readyFile, "utf8")) as SidecarAddresses;
+    pod.addresses = await eventually(read, { what: `the start of ${name}`, intervalMs: 50 });
+    for (const proxy of pod.proxies.values()) void proxy.close();
+    pod.proxies.clear();
+    await this.#publish();
+  }
+
+  /** Ends a sidecar, and waits for its exit. */
+  end(name: string, signal: "SIGKILL" | "SIGTERM"): Promise<void> {
+    return this.#end(this.#pod(name), signal);
+  }
+
+  /** Stops a sidecar with SIGSTOP. @returns a function that lets it continue. */
+  pause(name: string): () => void {
+    const { child } = this.#pod(name);
+    if (child === undefined) throw new Error(`${name} does not run`);
+    child.kill("SIGSTOP");
+    return () => void child.kill("SIGCONT");
+  }
+
+  /**
+   * Holds back the bytes that some pods send to others. The other direction still works.
+   * @returns a function that delivers them, as TCP does when a partition heals.
+   */
+  cut(senders: readonly string[], receivers: readonly string[]): () => void {
+    const cuts = senders.flatMap((from) => receivers.map((to) => ({ from, to })));
+    for (const cut of cuts) this.#cuts.add(cut);
+    this.#applyCuts();
+    return () => {
+      for (const cut of cuts) this.#cuts.delete(cut);
+      this.#applyCuts();
+    };
+  }
+
+  /**
+   * Starts a new pod with an empty store for a member, as after a deletion by force. The old one is
+   * not ended, and gets no further configuration.
+   * @returns a function that kills the old one.
+   */
+  async replace(name: string): Promise<() => Promise<void>> {
+    const old = this.#pod(name);
+    await this.#createPod(name);
+    await this.start(name);
+    return async () => {
+      await this.#end(old, "SIGKILL");
+      fs.rmSync(old.folder, { recursive: true, force: true });
+    };
+  }
+
+  /** Changes the number of members. A pod that leaves keeps its store for a later return. */
+  async resize(count: number): Promise<void> {
+    while (this.#ring.members !== count) {
+      const { members } = this.#ring;
+      const next = Math.min(count, members + 1);
+      if (next > members) await this.start(`relief-${members}`);
+      for (const ring of [
+        { members, next },
+        { members: next, next },
+      ]) {
+        await this.ready();
+        this.#ring = { ...ring, epoch: this.#ring.epoch + 1 };
+        await this.#publish();
+      }
+      await this.ready();
+      const leaving = namesOf("relief", members).slice(next);
+      await Promise.all(leaving.map((name) => this.end(name, "SIGTERM")));
+    }
+  }
+
+  /** Waits until each relief pod is in sync in the current epoch, and Ready. */
+  async ready(): Promise<void> {
+    const check = async (): Promise<true> => {
+      for (const name of this.reliefs) {
+        const probe = await this.#get(name, "/readyz");
+        if (!probe.ok) throw new Error(`${name} is not ready: ${probe.text}`);
+      }
+      for (const name of this.reliefs) {
+        const epoch = await this.metricOf(name, "spillway_relief_epoch");
+        if (epoch !== this.#ring.epoch) throw new Error(`${name} is in sync in epoch ${epoch}`);
+      }
+      return true;
+    };
+    await eventually(check, { what: "the readiness of the relief pods", intervalMs: 200 });
+  }
+
+  /** The value of a metric of the tier at a pod, or NaN. */
+  async metricOf(name: string, metric: string): Promise<number> {
+    const { text } = await this.#get(name, "/metrics");
+    return Number(new RegExp(`^${metric}\\{tier="${tier}"\\} (.+)$`, "m").exec(text)?.[1]);
+  }
+
+  /** Kills every process, and removes all files. */
+  readonly close = (): void => {
+    process.off("exit", this.close);
+    for (const child of this.#children) child.kill("SIGKILL");
+    for (const pod of this.#allPods) {
+      pod.child = undefined;
+      for (const proxy of pod.proxies.values()) void proxy.close();
+      pod.proxies.clear();
+    }
+    for (const folder of [this.#folder, this.#logFolder]) {
+      fs.rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    }
+  };
+
+  #pod(name: string): Pod {
+    const pod = this.#pods.get(name);
+    if (pod === undefined) throw new Error(`there is no pod ${name}`);
+    return pod;
+  }
+
+  async #get(name: string, path: string) {
+    const url = `http://${host}:${this.#pod(name).addresses?.admin?.port}${path}`;
+    const response = await fetch(url, { signal: AbortSignal.timeout(5_000) });
+    return { ok: response.ok, text: await response.text() };
+  }
+
+  async #createPod(name: string): Promise<Pod> {
+    const before = this.#allPods.filter((it) => it.name === name).length;
+    const nodeId = before === 0 ? name : `${name}.${before}`;
+    const folder = join(this.#folder, nodeId);
+    const leaf = await this.#authority.leaf(nodeId);
+    fs.mkdirSync(folder, { mode: 0o700 });
+    fs.writeFileSync(join(folder, "ca.pem"), this.#authority.authority.certificatePem);
+    fs.writeFileSync(join(folder, "certificate.pem"), leaf.certificatePem);
+    fs.writeFileSync(join(folder, "key.pem"), leaf.privateKeyPem, { mode: 0o600 });
+    const pod = { name, nodeId, folder, proxies: new Map(), child: undefined, addresses: undefined };
+    this.#pods.set(name, pod);
+    this.#allPods.push(pod);
+    return pod;
+  }
+
+  #spawn(pod: Pod): void {
+    const args = [sidecarMain, "--config", join(pod.folder, "config"), "--parent-pipe", "3"];
+    const child = spawn(process.execPath, args, {
+      stdio: ["ignore", "pipe", "pipe", "pipe"],
+      env: { ...process.env, ...this.#plan.envOf?.(pod.name) },
+    });
+    let lastOutput = "";
+    for (const output of [child.stdout, child.stderr]) {
+      output?.setEncoding("utf8").on("data", (text: string) => {
+        lastOutput = (lastOutput + text).slice(-1_000);
+        if (!fs.existsSync(this.#logFolder)) return;
+        fs.appendFileSync(this.logFile, text.replaceAll(/^(?=.)/gm, `${pod.nodeId} `));
+      });
+    }
+    pod.child = child;
+    this.#children.add(child);
+    child.once("exit", (code, signal) => {
+      this.#children.delete(child);
+      if (pod.child !== child) return;
+      pod.child = undefined;
+      this.crashes.push(`${pod.nodeId} has ended with ${code ?? signal}: ${lastOutput}`);
+    });
+  }
+
+  async #end(pod: Pod, signal: NodeJS.Signals): Promise<void> {
+    const { child } = pod;
+    if (child === undefined) return;
+    pod.child = undefined;
+    child.kill(signal);
+    const [code] = (await once(child, "exit")) as [number | null];
+    if (signal === "SIGTERM" && code !== 0) {
+      this.crashes.push(`${pod.nodeId} has ended with ${code} after SIGTERM`);
+    }
+  }
+
+  #applyCuts(): void {
+    const isCut = (sender: Pod, receiver: Pod): boolean =>
+      [...this.#cuts].some(({ from, to }) => from === sender.name && to === receiver.name);
+    for (const target of this.#allPods) {
+      for (const [dialler, proxy] of target.proxies) {
+        const apply = (direction: Direction, isFrozen: boolean): void =>
+          isFrozen ? proxy.freeze([direction]) : proxy.thaw([direction]);
+        apply("toTarget", isCut(dialler, target));
+        apply("fromTarget", isCut(target, dialler));
+      }
+    }
+  }
+
+  /** Opens the proxies that are missing, and writes the configurations that have changed. */
+  #publish(): Promise<void> {
+    this.#publishing = this.#publishing.then(async () => {
+      for (const target of this.#pods.values()) {
+        for (const dialler of this.#pods.values()) {
+          const address = this.fronts.includes(target.name) ? undefined : target.addresses?.peer;
+          if (address === undefined || dialler === target || target.proxies.has(dialler)) continue;
+          const proxy = await TcpProxy.open(address);
+          // The target may have restarted meanwhile.
+          if (address === target.addresses?.peer) target.proxies.set(dialler, proxy);
+          else void proxy.close();
+        }
+      }
+      this.#applyCuts();
+      for (const pod of this.#pods.values()) {
+        const [file, text] = [join(pod.folder, "config"), JSON.stringify(this.#configOf(pod))];
+        if (fs.existsSync(file) && fs.readFileSync(file, "utf8") === text) continue;
+        fs.writeFileSync(`${file}.new`, text);
+        fs.renameSync(`${file}.new`, file);
+      }
+    });
+    return this.#publishing;
+  }
+
+  #configOf(pod: Pod): Json {
+    const { name, nodeId, folder } = pod;
+    const staticPeers = this.reliefs.flatMap((relief) => {
+      const target = this.#pods.get(relief);
+      const port = target?.proxies.get(pod)?.port;
+      return port === undefined ? [] : [{ nodeId: target?.nodeId, host, port }];
+    });
+    const takesPart = this.fronts.includes(name) || this.reliefs.includes(name);
+    return {
+      clusterId: "test",
+      namespace: "test",
+      nodeId,
+      stateFolder: this.#plan.volumeOf?.(name) ?? join(folder, "state"),
+      sharedMemoryFolder: join(folder, "tables"),
+      identity: {
+        certificateFile: join(folder, "certificate.pem"),
+        privateKeyFile: join(folder, "key.pem"),
+        caFile: join(folder, "ca.pem"),
+      },
+      listeners: {
+        peer: { host },
+        admin: { host },
+        appSocket: join(folder, "app.sock"),
+        readyFile: join(folder, "ready.json"),
+      },
+      discovery: { staticPeers },
+      resources: takesPart ? [this.#resource()] : [],
+    };
+  }
+
+  #resource(): Json {
+    const { epoch, members, next } = this.#ring;
+    const owners = (count: number) =>
+      namesOf("relief", count).map((name) => ({ name, nodeId: this.#pods.get(name)?.nodeId ?? "" }));
+    const spec = sessionTierSpec.parse({ ...tierManifest().spec, relief: {}, ...this.#plan.spec });
+    const kind = "SessionTier";
+    return {
+      kind,
+      name: tier,
+      spec: sidecarResource({ kind, spec }, { name: tier }).spec,
+      sharing: {
+        fronts: this.fronts,
+        owners: owners(members),
+        nextOwners: next === members ? [] : owners(next),
+        epoch,
+        hashSeed: "0123456789abcdef",
+      },
+    };
+  }
+}
+
+function namesOf(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
+}
