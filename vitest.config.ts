@@ -31,9 +31,11 @@ export default defineConfig({
             ...(process.env["CI_FULL"] === "1"
               ? []
               : [
+                  "test/integration/full-relief.test.ts",
                   "test/integration/grpc-page.test.ts",
                   "test/integration/idle-requests.test.ts",
                   "test/integration/largest-payloads.test.ts",
+                  "test/integration/session-waits.test.ts",
                   "test/integration/up/what-can-break.test.ts",
                 ]),
           ],

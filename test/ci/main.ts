@@ -17,6 +17,7 @@ const steps = [
   "npm run sim -- sessions --seeds 300",
   "npm run sim -- leases --seeds 200",
   "npm run test:porcupine",
+  `npm run torture -- linearizability --histories ${isFull ? 100 : 12}`,
   "npm run test:cluster",
   // What the chart renders needs no API server.
   isFull ? "npm run test:chart" : "npm run test:chart -- --project rendered",
@@ -27,7 +28,7 @@ const moreSteps = [
   // Writers of a session table are killed while they write; then with process ids of their own.
   "npm run torture -- table --kills 300",
   "npm run torture -- table --kills 40 --own-pids",
-  "npm run torture -- sessions --sessions 20000",
+  "npm run torture -- sessions --sessions 20000 --kills 8",
   "npm run torture -- streams --kills 40",
   "npm run torture -- operations",
   // This only checks that the benchmarks run. Their speed on a shared machine means little.

@@ -1,50 +1,90 @@
-/** Sessions that pods share, each pod a process, while some stand still or have a wrong clock. */
+/** Programs with the SDK, and real sidecars that are paused, cut off or have wrong clocks. */
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import type { Looked } from "../bench/sessions/node-process.ts";
-import { Nodes } from "../bench/sessions/nodes.ts";
+import { eventually } from "../support/eventually.ts";
+import { skipUnless } from "../support/skip-unless.ts";
+import { type TierPlan, TierProcesses } from "../support/tier-processes.ts";
+import { codeOf, idsOf, TierUsers } from "../support/tier-users.ts";
 import { clockAhead, hasWrongClocks } from "../support/wrong-clock.ts";
 
-const fronts = ["web-0", "web-1"];
-const reliefs = ["relief-0", "relief-1", "relief-2"];
+/** The default run ends the faults as soon as the sign-out has been checked. */
+const faultMs = process.env["CI_FULL"] === "1" ? 30_000 : 0;
 
-async function startNodes(env: Readonly<Record<string, NodeJS.ProcessEnv>> = {}): Promise<Nodes> {
-  const nodes = new Nodes({ fronts, reliefs, env });
-  onTestFinished(() => {
-    nodes.close();
+async function startTier(plan: TierPlan) {
+  const tier = await TierProcesses.start(plan);
+  const users = new TierUsers(tier);
+  onTestFinished(async () => {
+    await users.close();
+    tier.close();
+    expect(tier.crashes).toEqual([]);
   });
-  await nodes.prepare();
-  await nodes.start([...reliefs, ...fronts]);
-  return nodes;
+  return { tier, users };
 }
 
-const look = (nodes: Nodes, nodeId: string, from: number, to: number) =>
-  nodes.ask<Looked>(nodeId, { type: "look", from, to, round: 0 });
+test("a sign-out everywhere holds at once, also at pods that save, pause or are cut off", async () => {
+  const { tier, users } = await startTier({ fronts: 6, reliefs: 3 });
+  const [own, others] = [idsOf("ann", 12), idsOf("bea", 12)];
+  await users.write("web-0", own, { tags: ["ann"] });
+  await users.write("web-0", others, { tags: ["bea"] });
+  const cachedAt = (front: string) =>
+    own.filter((id) => Buffer.isBuffer(users.at(front).getLocal(id)));
+  // Three pods change the first session 100 times a second. They see it as a web framework does.
+  const saves: Promise<unknown>[] = [];
+  const saving = setInterval(() => {
+    const sessions = users.at(`web-${1 + (saves.length % 3)}`);
+    saves.push(sessions.set("ann-0", "changed").then(() => "saved", codeOf));
+  }, 10);
+  onTestFinished(() => clearInterval(saving));
+  await eventually(async () => {
+    for (const front of tier.fronts) await users.check(front, own);
+    return saves.length > 10 && tier.fronts.every((front) => cachedAt(front).length >= 11);
+  });
+  const undos = [tier.pause("web-4"), tier.cut(tier.reliefs, ["web-5"])];
+  const revoke = () => eventually(() => users.at("web-0").revoke({ tag: "ann" }));
+  await revoke();
+  const savesBefore = saves.length;
+  expect(tier.fronts.flatMap(cachedAt)).toEqual([]);
 
-test("who signs out while a pod and a keeper stand still for 30 s is signed out there too", async () => {
-  const nodes = await startNodes();
-  await nodes.ask("web-0", { type: "fill", from: 0, to: 200 });
-  expect(await look(nodes, "web-1", 0, 200)).toMatchObject({ wrong: [] });
-  const still = ["web-1", "relief-0"];
-  for (const nodeId of still) nodes.signal(nodeId, "SIGSTOP");
-  const stopped = delay(30_000);
-  await nodes.ask("web-0", { type: "end", from: 0, to: 100 });
-  expect(await look(nodes, "web-0", 100, 200)).toMatchObject({ wrong: [] });
-  await stopped;
-  for (const nodeId of still) nodes.signal(nodeId, "SIGCONT");
-  const states = await nodes.ask<string[]>("web-1", { type: "state", from: 0, to: 100 });
-  expect(states).not.toContain("ok");
-  expect(await look(nodes, "web-1", 100, 200)).toMatchObject({ wrong: [] });
+  // The same again, while a primary of some sessions is paused too.
+  undos.push(tier.pause("relief-0"));
+  await eventually(() => users.at("web-0").revoke({ tag: "bea" }));
+  await delay(faultMs);
+  clearInterval(saving);
+  for (const undo of undos) undo();
+  expect(await Promise.all(saves.slice(savesBefore))).not.toContain("saved");
+  for (const front of tier.fronts.toReversed()) {
+    const read = (id: string) => eventually(async () => [await users.at(front).get(id)]);
+    const found = await Promise.all([...own, ...others].map(read));
+    expect(found.flat().filter(Boolean), front).toEqual([]);
+  }
 });
 
-test.skipIf(!hasWrongClocks)("nobody is signed out by clocks that are an hour off", async () => {
-  // Sessions live for 30 minutes.
-  const nodes = await startNodes({ "relief-1": clockAhead(3_600), "web-1": clockAhead(3_600) });
-  await nodes.ask("web-0", { type: "fill", from: 0, to: 200 });
-  expect(await look(nodes, "web-1", 0, 200)).toMatchObject({ wrong: [] });
-  await nodes.kill("relief-0");
-  expect(await look(nodes, "web-0", 0, 200)).toMatchObject({ wrong: [] });
-  await nodes.ask("web-1", { type: "end", from: 0, to: 100 });
-  const states = await nodes.ask<string[]>("web-0", { type: "state", from: 0, to: 100 });
-  expect(new Set(states)).toEqual(new Set(["SESSION_REVOKED"]));
+skipUnless(hasWrongClocks, "needs faketime")("with clocks that are an hour off", () => {
+  test("nobody is signed out, and a sign-out holds an hour later", async () => {
+    const aheadS: Record<string, number> = { "relief-1": 3_600, "web-1": 3_600 };
+    const envOf = (name: string) => clockAhead(aheadS[name] ?? 0);
+    const { tier, users } = await startTier({ fronts: 2, reliefs: 3, envOf });
+    // By default, sessions live for 30 minutes.
+    const usual = idsOf("usual", 50);
+    await users.write("web-0", usual.slice(0, 25));
+    await users.write("web-1", usual.slice(25));
+    for (const id of ["ann", "bea"]) {
+      await users.write("web-0", [id], { tags: [id], ttlMs: 3 * 3_600_000 });
+    }
+    await users.at("web-1").revoke({ tag: "ann" });
+    expect(await users.check("web-1", usual)).toEqual([]);
+    // The pod with the wrong clock is now needed for every majority.
+    await tier.end("relief-0", "SIGKILL");
+    await users.write("web-1", usual.slice(0, 25));
+    expect(await users.check("web-0", usual)).toEqual([]);
+
+    await Promise.all(tier.reliefs.map((name) => tier.end(name, "SIGKILL")));
+    for (const name of tier.reliefs) aheadS[name] = 3_600;
+    await Promise.all(tier.reliefs.map((name) => tier.start(name)));
+    expect(await users.check("web-0", ["bea"])).toEqual([]);
+    await eventually(async () => (await users.at("web-0").get("usual-0")) === undefined);
+    const save = () => users.at("web-1").set("ann", "late").catch(codeOf);
+    await eventually(async () => (await save()) !== "SESSIONS_AWAY");
+    expect(await users.at("web-0").get("ann")).toBeUndefined();
+  });
 });

@@ -1,4 +1,4 @@
-/** Records histories with 3 and with 5 relief processes side by side, and has Porcupine check them. */
+/** Records histories with several tiers side by side, and has Porcupine check them. */
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -47,7 +47,9 @@ export async function runCampaign(campaign: Campaign): Promise<boolean> {
       }
       for (const problem of problems) print(`  ${problem}`);
       print(`  The history and the log are in ${save(recording, recorder.log)}`);
-      print(`  npm run torture -- linearizability --seed ${seed} --histories 1 --relief ${reliefs}`);
+      print(
+        `  npm run torture -- linearizability --seed ${seed} --histories 1 --relief ${reliefs}`,
+      );
       recorder.close();
       recorder = undefined;
     }

@@ -109,7 +109,14 @@ const killAll = kind("SIGKILL", "is killed with all other relief pods", async ({
 );
 
 /** The first fault of a history. They take turns, so that a few histories have all families. */
-const firstFaults = [resize, ...ofRelief.slice(0, 4), resize, replace, ...ofRelief.slice(4), killAll];
+const firstFaults = [
+  resize,
+  ...ofRelief.slice(0, 4),
+  resize,
+  replace,
+  ...ofRelief.slice(4),
+  killAll,
+];
 
 /** One or two faults of relief pods and two of fronts, which overlap and have different victims. */
 export function planFaults(

@@ -32,7 +32,7 @@ export interface Recording {
   /** By their start. */
   readonly operations: readonly RecordedOperation[];
   readonly faults: readonly RecordedFault[];
-  /** Processes that have crashed, or a recovery that has failed. The tier is then of no more use. */
+  /** Crashes, and a recovery that has failed. The tier is then of no more use. */
   readonly failures: readonly string[];
 }
 
@@ -120,7 +120,8 @@ export class HistoryRecorder {
         writeFileSync(fileOf(client), "");
         program.begin({ client, keys, seed: random.fork().seed, file: fileOf(client), originMs });
       }
-      const inject = async (fault: PlannedFault) => faults.push(await this.#inject(fault, originMs));
+      const inject = async (fault: PlannedFault) =>
+        faults.push(await this.#inject(fault, originMs));
       await Promise.all(planned.map((fault) => inject(fault).catch(noteFailure)));
       await this.#tier.ready();
       await Promise.all([...this.#programs.values()].map((program) => program.finish()));

@@ -232,7 +232,14 @@ export class TierProcesses {
     fs.writeFileSync(join(folder, "ca.pem"), this.#authority.authority.certificatePem);
     fs.writeFileSync(join(folder, "certificate.pem"), leaf.certificatePem);
     fs.writeFileSync(join(folder, "key.pem"), leaf.privateKeyPem, { mode: 0o600 });
-    const pod = { name, nodeId, folder, proxies: new Map(), child: undefined, addresses: undefined };
+    const pod = {
+      name,
+      nodeId,
+      folder,
+      proxies: new Map(),
+      child: undefined,
+      addresses: undefined,
+    };
     this.#pods.set(name, pod);
     this.#allPods.push(pod);
     return pod;
@@ -343,7 +350,10 @@ export class TierProcesses {
   #resource(): Json {
     const { epoch, members, next } = this.#ring;
     const owners = (count: number) =>
-      namesOf("relief", count).map((name) => ({ name, nodeId: this.#pods.get(name)?.nodeId ?? "" }));
+      namesOf("relief", count).map((name) => ({
+        name,
+        nodeId: this.#pods.get(name)?.nodeId ?? "",
+      }));
     const spec = sessionTierSpec.parse({ ...tierManifest().spec, relief: {}, ...this.#plan.spec });
     const kind = "SessionTier";
     return {

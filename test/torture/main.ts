@@ -71,25 +71,21 @@ async function operations(): Promise<boolean> {
 }
 
 async function sessions(): Promise<boolean> {
-  const report = await tortureSessions({
+  let wrongCount = 0;
+  await tortureSessions({
     sessions: Number(values.sessions),
-    killEveryMs: 2_000,
+    kills: Number(values.kills ?? 20),
     seed,
+    onReport: ({ name, sessions: count, slowestMs, wrong }) => {
+      wrongCount += wrong.length;
+      for (const it of wrong.slice(0, 10)) process.stdout.write(`wrong: ${it}\n`);
+      process.stdout.write(
+        `${name}: ${count} sessions, ${wrong.length} wrong, slowest ${slowestMs.toFixed(0)} ms\n`,
+      );
+    },
   });
-  const { wrong, faults, kills: killed } = report;
-  for (const it of wrong.slice(0, 20)) process.stdout.write(`wrong: ${it}\n`);
-  const names = ["signed in", "signed out by us", "answered writes lost", "404 in an outage"];
-  const lines = faults.map((it) => {
-    const counts = [it.signedIn, it.signedOut, it.lost, it.notFound].map(String);
-    return [...counts, `${it.slowestMs.toFixed(0)} ms`, it.fault];
-  });
-  for (const line of [[...names, "slowest answer", "fault"], ...lines]) {
-    const cells = line.map((it, at) => it.padStart([...names, "slowest answer"][at]?.length ?? 0));
-    process.stdout.write(`${cells.join("  ")}\n`);
-  }
-  const sum = faults.reduce((all, it) => all + it.signedOut + it.lost + it.notFound, 0);
-  process.stdout.write(`${String(killed)} kills, ${String(sum)} wrong\n`);
-  return sum === 0 && killed > 0;
+  process.stdout.write(`${wrongCount} wrong\n`);
+  return wrongCount === 0;
 }
 
 async function streams(): Promise<boolean> {
@@ -134,7 +130,7 @@ if (torture === undefined) {
   process.stderr.write(
     "usage: npm run torture -- thumbnails [--kills N] [--uploads N] [--seed N]\n" +
       "       npm run torture -- table [--kills N] [--seed N] [--own-pids]\n" +
-      "       npm run torture -- sessions [--sessions N] [--seed N]\n" +
+      "       npm run torture -- sessions [--sessions N] [--kills N] [--seed N]\n" +
       "       npm run torture -- linearizability [--histories N] [--relief 3,5] [--seed N]\n" +
       "       npm run torture -- streams [--kills N] [--seed N]\n" +
       "       npm run torture -- operations [--count N] [--seed N]\n",

@@ -1,257 +1,194 @@
 /**
- * Sessions that nodes share, written, read and ended while those that keep them fail: the
- * acceptance list of shared sessions, on processes. The files of keepers stay. What was answered
- * has to be there, and nobody is signed out who did not ask for it.
+ * Many shared sessions, written and read by programs with the SDK while relief processes are
+ * killed, restarted, replaced, added and removed. Every acknowledged write must be found, and an
+ * outage must never look like a missing session.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import type { Looked } from "../bench/sessions/node-process.ts";
-import { Nodes } from "../bench/sessions/nodes.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
+import { TierProcesses } from "../support/tier-processes.ts";
+import { codeOf, idsOf, TierUsers } from "../support/tier-users.ts";
 
-/** What came of one kind of fault. */
-export interface FaultReport {
-  readonly fault: string;
-  /** Sessions that were begun. */
-  readonly signedIn: number;
-  /** Of these: those that were gone though nobody ended them. */
-  signedOut: number;
-  /** Answered writes and ends that did not count. */
-  lost: number;
-  /** Reads that said "there is none" while nobody could know. */
-  notFound: number;
-  /** Of the slowest call that was answered. */
-  slowestMs: number;
-}
-
-/** What came of it. */
-export interface SessionsReport {
-  readonly faults: readonly FaultReport[];
-  /** A word for each session that was wrong. */
-  readonly wrong: readonly string[];
-  readonly kills: number;
-}
-
-/** How it is done. */
-export interface SessionsTorture {
+/** The result of one scenario. */
+export interface ScenarioReport {
+  readonly name: string;
   readonly sessions: number;
-  readonly killEveryMs: number;
+  /** The longest time from the first try of a call to its success. */
+  readonly slowestMs: number;
+  /** A sentence for each broken promise. */
+  readonly wrong: readonly string[];
+}
+
+/** The size of a run. */
+export interface SessionsTorture {
+  /** Written during the kills. Each other scenario has a tenth of them. */
+  readonly sessions: number;
+  /** The least number of kills. */
+  readonly kills: number;
   readonly seed: number;
+  readonly onReport: (report: ScenarioReport) => void;
 }
 
-interface Range {
-  readonly from: number;
-  readonly to: number;
-}
-
-/** Of each pair one writes, and one reads what the first has written. */
-const pairs = [
-  ["web-0", "web-1"],
-  ["web-2", "web-3"],
-] as const;
-const reliefs = ["relief-0", "relief-1", "relief-2"];
-/** Sessions that are written before they are read. */
-const chunk = 1_000;
-/** Copies may be used for 10 s after keepers were heard last. */
-const outageMs = 12_000;
-/** Sessions that are asked for while nobody knows: each call waits for seconds. */
-const askedInOutage = 250;
-const user = "a user";
+/** The next process is killed this long after all count again. */
+const killAfterMs = 2_000;
+const outageMs = 60_000;
 
 class Torture {
-  readonly #nodes = new Nodes({ fronts: pairs.flat(), reliefs });
+  readonly #tier: TierProcesses;
+  readonly #users: TierUsers;
   readonly #options: SessionsTorture;
   readonly #random: SeededRandom;
-  readonly #faults: FaultReport[] = [];
-  readonly #wrong: string[] = [];
-  #sessions = 0;
-  #kills = 0;
 
-  constructor(options: SessionsTorture) {
+  constructor(tier: TierProcesses, users: TierUsers, options: SessionsTorture) {
+    this.#tier = tier;
+    this.#users = users;
     this.#options = options;
     this.#random = new SeededRandom(options.seed);
   }
 
-  async run(): Promise<SessionsReport> {
-    const { sessions } = this.#options;
-    const some = Math.ceil(sessions / 10);
-    try {
-      await this.#nodes.prepare();
-      await this.#nodes.start([...reliefs, ...pairs.flat()]);
-      await this.#killOften(this.#begin("a keeper is killed every 2 s", sessions));
-      await this.#replaceEach(this.#begin("each keeper is replaced in turn", some));
-      await this.#endAll(this.#begin("all keepers are away for 12 s", some));
-      await this.#signOut(this.#begin("signed out by tag; a pod and a keeper stand still", some));
-    } finally {
-      this.#nodes.close();
-    }
-    return { faults: this.#faults, wrong: this.#wrong, kills: this.#kills };
-  }
-
-  #begin(fault: string, signedIn: number): FaultReport & { readonly range: Range } {
-    const from = this.#sessions;
-    this.#sessions += signedIn;
-    const report = { fault, signedIn, signedOut: 0, lost: 0, notFound: 0, slowestMs: 0 };
-    const begun = Object.assign(report, { range: { from, to: this.#sessions } });
-    this.#faults.push(begun);
-    return begun;
-  }
-
-  async #killOften(report: FaultReport & { readonly range: Range }): Promise<void> {
-    const { from, to } = report.range;
-    const middle = Math.ceil((from + to) / 2);
-    const halves: readonly [Range, Range] = [
-      { from, to: middle },
-      { from: middle, to },
-    ];
-    const stop = new AbortController();
-    const killing = this.#killUntil(stop.signal);
-    // Twice, so that an old copy would be seen.
-    for (const round of [1, 2]) {
-      await Promise.all(
-        pairs.map((pair, index) => this.#writeAndRead(report, pair, halves[index], round)),
-      );
-    }
-    stop.abort();
-    await killing;
-    // Whoever wrote them has copies: the others ask.
-    await Promise.all(
-      pairs.map(([, reader], index) => this.#look(report, reader, halves[1 - index], 2)),
-    );
-  }
-
-  async #replaceEach(report: FaultReport & { readonly range: Range }): Promise<void> {
-    await this.#fill(report, "web-0", report.range);
-    for (const nodeId of reliefs) {
-      await this.#kill([nodeId]);
-      await this.#nodes.start([nodeId]);
-    }
-    await this.#look(report, "web-1", report.range);
-  }
-
-  async #endAll(report: FaultReport & { readonly range: Range }): Promise<void> {
-    const { from } = report.range;
-    const asked = { from, to: Math.min(from + askedInOutage, report.range.to) };
-    await this.#fill(report, "web-0", report.range);
-    // This one has copies, and the others none.
-    await this.#look(report, "web-1", asked);
-    await this.#kill(reliefs);
-    const away = delay(outageMs);
-    const ask = async (): Promise<void> => {
-      const states = await Promise.all(["web-1", "web-2"].map((it) => this.#states(it, asked)));
-      report.notFound += states.flat().filter(isNone).length;
+  async run(): Promise<void> {
+    const tier = this.#tier;
+    const inTurn = async (act: (name: string) => Promise<unknown>): Promise<void> => {
+      for (const name of tier.reliefs) await act(name).then(() => tier.ready());
     };
-    await ask();
-    await away;
-    await ask();
-    await this.#nodes.start(reliefs);
-    await this.#look(report, "web-3", report.range);
-  }
-
-  /** One user's sessions are saved all the time at two other pods; those of others stay. */
-  async #signOut(report: FaultReport & { readonly range: Range }): Promise<void> {
-    const { from, to } = report.range;
-    const middle = Math.ceil((from + to) / 2);
-    const [own, others] = [
-      { from, to: middle },
-      { from: middle, to },
-    ];
-    await this.#fill(report, "web-0", own, { tag: user });
-    await this.#fill(report, "web-0", others, { tag: "another user" });
-    await this.#look(report, "web-3", report.range);
-    const still = ["web-3", "relief-0"];
-    for (const nodeId of still) this.#nodes.signal(nodeId, "SIGSTOP");
-    const save = { ...own, type: "save", durationMs: outageMs } as const;
-    const saving = Promise.all(["web-1", "web-2"].map((it) => this.#nodes.ask(it, save)));
-    await delay(1_000);
-    const beganMs = performance.now();
-    await this.#nodes.ask("web-0", { type: "end-all", tag: user });
-    report.slowestMs = Math.max(report.slowestMs, performance.now() - beganMs);
-    await saving;
-    for (const nodeId of still) this.#nodes.signal(nodeId, "SIGCONT");
-    for (const nodeId of ["web-3", "web-2", "web-1", "web-0"]) {
-      const left = (await this.#states(nodeId, own)).filter((it) => it === "ok").length;
-      if (left > 0) this.#wrong.push(`at ${nodeId}: ${String(left)} sessions that were ended`);
-      report.lost += left;
+    const faults: Readonly<Record<string, (ids: string[]) => Promise<string[] | void>>> = {
+      "the relief pods restart in turn": () => inTurn((name) => this.#restart([name], "SIGTERM")),
+      "each relief pod is replaced by an empty one": () =>
+        inTurn(async (name) => {
+          await tier.end(name, "SIGKILL");
+          return tier.replace(name);
+        }),
+      "3 relief pods become 5 and 3 again, with a kill each time": async () => {
+        for (const count of [5, 3]) {
+          const victim = this.#random.pick(tier.reliefs.slice(0, 3));
+          const kill = delay(this.#random.integer(1_000, 4_000)).then(() =>
+            this.#restart([victim]),
+          );
+          await Promise.all([tier.resize(count), kill]);
+        }
+      },
+      "two relief pods are killed at once": () => this.#restart(tier.reliefs.slice(1)),
+      "all relief pods are killed, and away for a minute": (ids) => this.#outage(ids),
+    };
+    for (const [index, [name, fault]] of Object.entries(faults).entries()) {
+      const ids = idsOf(`scenario-${index}`, Math.ceil(this.#options.sessions / 10));
+      await this.#atEachFront(ids, 0, (front, part) => this.#users.write(front, part));
+      await this.#checkAndReport(name, ids, (await fault(ids)) ?? []);
     }
-    await this.#look(report, "web-1", others);
+    await this.#killOften();
   }
 
-  async #writeAndRead(
-    report: FaultReport,
-    [writer, reader]: readonly [string, string],
-    { from, to }: Range = { from: 0, to: 0 },
-    round: number,
-  ): Promise<void> {
-    let reading = Promise.resolve();
-    for (let begin = from; begin < to; begin += chunk) {
-      const range = { from: begin, to: Math.min(begin + chunk, to) };
-      await this.#fill(report, writer, range, { round });
-      await reading;
-      reading = this.#look(report, reader, range, round);
+  /** The sessions are written again and again until there have been enough kills. */
+  async #killOften(): Promise<void> {
+    const ids = idsOf("killed", this.#options.sessions);
+    let kills = 0;
+    const hasEnough = (): boolean => kills >= this.#options.kills;
+    function* repeated(part: readonly string[]): Generator<string> {
+      yield* part;
+      for (let index = 0; !hasEnough(); index += 1) yield part[index % part.length] ?? "";
     }
-    await reading;
-  }
-
-  async #fill(
-    report: FaultReport,
-    writer: string,
-    range: Range,
-    how: { readonly round?: number; readonly tag?: string } = {},
-  ): Promise<void> {
-    const tookMs = await this.#nodes.ask<number>(writer, { type: "fill", ...range, ...how });
-    report.slowestMs = Math.max(report.slowestMs, tookMs);
-  }
-
-  async #look(report: FaultReport, reader: string, range: Range | undefined, round = 0) {
-    if (range === undefined) return;
-    const request = { type: "look", ...range, round } as const;
-    const { wrong, slowestMs } = await this.#nodes.ask<Looked>(reader, request);
-    this.#wrong.push(...wrong.map((it) => `at ${reader}, ${report.fault}: ${it}`));
-    report.lost += wrong.length;
-    report.signedOut += wrong.filter(isNone).length;
-    report.slowestMs = Math.max(report.slowestMs, slowestMs);
-  }
-
-  #states(nodeId: string, range: Range): Promise<readonly string[]> {
-    return this.#nodes.ask(nodeId, { type: "state", ...range });
-  }
-
-  async #kill(nodeIds: readonly string[]): Promise<void> {
-    this.#kills += nodeIds.length;
-    await Promise.all(nodeIds.map((it) => this.#nodes.kill(it)));
-  }
-
-  /**
-   * Whoever is killed is started at once. Until it has everything again only itself may be killed:
-   * with one node away everything goes on, with two nobody answers.
-   */
-  async #killUntil(stop: AbortSignal): Promise<void> {
-    let starting: { readonly nodeId: string; isOver: boolean } | undefined;
-    let started: Promise<void> = Promise.resolve();
-    while (!stop.aborted) {
-      await delay(this.#options.killEveryMs);
-      const nodeId = starting?.isOver === false ? starting.nodeId : this.#random.pick(reliefs);
-      await this.#kill([nodeId]);
-      const start = { nodeId, isOver: false };
-      starting = start;
-      // It may be killed before it is ready.
-      started = this.#nodes.start([nodeId]).then(
-        () => {
-          start.isOver = true;
-        },
-        () => undefined,
-      );
+    const writing = this.#atEachFront(ids, 0, (front, part) =>
+      this.#users.write(front, repeated(part)),
+    );
+    while ((await Promise.race([writing, delay(killAfterMs, "time")])) === "time") {
+      await this.#restart([this.#random.pick(this.#tier.reliefs)]);
+      await this.#tier.ready();
+      kills += 1;
     }
-    await started;
+    await this.#checkAndReport(`a relief process is killed ${kills} times under load`, ids, []);
+  }
+
+  /** Every front reads 40 sessions a second: some that it has cached, and some that it has not. */
+  async #outage(ids: readonly string[]): Promise<string[]> {
+    const { fronts, reliefs } = this.#tier;
+    await Promise.all(reliefs.map((name) => this.#tier.end(name, "SIGKILL")));
+    const wrong: string[] = [];
+    const reads: Promise<unknown>[] = [];
+    const read = async (front: string): Promise<void> => {
+      const result = await this.#users.at(front).get(this.#random.pick(ids)).catch(codeOf);
+      if (Buffer.isBuffer(result) || result === "SESSIONS_AWAY") return;
+      wrong.push(`${front} read ${result ?? "no session"} in the outage`);
+    };
+    const back = delay(outageMs).then(async () => {
+      await Promise.all(reliefs.map((name) => this.#tier.start(name)));
+      await this.#tier.ready();
+    });
+    while ((await Promise.race([back, delay(25, "time")])) === "time") {
+      reads.push(...fronts.map(read));
+    }
+    await Promise.all(reads);
+    return wrong;
+  }
+
+  async #restart(names: readonly string[], signal: "SIGKILL" | "SIGTERM" = "SIGKILL") {
+    await Promise.all(names.map((name) => this.#tier.end(name, signal)));
+    await Promise.all(names.map((name) => this.#tier.start(name)));
+  }
+
+  /** Each session is read at a front that has not written it. */
+  async #checkAndReport(name: string, ids: readonly string[], before: readonly string[]) {
+    const found = await this.#atEachFront(ids, 1, (front, part) => this.#users.check(front, part));
+    await this.#tier.ready();
+    const wrong = [...before, ...found.flat(), ...this.#tier.crashes.splice(0)];
+    this.#options.onReport({ name, sessions: ids.length, slowestMs: this.#users.slowestMs, wrong });
+    this.#users.slowestMs = 0;
+  }
+
+  /** Divides the ids among the fronts. Another `shift` gives each front another part. */
+  #atEachFront<T>(
+    ids: readonly string[],
+    shift: number,
+    act: (front: string, part: string[]) => Promise<T>,
+  ): Promise<T[]> {
+    const { fronts } = this.#tier;
+    const partOf = (at: number) => ids.filter((_, index) => (index + shift) % fronts.length === at);
+    return Promise.all(fronts.map((front, at) => act(front, partOf(at))));
   }
 }
 
-/** Whether an answer says that there is no session. */
-function isNone(answer: string): boolean {
-  return answer.includes("UNKNOWN_SESSION") || answer.includes("SESSION_REVOKED");
+/**
+ * One request in 10 s for 5 minutes, each at the next of 20 fronts, with an idle time of 2 minutes.
+ * A touch has been replicated if a list, which asks the relief pods, shows a later expiry.
+ */
+async function wander(tier: TierProcesses, users: TierUsers): Promise<ScenarioReport> {
+  const wrong: string[] = [];
+  const expiryMs = async (): Promise<number> =>
+    (await users.at("web-0").list({ tag: "ann" }))[0]?.expiresAtMs ?? Number.NaN;
+  await users.write("web-0", ["ann"], { tags: ["ann"] });
+  let [lastExpiryMs, replicated] = [await expiryMs(), 0];
+  for (let request = 1; request <= 30; request += 1) {
+    await delay(10_000);
+    const front = tier.fronts[request % tier.fronts.length] ?? "";
+    wrong.push(...(await users.check(front, ["ann"])));
+    await users.at(front).touch("ann");
+    const gainMs = (await expiryMs()) - lastExpiryMs;
+    // Only durations travel, so the same expiry is shown a little differently each time.
+    if (gainMs < 1_000) continue;
+    if (gainMs < 11_000) wrong.push(`a touch was replicated ${gainMs} ms after the one before`);
+    [lastExpiryMs, replicated] = [lastExpiryMs + gainMs, replicated + 1];
+  }
+  const name = `a user visits 20 fronts in 5 minutes: ${replicated} of 30 touches are replicated`;
+  return { name, sessions: 1, slowestMs: users.slowestMs, wrong: [...wrong, ...tier.crashes] };
 }
 
-/** Runs it. Everything that was started has ended and is gone when it returns. */
-export function tortureSessions(options: SessionsTorture): Promise<SessionsReport> {
-  return new Torture(options).run();
+/** Runs all scenarios, which takes 10 minutes or more. `dist/` must have been built. */
+export async function tortureSessions(options: SessionsTorture): Promise<void> {
+  const quiet = await TierProcesses.start({
+    fronts: 20,
+    reliefs: 3,
+    spec: { ttl: { idle: "2m" } },
+  });
+  const tier = await TierProcesses.start({ fronts: 4, reliefs: 3 });
+  const withUsers = async (it: TierProcesses, run: (users: TierUsers) => Promise<void>) => {
+    const users = new TierUsers(it);
+    try {
+      await run(users);
+    } finally {
+      await users.close();
+      it.close();
+    }
+  };
+  await Promise.all([
+    withUsers(quiet, async (users) => options.onReport(await wander(quiet, users))),
+    withUsers(tier, (users) => new Torture(tier, users, options).run()),
+  ]);
 }

@@ -83,6 +83,7 @@ test("metrics of shared sessions tell who keeps them, and where nobody answers w
   const kept = await relief.expose();
   expect(kept).toContain('spillway_relief_sessions{tier="web"} 300');
   expect(kept).toContain('spillway_relief_whole{tier="web"} 1');
+  expect(kept).toContain('spillway_relief_epoch{tier="web"} 1');
   const used = await web.expose();
   expect(used).not.toContain('reason="evict"');
   expect(used).toMatch(/_departures_total\{tier="web",reason="copy"\} [1-9]/);
