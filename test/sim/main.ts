@@ -10,6 +10,7 @@ import { installBreak } from "./breaks/install-break.ts";
 import { leasesBreaks } from "./breaks/leases-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
+import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
 import type { SimResult } from "./result.ts";
 
@@ -26,6 +27,10 @@ const simulations = {
   sessions: {
     breaks: leasesBreaks,
     load: async () => (await import("./leases/scenario.ts")).runLeasesSimulation,
+  },
+  valkey: {
+    breaks: valkeyBreaks,
+    load: async () => (await import("./leases/scenario.ts")).runValkeySimulation,
   },
   work: {
     breaks: workBreaks,

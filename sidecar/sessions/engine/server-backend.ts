@@ -87,13 +87,13 @@ export class ServerBackend implements Backend {
   }
 
   handle(input: BackendInput, nowMs: number): void {
-    if (input.type === "serverResponse") {
-      const onResponse = this.#inFlight.get(input.id);
-      this.#inFlight.delete(input.id);
-      onResponse?.(input.response, nowMs);
-    } else if (input.type === "server" && input.runId !== this.#runId) {
+    if (input.type === "serverResponse") this.#finish(input.id, input.response, nowMs);
+    else if (input.type === "server" && input.runId !== this.#runId) {
       this.#runId = input.runId;
       this.#options.endTerms(nowMs);
+      if (input.runId !== undefined) return;
+      // The votes are released only when the running calls have ended.
+      for (const id of this.#inFlight.keys()) this.#finish(id, { type: "failed" }, nowMs);
     }
   }
 
@@ -103,6 +103,12 @@ export class ServerBackend implements Backend {
 
   advance(): void {
     // The host limits the time of each request.
+  }
+
+  #finish(id: number, response: ServerResponse, nowMs: number): void {
+    const onResponse = this.#inFlight.get(id);
+    this.#inFlight.delete(id);
+    onResponse?.(response, nowMs);
   }
 
   #send(request: ServerRequest, onResponse: OnResponse): void {

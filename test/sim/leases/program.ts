@@ -168,7 +168,8 @@ export class Program {
         this.#continue();
         return;
       }
-      this.#record(key, actionOf(result), startMs, world.nowMs);
+      const isFull = result.type === "refused" && result.reason === "full";
+      if (!isFull) this.#record(key, actionOf(result), startMs, world.nowMs);
       if (call.type !== "read") this.#simulation.probe(key.name);
       const waitedMs = world.nowMs - (this.#waitingSinceMs ?? startMs);
       if (!this.#front.isHurt) seen.longestWaitMs = Math.max(seen.longestWaitMs, waitedMs);

@@ -11,12 +11,15 @@ import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { type Network, SimProcess } from "./network.ts";
+import type { SimServer } from "./server.ts";
 
 /** The shared context of one run. */
 export interface Simulation {
   readonly world: World;
   readonly random: SeededRandom;
   readonly network: Network;
+  /** Undefined: the relief pods store the records. */
+  readonly server: SimServer | undefined;
   /** Of the keys that the programs use, in ascending order. */
   readonly partitions: readonly number[];
   readonly maxHeldKeys: number;
@@ -79,11 +82,13 @@ export class ReliefPod {
         all: terms,
         set: (partition: number, term: number) => void terms.set(partition, term),
       },
+      hasServer: this.#simulation.server !== undefined,
       epochMsOf: () => epochMsOf(world) + this.skewMs,
     };
     this.engine = new ReliefEngine({ ...options, partitions, maxHeldKeys, life }, clockMs);
     world.note(() => `${self} starts`);
     this.#carryOut(this.engine, []);
+    this.#simulation.server?.connect(this);
   }
 
   kill({ losesDisk }: { readonly losesDisk: boolean }): void {
@@ -114,7 +119,8 @@ export class ReliefPod {
     for (const effect of effects) {
       if (effect.type === "peer") this.#post(effect.to, effect.message);
       else if (effect.type === "send") this.channels.get(effect.channel)?.send(effect.message);
-      else if (effect.type === "close") this.channels.get(effect.channel)?.break();
+      else if (effect.type === "serverRequest") this.#simulation.server?.request(this, effect);
+      else this.channels.get(effect.channel)?.break();
     }
     this.process.schedule(engine, () =>
       this.#carryOut(engine, engine.advance(this.process.clockMs)),
@@ -218,6 +224,6 @@ function memberOf({ process }: ReliefPod) {
 }
 
 /** The relief pods agree on the date. How they do it is tested in the ring's simulation. */
-function epochMsOf({ nowMs }: World): number {
+export function epochMsOf({ nowMs }: World): number {
   return 1e12 + Math.floor(nowMs);
 }

@@ -13,6 +13,9 @@
  * - `recovery`: after the faults, every program is served again.
  * - `wait`: a single fault delays calls no longer than is promised, and a planned one fails none.
  * - `newest-record`: no store replaces a record by an older one.
+ * - `lost-value`: 5 s after a Valkey has lost a value, no front serves it.
+ *
+ * With a Valkey, the faults of server-faults.ts are added to all of these.
  */
 import { partitionOf } from "../../../sidecar/ring/engine/index.ts";
 import { findViolation } from "../../linearizability/checker.ts";
@@ -26,6 +29,8 @@ import { Network } from "./network.ts";
 import { Primaries } from "./primaries.ts";
 import { type Key, Observations, Program } from "./program.ts";
 import { ReliefPods, type Simulation } from "./relief-pods.ts";
+import { type ServerFault, ServerFaults, serverWaitsMs } from "./server-faults.ts";
+import { SimServer } from "./server.ts";
 
 /** The statistics of a run. */
 export interface LeasesFacts {
@@ -35,7 +40,7 @@ export interface LeasesFacts {
   readonly unknown: number;
   readonly epochs: number;
   /** Only of a run with a single fault. */
-  readonly single?: { readonly fault: Fault; readonly longestWaitMs: number };
+  readonly single?: { readonly fault: Fault | ServerFault; readonly longestWaitMs: number };
 }
 
 /** The first primaries are elected one vote time after the start. */
@@ -47,7 +52,9 @@ const times = {
   calmMs: 11_000,
 };
 const faultNames = Object.keys(promisedWaitsMs) as Fault[];
-const planned: ReadonlySet<Fault> = new Set([
+const serverFaultNames = Object.keys(serverWaitsMs) as ServerFault[];
+const waitsMs = { ...promisedWaitsMs, ...serverWaitsMs };
+const planned: ReadonlySet<Fault | ServerFault> = new Set([
   "nothing",
   "frontStopped",
   "podStopped",
@@ -56,7 +63,12 @@ const planned: ReadonlySet<Fault> = new Set([
 
 /** Runs one seed. */
 export function runLeasesSimulation(seed: number): SimResult<LeasesFacts> {
-  return new Run(seed).result();
+  return new Run(seed, { hasServer: false }).result();
+}
+
+/** Runs one seed of a tier whose records are in a Valkey. */
+export function runValkeySimulation(seed: number): SimResult<LeasesFacts> {
+  return new Run(seed, { hasServer: true }).result();
 }
 
 class Run {
@@ -66,17 +78,20 @@ class Run {
   readonly #fronts: readonly Front[];
   readonly #programs: Program[] = [];
   readonly #seen = new Observations();
-  readonly #single: Fault | undefined;
+  readonly #single: Fault | ServerFault | undefined;
   readonly #hasWrongClocks: boolean;
   readonly #registers: readonly string[];
   readonly #primaries = new Primaries((checker, message) => this.#fail(checker, message));
   readonly #keys: readonly Key[];
+  #serverFaults: ServerFaults | undefined;
   #violation: SimResult["violation"];
 
-  constructor(seed: number) {
+  constructor(seed: number, { hasServer }: { readonly hasServer: boolean }) {
     const [world, random] = [new World(), new SeededRandom(seed)];
     this.#seed = seed;
-    this.#single = seed % 5 === 0 ? faultNames[(seed / 5) % faultNames.length] : undefined;
+    const network = new Network(world, random);
+    const singles = hasServer ? [...serverFaultNames, ...faultNames] : faultNames;
+    this.#single = seed % 5 === 0 ? singles[(seed / 5) % singles.length] : undefined;
     this.#hasWrongClocks = seed % 5 === 4;
     const uses = ["compare-and-set", "compare-and-set", "expiry", "tags"] as const;
     const keys = uses.map((use, index) => ({ name: `key-${seed}-${index}`, use }));
@@ -84,9 +99,10 @@ class Run {
     this.#simulation = {
       world,
       random,
-      network: new Network(world, random),
+      network,
+      server: hasServer ? new SimServer(world, random, network) : undefined,
       partitions: partitions.toSorted((one, other) => one - other),
-      maxHeldKeys: this.#single === undefined ? random.pick([1, 4, 4]) : 4,
+      maxHeldKeys: this.#single === undefined ? random.pick([1, 5, 5]) : 5,
       fail: (checker, message) => this.#fail(checker, message),
       onElected: (partition, pod, term) => this.#elected(partition, pod, term),
       probe: (key) => world.after(0.001, () => this.#readCaches(key)),
@@ -116,7 +132,7 @@ class Run {
     const calmFromMs = times.faultsMs + (single === undefined ? times.stormMs : times.singleMs);
     this.#planFaults(calmFromMs);
     world.run(calmFromMs + times.calmMs, () => this.#violation !== undefined);
-    const history = [...seen.history];
+    const history = this.#serverFaults?.withLosses([...seen.history]) ?? [...seen.history];
     this.#checkHistory(this.#hasWrongClocks ? history.filter(isWrite) : history);
     if (this.#programs.some(({ servedAtMs }) => servedAtMs < world.nowMs - 3_000)) {
       this.#fail("recovery", "a program is not served, long after the last fault");
@@ -124,7 +140,7 @@ class Run {
     const { longestWaitMs, failures } = seen;
     if (
       single !== undefined &&
-      (longestWaitMs > promisedWaitsMs[single] || (planned.has(single) && failures > 0))
+      (longestWaitMs > waitsMs[single] || (planned.has(single) && failures > 0))
     ) {
       this.#fail(
         "wait",
@@ -143,6 +159,7 @@ class Run {
 
   #startPrograms(keys: readonly Key[]): void {
     const { random } = this.#simulation;
+    if (!this.#hasWrongClocks) this.#serverFaults?.watchQuietKey();
     for (const [index, front] of this.#fronts.entries()) {
       // A front that never writes keeps its entries for long.
       const writeShare = index === 0 && random.chance(0.5) ? 0 : random.pick([0.05, 0.5]);
@@ -177,25 +194,28 @@ class Run {
   }
 
   #planFaults(calmFromMs: number): void {
-    const { world, random, network } = this.#simulation;
+    const { world, random, network, server } = this.#simulation;
     const single = this.#single;
     const cluster = { tier: this.#tier, fronts: this.#fronts };
-    const faults = new Faults(this.#simulation, cluster, {
-      calmFromMs,
-      isSingle: single !== undefined,
-    });
+    const plan = { calmFromMs, isSingle: single !== undefined };
+    const faults = new Faults(this.#simulation, cluster, plan);
+    const keys = this.#keys.map(({ name }) => name);
+    const ofServer =
+      server && new ServerFaults(this.#simulation, { ...cluster, server, keys }, plan);
+    this.#serverFaults = ofServer;
+    const singles = { ...faults.single, ...ofServer?.single };
     const firstMs = times.faultsMs + 500 * random.next();
     if (single !== undefined) {
-      world.at(firstMs, () => faults.aim(faults.single[single]));
+      world.at(firstMs, () => faults.aim(singles[single] ?? singles.nothing));
       return;
     }
-    const aimed = this.#hasWrongClocks ? faults.wrongClocks : faults.sequences;
+    const aimed = this.#hasWrongClocks ? faults.wrongClocks : (ofServer ?? faults).sequences;
     if (this.#seed % 5 === 3 || this.#seed % 10 === 4) {
       const story = random.pick(aimed);
       for (const atMs of [firstMs, firstMs + 6_000]) world.at(atMs, () => faults.aim(story));
       return;
     }
-    const stories = [...Object.values(faults.single), ...faults.sequences];
+    const stories = [...Object.values(singles), ...faults.sequences];
 
     const menu = [random.pick(stories), random.pick(stories), random.pick(aimed)];
     const gapMs = random.pick([800, 3_000, 12_000]);

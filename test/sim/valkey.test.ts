@@ -1,0 +1,21 @@
+/** The small size of `npm run sim -- valkey --seeds 10000`. */
+import { expect, test } from "vitest";
+import { runValkeySimulation } from "./leases/scenario.ts";
+
+test("with a Valkey, sessions are linearizable except for 5 s after it has lost data", () => {
+  for (const seed of [1, 2, 3, 4, 6, 8, 13]) {
+    const { violation, facts } = runValkeySimulation(seed);
+    expect(violation, `seed ${seed}`).toBeUndefined();
+    expect(facts.hits).toBeGreaterThan(100);
+  }
+});
+
+test.each([
+  ["emptied", 0],
+  ["failover", 5],
+  ["podLosesServer", 10],
+])("calls wait no longer than is promised after the server's fault %s", (fault, seed) => {
+  const { violation, facts } = runValkeySimulation(seed);
+  expect(facts.single?.fault).toBe(fault);
+  expect(violation).toBeUndefined();
+});
