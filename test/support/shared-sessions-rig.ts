@@ -5,6 +5,7 @@
 import { dirname, join } from "node:path";
 import { onTestFinished, vi } from "vitest";
 import { silentLogger, Health } from "../../runtime/index.ts";
+import type { Links } from "../../sidecar/peers/links.ts";
 import type { TierSessions } from "../../sidecar/sessions/session-service.ts";
 import { Tiers } from "../../sidecar/sessions/tiers.ts";
 import type { SharedTierResource, Sharing } from "../../sidecar/sessions/tier-state.ts";
@@ -141,6 +142,10 @@ export class SharedSessionsRig {
     const pod = this.#pods.get(nodeId);
     if (pod === undefined) throw new Error(`there is no pod ${nodeId}`);
     return pod;
+  }
+
+  linksOf(nodeId: string): Links {
+    return this.#podOf(nodeId).node.node.neighbourhood.links;
   }
 
   /** Sessions as a pod has them. */

@@ -1,0 +1,54 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import {
+  encodeLinkMessages,
+  peerService,
+} from "../../../../../sidecar/sessions/sharing/peer-codec.ts";
+import { RecordFile } from "../../../../../sidecar/store/record-file.ts";
+import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+
+test("a front cannot talk to a relief pod as another relief pod does", async () => {
+  const rig = await SharedSessionsRig.start(3);
+  const isHeard = async (nodeId: string): Promise<boolean> => {
+    const links = rig.linksOf(nodeId);
+    const onMessage = vi.fn<() => void>();
+    const link = links.open("relief-0", peerService, { onMessage, onLost: () => undefined }) ?? 0;
+    links.send(link, Buffer.from("web"));
+    links.send(link, encodeLinkMessages([{ type: "ping", sentAtMs: 0 }]));
+    await rig.cluster.time.elapse(100);
+    return onMessage.mock.calls.length > 0;
+  };
+  expect([await isHeard("relief-1"), await isHeard("web-0")]).toEqual([true, false]);
+});
+
+test("a write that the file refuses is not acknowledged, and the pod recovers by itself", async () => {
+  const rig = await SharedSessionsRig.start(1);
+  await rig.write("web-0", "ann", "a");
+  const put = vi.spyOn(RecordFile.prototype, "put");
+  const commit = vi.spyOn(RecordFile.prototype, "commit").mockImplementation(() => {
+    if (put.mock.calls.length > 0) throw new Error("the disk is broken");
+  });
+  onTestFinished(() => void vi.restoreAllMocks());
+  expect(await rig.write("web-0", "ann", "b")).toBe("SESSIONS_AWAY");
+  commit.mockRestore();
+  await rig.cluster.time.elapse(500);
+  expect(rig.reasonsOf("relief-0")).toHaveLength(1);
+  // LMDB closes in real time.
+  await vi.waitFor(async () => {
+    await rig.cluster.time.elapse(1_000);
+    expect(rig.reasonsOf("relief-0")).toEqual([]);
+  }, 20_000);
+  expect(await rig.read("web-1", "ann")).toBe("a from relief");
+});
+
+test("a relief pod that stops in order hands its partitions over within 0.6 s", async () => {
+  const rig = await SharedSessionsRig.start(3);
+  const { time } = rig.cluster;
+  const ids = Array.from({ length: 30 }, (_, id) => `${id}`);
+  for (const id of ids) await rig.write("web-0", id, "a");
+  const startMs = time.nowMs();
+  await rig.after(rig.tiersOf("relief-1").leave());
+  await rig.kill("relief-1");
+  const writes = ids.map((id) => rig.sessionsOf("web-1").write(id, { value: Buffer.from("b") }));
+  expect((await rig.after(Promise.all(writes))).filter(({ ok }) => !ok)).toEqual([]);
+  expect(time.nowMs() - startMs).toBeLessThan(600);
+});
