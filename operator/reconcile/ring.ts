@@ -26,8 +26,10 @@ export type KeptSessions = Pick<FrontReport, "entries" | "capacity" | "wholeEpoc
 /** A pod that is to keep the sessions of a tier for others. */
 export interface Keeper {
   readonly pod: string;
-  /** It runs, and has every session that it is asked for. */
+  /** The kubelet calls it ready: it is in sync, votes, and its partitions have primaries. */
   readonly isReady: boolean;
+  /** Absent: nobody has deleted it. */
+  readonly deletion?: { readonly uid: string; readonly graceEndsAtMs: number } | undefined;
   /** What it keeps; absent: not known. */
   readonly kept?: KeptSessions | undefined;
   /** Which start of its sidecar is connected; absent: none is. */
@@ -79,8 +81,9 @@ export function nextRing(ring: Ring | undefined, observed: ObservedRing): Ring {
   // First there are the pods: the cluster may have no room for them.
   if (wanted > pods || (wanted === members && pods > members)) return { ...ring, pods: wanted };
   if (wanted === members) return ring;
-  // One after the other: so two of those that keep a session are never both new.
-  const count = Math.min(wanted, members + 1);
+  // One joins at a time, so that two owners of a partition are never both new. At most two leave,
+  // so that each partition has an owner that stays, and that takes over before they go.
+  const count = Math.max(members - 2, Math.min(wanted, members + 1));
   return runs(count) ? { ...ring, epoch: epoch + 1, next: count } : ring;
 }
 

@@ -39,8 +39,8 @@ export interface Status {
   readonly flags: Uint8Array;
 }
 
-/** `granted` and `superseded` respond to a claim. */
-const flag = { ready: 1, fit: 2, free: 4, granted: 8, superseded: 16 } as const;
+/** `granted` and `superseded` respond to a claim. `led`: the sender hears the primary itself. */
+const flag = { ready: 1, fit: 2, free: 4, granted: 8, superseded: 16, led: 32 } as const;
 
 /** Between relief pods. Messages may be lost. */
 export type ElectionMessage = { readonly status: Status } & (
@@ -72,6 +72,19 @@ const recentMs = 3 * heartbeatMs;
 /** An earlier owner gets a partition back when it has been fit for this long. */
 const handBackMs = 2_000;
 
+/** Longer than a failover: a partition that has had no primary for this long is reported. */
+const withoutPrimaryMs = 5_000;
+
+/** How the elections are going, for people. No decision depends on it. */
+export interface ElectionFigures {
+  /** Partitions whose primary this pod is. */
+  readonly primaryPartitions: number;
+  /** Partitions of this pod for which neither it nor a peer has heard a primary for 5 s. */
+  readonly partitionsWithoutPrimary: number;
+  /** Terms that this pod has won, one for each partition. */
+  readonly termsWon: number;
+}
+
 interface Partition {
   readonly id: number;
   /** Infinity while this pod is not in sync. */
@@ -79,6 +92,10 @@ interface Partition {
   /** When this pod sent the last heartbeat to which a ready majority has responded. */
   heardAtMs: number;
   earlierFitSinceMs: number;
+  /** When the last heartbeat of its primary came, which may be this pod. */
+  ledAtMs: number;
+  /** Infinity while this pod or a peer hears a primary, and if this pod is not an owner. */
+  unledSinceMs: number;
   vote: { readonly candidate: NodeId; readonly term: number; readonly untilMs: number } | undefined;
   lead: { readonly term: number; isWon: boolean; untilMs: number } | undefined;
   resigning: Claim | undefined;
@@ -103,6 +120,7 @@ export class Election {
   readonly #rounds = new Map<number, Round>();
   #lastRound = 0;
   #highestTerm = 0;
+  #termsWon = 0;
   #heartbeatAtMs = -Infinity;
   /** No lead lapses before this. */
   #lapseAtMs = Infinity;
@@ -120,6 +138,8 @@ export class Election {
         readyAtMs: Infinity,
         heardAtMs: -Infinity,
         earlierFitSinceMs: Infinity,
+        ledAtMs: -Infinity,
+        unledSinceMs: Infinity,
         vote: undefined,
         lead: undefined,
         resigning: undefined,
@@ -148,6 +168,15 @@ export class Election {
     );
   }
 
+  figures(nowMs: number): ElectionFigures {
+    let [primaryPartitions, partitionsWithoutPrimary] = [0, 0];
+    for (const { lead, unledSinceMs } of this.#partitions.values()) {
+      if (lead?.isWon === true) primaryPartitions += 1;
+      else if (nowMs - unledSinceMs >= withoutPrimaryMs) partitionsWithoutPrimary += 1;
+    }
+    return { primaryPartitions, partitionsWithoutPrimary, termsWon: this.#termsWon };
+  }
+
   nextDeadlineMs(): number {
     return Math.min(this.#heartbeatAtMs, this.#lapseAtMs);
   }
@@ -170,6 +199,9 @@ export class Election {
       const isBehind = this.#hasEarlierFitOwner(id, nowMs);
       partition.earlierFitSinceMs = isBehind
         ? Math.min(partition.earlierFitSinceMs, nowMs)
+        : Infinity;
+      partition.unledSinceMs = this.#lacksPrimary(partition, nowMs)
+        ? Math.min(partition.unledSinceMs, nowMs)
         : Infinity;
       if (lead === undefined) continue;
       const yields = nowMs - partition.earlierFitSinceMs >= (lead.isWon ? handBackMs : 0);
@@ -272,6 +304,7 @@ export class Election {
     for (const { partition: id, term, isWon } of claims) {
       const partition = this.#partitions.get(id);
       if (partition === undefined) continue;
+      if (isWon) partition.ledAtMs = nowMs;
       const storedTerm = this.#owner.termOf(id);
       if (term < storedTerm) responses.push([id, flag.superseded]);
       const isRenewal = partition.vote?.candidate === candidate && partition.vote.term === term;
@@ -303,6 +336,7 @@ export class Election {
       const hasOld = isMajority(now, said(flag.ready | flag.granted));
       const hasNext = isMajority(next, said(flag.granted));
       if (!said(flag.granted)(this.#self) || !hasOld || !hasNext) continue;
+      if (!lead.isWon) this.#termsWon += 1;
       lead.isWon = true;
       lead.untilMs = Math.max(lead.untilMs, round.askedAtMs + leadMs);
     }
@@ -337,7 +371,8 @@ export class Election {
       flags[partition.id] =
         (this.#isReady(partition, nowMs) ? flag.ready : 0) |
         (hasBackend && this.#isFit(partition, nowMs) ? flag.fit : 0) |
-        (isFree(partition, nowMs) ? flag.free : 0);
+        (isFree(partition, nowMs) ? flag.free : 0) |
+        (nowMs - partition.ledAtMs < recentMs ? flag.led : 0);
     }
     return { highestTerm: this.#highestTerm, flags };
   }
@@ -362,6 +397,14 @@ export class Election {
       if (has(this.#recent(nodeId, nowMs), id, flag.fit)) return true;
     }
     return false;
+  }
+
+  /** A pod that is cut off from the primary alone learns from the third owner that there is one. */
+  #lacksPrimary({ id, ledAtMs }: Partition, nowMs: number): boolean {
+    if (nowMs - ledAtMs < recentMs) return false;
+    const { now } = this.#ownersOf(id);
+    const hearsOne = (nodeId: NodeId): boolean => has(this.#recent(nodeId, nowMs), id, flag.led);
+    return now.includes(this.#self) && !now.some(hearsOne);
   }
 
   #recent(nodeId: NodeId, nowMs: number): Status | undefined {

@@ -15,6 +15,14 @@ export type ChannelEffect =
   | { readonly type: "send"; readonly channel: number; readonly message: ReliefMessage }
   | { readonly type: "close"; readonly channel: number };
 
+/** Counts since the start, for people. */
+export interface LeaseFigures {
+  /** Invalidations and recalls that were sent to fronts. */
+  readonly invalidations: number;
+  /** Those that were not confirmed in time, so that the end of a lease was waited for. */
+  readonly leaseWaits: number;
+}
+
 /** Called once, perhaps at once, when no front can serve the invalidated entries any more. */
 type OnInvalidated = (nowMs: number) => void;
 
@@ -44,6 +52,7 @@ export class Leases {
   readonly #withUnconfirmed = new Set<Channel>();
   /** The least recently served key first. */
   readonly #holders = new Map<string, readonly Channel[]>();
+  readonly #figures = { invalidations: 0, leaseWaits: 0 };
 
   constructor(emit: (effect: ChannelEffect) => void) {
     this.#emit = emit;
@@ -52,6 +61,10 @@ export class Leases {
   /** The keys that some front may have cached, the least recently served first. */
   get holders(): ReadonlyMap<string, unknown> {
     return this.#holders;
+  }
+
+  get figures(): LeaseFigures {
+    return this.#figures;
   }
 
   open(id: number, nowMs: number): void {
@@ -152,6 +165,7 @@ export class Leases {
       }
       for (const invalidation of unconfirmed) {
         if (invalidation.leaseEndMs > nowMs) break;
+        if (invalidation.onDone !== undefined) this.#figures.leaseWaits += 1;
         complete(invalidation, nowMs);
       }
       while (!channel.isOpen && unconfirmed.length > 0 && unconfirmed[0]?.onDone === undefined) {
@@ -175,6 +189,7 @@ export class Leases {
       if (!isLive(channel, nowMs)) continue;
       // A lapsed lease only hides entries, so they must be dropped before the next renewal.
       this.#send(channel, message);
+      this.#figures.invalidations += 1;
       const { leaseEndMs } = channel;
       const isAwaited = leaseEndMs > nowMs;
       if (isAwaited) remaining += 1;

@@ -54,8 +54,13 @@ import {
   type View,
 } from "../../ring/engine/index.ts";
 import type { Backend, BackendRequest, ServerEffect, ServerInput } from "./backend.ts";
-import { Election, type ElectionEffect, type ElectionMessage } from "./election.ts";
-import { type ChannelEffect, Leases } from "./leases.ts";
+import {
+  Election,
+  type ElectionEffect,
+  type ElectionFigures,
+  type ElectionMessage,
+} from "./election.ts";
+import { type ChannelEffect, type LeaseFigures, Leases } from "./leases.ts";
 import type { CallResult, FrontMessage, SearchCall } from "./messages.ts";
 import { type Caller, Primary, type PrimaryOptions, type PrimarySettings } from "./primary.ts";
 import { RingBackend, type RingBackendOptions } from "./ring-backend.ts";
@@ -99,6 +104,9 @@ export interface ReliefOptions
   /** Whether an external server stores the records. `store` then stays empty. @default false */
   readonly hasServer?: boolean;
 }
+
+/** What a relief pod reports of its part in the protocol. */
+export interface ReliefFigures extends ElectionFigures, LeaseFigures {}
 
 type Step = ElectionEffect | BackendRequest | ReliefEffect;
 
@@ -169,6 +177,10 @@ export class ReliefEngine {
   /** @returns the term in which this pod is a partition's primary, or 0. */
   termOf(partition: number): number {
     return this.#election.termOf(partition);
+  }
+
+  figures(nowMs: number): ReliefFigures {
+    return { ...this.#election.figures(nowMs), ...this.#leases.figures };
   }
 
   nextDeadlineMs(): number {

@@ -59,6 +59,14 @@ describe("pods that keep sessions", () => {
     ]);
   });
 
+  test("become fewer by two at most, so that each partition keeps an owner", () => {
+    expect(stepsFrom(ringOf(6), 0.1).slice(0, 3)).toEqual([
+      "epoch 8: 6 → 4 of 6",
+      "epoch 9: 4 → 4 of 6",
+      "epoch 10: 4 → 3 of 6",
+    ]);
+  });
+
   test("become fewer only ten minutes after they were to be more", () => {
     const at = (nowMs: number) => ({ ...bounds, nowMs, grownAtMs: 0 });
     for (const ring of [ringOf(5), ringOf(3, 3, 5)]) {

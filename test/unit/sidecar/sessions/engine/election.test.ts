@@ -1,0 +1,87 @@
+/** The safety of elections is shown by `test/sim/leases`. These are the promises to operators. */
+import { expect, test } from "vitest";
+import type { Epoch } from "../../../../../sidecar/ring/engine/index.ts";
+import { Election, type ElectionEffect } from "../../../../../sidecar/sessions/engine/election.ts";
+
+const partitions = Array.from({ length: 64 }, (_, partition) => partition);
+const members = (...names: string[]) => names.map((nodeId) => ({ nodeId }));
+
+/** Pods that are in sync from the start, on a network without delay. */
+function startPods(...names: string[]) {
+  const state = { epoch: { number: 1, members: members(...names) } as Epoch, nowMs: 0 };
+  const cut = new Set<string>();
+  const effects: (readonly [from: string, effect: ElectionEffect])[] = [];
+  const pods = new Map(
+    names.map((self) => {
+      const terms = new Map<number, number>();
+      const owner = {
+        get epoch() {
+          return state.epoch;
+        },
+        isInSync: () => true,
+        termOf: (partition: number) => terms.get(partition) ?? 0,
+        raiseTerm: (partition: number, term: number) => void terms.set(partition, term),
+      };
+      const emit = (effect: ElectionEffect) => void effects.push([self, effect]);
+      return [self, new Election({ self, owner, partitions, emit, termFloor: () => 0 })] as const;
+    }),
+  );
+  const elapse = (durationMs: number): void => {
+    for (const endMs = state.nowMs + durationMs; state.nowMs < endMs; state.nowMs += 50) {
+      for (const pod of pods.values()) pod.advance(state.nowMs);
+      for (const [from, effect] of effects) {
+        if (effect.type === "resigned") pods.get(from)?.release(effect.partitions, state.nowMs);
+        else if (!cut.has([from, effect.to].sort().join(""))) {
+          pods.get(effect.to)?.receive(from, effect.message, true, state.nowMs);
+        }
+      }
+      effects.length = 0;
+    }
+  };
+  elapse(4_000);
+  const figures = (name: keyof ReturnType<Election["figures"]>) =>
+    [...pods.values()].map((pod) => pod.figures(state.nowMs)[name]);
+  return { state, cut, elapse, figures };
+}
+
+const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b);
+
+test("a failover is not reported as a lack of primaries, except by the pod that is cut off", () => {
+  const { cut, elapse, figures } = startPods("a", "b", "c");
+  const [ofFirst = 0] = figures("primaryPartitions");
+  cut.add("ab").add("ac");
+  for (let step = 0; step < 40; step += 1) {
+    elapse(250);
+    expect(figures("partitionsWithoutPrimary").slice(1)).toEqual([0, 0]);
+  }
+  expect(figures("partitionsWithoutPrimary")).toEqual([64, 0, 0]);
+  expect(sum(figures("primaryPartitions"))).toBe(64);
+  expect(sum(figures("termsWon"))).toBe(64 + ofFirst);
+});
+
+test("pods that have no majority report all their partitions, until they have one again", () => {
+  const { cut, elapse, figures } = startPods("a", "b", "c");
+  cut.add("ab").add("ac").add("bc");
+  elapse(8_000);
+  expect(figures("partitionsWithoutPrimary")).toEqual([64, 64, 64]);
+  cut.delete("ab");
+  elapse(2_000);
+  expect(figures("partitionsWithoutPrimary")).toEqual([0, 0, 64]);
+});
+
+test("two pods that hear only the third one report nothing, since every call works", () => {
+  const { cut, elapse, figures } = startPods("a", "b", "c");
+  cut.add("ab");
+  elapse(15_000);
+  expect(sum(figures("primaryPartitions"))).toBe(64);
+  expect(figures("partitionsWithoutPrimary")).toEqual([0, 0, 0]);
+});
+
+test("pods that are going to be removed hand their partitions over within one vote time", () => {
+  const { state, elapse, figures } = startPods("a", "b", "c", "d", "e");
+  expect(figures("primaryPartitions")).not.toContain(0);
+  state.epoch = { ...state.epoch, number: 2, next: members("a", "b", "c") };
+  elapse(2_550);
+  expect(figures("primaryPartitions").slice(3)).toEqual([0, 0]);
+  expect(sum(figures("primaryPartitions"))).toBe(64);
+});
