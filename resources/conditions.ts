@@ -9,7 +9,7 @@
 export const conditionTypes = {
   Accepted: "The spec is valid. The messages of its contract, if it has one, were found.",
   Ready:
-    "At least one selected sidecar uses this generation of the spec. For a Capability, an application also takes items, or there is no work and the providers are scaled to zero.",
+    "At least one selected sidecar uses this generation of the spec. For a Capability, an application also takes items, or there is no work and the providers are scaled to zero. For a SessionTier with `relief`, at most one relief pod is missing, so every partition has a primary.",
   Progressing: "A change is under way: sidecars get new settings, or a target is being scaled.",
   Degraded: "It works, but not as well as the spec asks for. The reason says what is missing.",
   Redundant:
@@ -25,11 +25,15 @@ export const conditionReasons = {
   NotShared:
     "Each pod keeps its own sessions. A user who signs in at one pod is unknown to the others, and a revocation counts in one pod only. Create another SessionTier with `relief: {}`, or send each user to the same pod every time.",
   CopiesMissing:
-    "For a SessionTier: some of the pods that keep the sessions do not run, or are still copying. Look at the pods that the message names, and at the events of their StatefulSet. For a Demand with durability Copy: a queue is in one pod only. It needs a second pod that keeps running and has free memory.",
+    "For a SessionTier: some relief pods do not run, are still copying, or are cut off from the others. Look at the pods that the message names, and at the events of their StatefulSet. For a Demand with durability Copy: a queue is in one pod only. It needs a second pod that keeps running and has free memory.",
+  NoPrimary:
+    "Two or more relief pods of a SessionTier are not ready, so some or all partitions have no primary. Reads and writes of their sessions fail with `SESSIONS_AWAY`, and nobody is signed out. See docs/runbooks/sessions-without-primary.md.",
+  ReliefPodsStuck:
+    "Relief pods are still terminating a minute after their grace period, usually because their node is dead. The operator does not replace them, because they have claims or another relief pod is missing too. Switch their nodes off, then run the command in the message.",
   TooFewMachines:
     "Some relief pods share a node, so its loss would take two or all three replicas of some sessions. Add a node. If one is free already, `spillway status` says which pod to move.",
   ValkeyAway:
-    "Some of the pods that connect a SessionTier to Valkey do not run, or cannot reach it. Look at the pods that the message names. Then check the address, the Secret and the network policies.",
+    "Some of the pods that connect a SessionTier to Valkey do not run, or cannot reach it. If two or more are missing, reads and writes fail. Look at the pods that the message names. Then check the address, the Secret and the network policies.",
   StorageFull:
     "The pods that keep the sessions of a SessionTier have no room for new ones. Raise `spec.relief.expansion.memory`, enlarge their disks, or lower `spec.ttl.idle`.",
   SessionsMove:

@@ -262,6 +262,7 @@ export class OperatorLoops {
           ...shared,
           assignments,
           statuses,
+          client,
           reliefSets,
           lossGauges: this.#lossGauges,
         }),

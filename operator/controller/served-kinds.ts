@@ -5,6 +5,9 @@ import {
   reconcileDemand,
   reconcileTier,
   routeOf,
+  type StuckPods,
+  stuckReliefPods,
+  unmadeRing,
 } from "../reconcile/index.ts";
 import type {
   Demand,
@@ -13,6 +16,7 @@ import type {
   SessionTierStatus,
   StoredMetadata,
 } from "../../resources/index.ts";
+import type { CachedTier } from "./cached-resource.ts";
 import type { LossGauges } from "./loss-gauges.ts";
 import { keyOfStored } from "./resource-loop.ts";
 import type { ServedKind } from "./served-loop.ts";
@@ -52,11 +56,25 @@ export function servedTiers(
       const isShared = read.ok && read.resource.spec.relief !== undefined;
       const sharing = isShared ? keepingOf(world, read.resource.metadata) : {};
       const isElsewhere = read.ok && read.resource.spec.relief?.valkey !== undefined;
-      const outcome = reconcileTier(read, { ...observed, ...sharing, isElsewhere }, nowMs);
+      const cached = isShared ? world.tiers.get(keyOfStored(read.resource)) : undefined;
+      const stuck = cached && stuckPodsOf(world, cached, nowMs);
+      const outcome = reconcileTier(read, { ...observed, ...sharing, stuck, isElsewhere }, nowMs);
       gauges.set("sessions", read.resource.metadata, outcome.status.loss?.sessions ?? 0);
       return outcome;
     },
   };
+}
+
+/** The relief pods of a tier that are still there long after their deletion. */
+export function stuckPodsOf(
+  world: World,
+  { metadata, kept }: CachedTier,
+  nowMs: number,
+): StuckPods {
+  const ring = world.ringOf(metadata) ?? unmadeRing;
+  const hasClaims = kept?.facts?.relief?.storage !== undefined;
+  const keepers = world.keepersOf(metadata);
+  return stuckReliefPods({ namespace: metadata.namespace, keepers, ring, hasClaims }, nowMs);
 }
 
 /** Who keeps the sessions now: not those that only copy them, nor those that end. */

@@ -1,18 +1,20 @@
 /** The loop of SessionTiers: as that of Demands, and who keeps the sessions that pods share. */
 import { createHash } from "node:crypto";
-import type { FrontReport } from "../reconcile/index.ts";
-import type { ReconcileAnswer, ReconcileContext } from "../kubernetes/index.ts";
+import type { FrontReport, StuckPods } from "../reconcile/index.ts";
+import type { ApiClient, ReconcileAnswer, ReconcileContext } from "../kubernetes/index.ts";
 import type { SessionTier, SessionTierStatus, StoredMetadata } from "../../resources/index.ts";
 import type { CachedTier } from "./cached-resource.ts";
-import { type CachedPod, tierKeptBy } from "./cluster-objects.ts";
+import { type CachedPod, pods as podType, tierKeptBy } from "./cluster-objects.ts";
 import type { LossGauges } from "./loss-gauges.ts";
 import type { ReliefSets } from "./relief-sets.ts";
-import { comeAgain, isReconcilePaused, type LoopComponents } from "./resource-loop.ts";
-import { servedTiers } from "./served-kinds.ts";
+import { comeAgain, isReconcilePaused, type LoopComponents, record } from "./resource-loop.ts";
+import { servedTiers, stuckPodsOf } from "./served-kinds.ts";
 import { ServedLoop } from "./served-loop.ts";
 
 /** What it works with. */
 export interface TierLoopComponents extends LoopComponents<SessionTier, SessionTierStatus> {
+  /** Guarded: only the leader writes. */
+  readonly client: Pick<ApiClient, "delete">;
   readonly reliefSets: ReliefSets;
   readonly lossGauges: LossGauges;
 }
@@ -24,6 +26,8 @@ export class TierLoop {
 
   /** Which pods take part, as these were told; by uid of the tier. */
   readonly #told = new Map<string, { readonly keepers: string; readonly all: string }>();
+  /** The pod that was deleted by force last, by uid of the tier. A finalizer may make it stay. */
+  readonly #replaced = new Map<string, string>();
 
   constructor(components: TierLoopComponents) {
     this.#components = components;
@@ -33,13 +37,34 @@ export class TierLoop {
   /** @throws {ApiError} when the API server could not be asked; the key comes back. */
   async reconcile(key: string, context: ReconcileContext): Promise<ReconcileAnswer> {
     const { world, reliefSets } = this.#components;
+    // Read first, so that a pod which the status does not call stuck yet brings the key back.
+    const nowMs = world.nowMs();
     const answer = await this.#served.reconcile(key, context);
     const tier = world.tiers.get(key);
     if (tier?.kept?.facts?.relief === undefined) return answer;
     this.#tellSharers(tier);
     if (isReconcilePaused(tier.metadata)) return answer;
+    const { replace, changesAfterMs } = stuckPodsOf(world, tier, nowMs);
+    if (replace !== undefined) await this.#replace(tier, replace);
     const kept = await reliefSets.keep(tier);
-    return comeAgain(answer.requeueAfterMs ?? Infinity, kept.requeueAfterMs ?? Infinity);
+    const afterMs = [answer, kept].map((it) => it.requeueAfterMs ?? Infinity);
+    return comeAgain(...afterMs, changesAfterMs);
+  }
+
+  /** Deletes a relief pod by force, so that its StatefulSet creates it again on another node. */
+  async #replace(
+    tier: CachedTier,
+    { pod: name, uid, machine }: NonNullable<StuckPods["replace"]>,
+  ): Promise<void> {
+    const { client, recorder } = this.#components;
+    const { namespace } = tier.metadata;
+    if (this.#replaced.get(tier.metadata.uid) === uid) return;
+    await client.delete(podType, { namespace, name }, { uid, gracePeriodSeconds: 0 });
+    this.#replaced.set(tier.metadata.uid, uid);
+    const note =
+      `Deleted pod ${name} by force, because its node ${machine} had not confirmed its end a ` +
+      "minute after its grace period. A new pod copies its sessions from the other relief pods.";
+    record(recorder, tier, [{ type: "Warning", reason: "ReliefPodReplaced", note }]);
   }
 
   /** Whoever shares sessions is told when others come, go, or are made anew. */
@@ -62,6 +87,7 @@ export class TierLoop {
   /** A tier is gone. */
   forget(metadata: StoredMetadata): void {
     this.#told.delete(metadata.uid);
+    this.#replaced.delete(metadata.uid);
     this.#components.lossGauges.forget(metadata);
     this.#components.reliefSets.forget(metadata);
   }

@@ -192,7 +192,11 @@ export class World extends Caches {
       const { state } = this.#hosting(cached);
       const { part: kept } = state ? frontReport(state, this.#reportOf(tier.uid, [])) : {};
       const start = state?.attached === true ? state.incarnation?.toString() : undefined;
-      return { pod, isReady: isReady(cached), kept, start, machine: cached.spec?.nodeName };
+      // The API server sets the time stamp to the end of the grace period.
+      const { uid = "", deletionTimestamp: end } = cached.metadata;
+      const deletion = end === undefined ? undefined : { uid, graceEndsAtMs: Date.parse(end) };
+      const machine = cached.spec?.nodeName;
+      return { pod, isReady: isReady(cached), deletion, kept, start, machine };
     });
   }
 

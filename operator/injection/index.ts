@@ -26,7 +26,11 @@ export { madePodLabels, namespaceLabels, podAnnotations } from "./marks.ts";
 export { injectionParamKeeper, refusalParamKeeper } from "./param-keepers.ts";
 export { admissionOf } from "./policies.ts";
 export { refusalsOf } from "./refusals.ts";
-export { operatorBudgetPolicy, operatorReliefPolicy } from "./relief-policies.ts";
+export {
+  operatorBudgetPolicy,
+  operatorDeletionPolicy,
+  operatorReliefPolicy,
+} from "./relief-policies.ts";
 export {
   reliefObjects,
   reliefPodNames,

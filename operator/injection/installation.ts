@@ -10,7 +10,11 @@ import {
   operatorScalePolicy,
   operatorSecretPolicy,
 } from "../manifests/index.ts";
-import { operatorBudgetPolicy, operatorReliefPolicy } from "./relief-policies.ts";
+import {
+  operatorBudgetPolicy,
+  operatorDeletionPolicy,
+  operatorReliefPolicy,
+} from "./relief-policies.ts";
 
 /** The admission policies of every installation, each before its binding. */
 export function installedPolicies(operator: OperatorIdentity): Manifest[] {
@@ -22,6 +26,7 @@ export function installedPolicies(operator: OperatorIdentity): Manifest[] {
     ...operatorScalePolicy(operator),
     ...operatorReliefPolicy(operator),
     ...operatorBudgetPolicy(operator),
+    ...operatorDeletionPolicy(operator),
   ];
 }
 

@@ -199,3 +199,25 @@ export function operatorBudgetPolicy(operator: OperatorIdentity): Manifest[] {
     ],
   });
 }
+
+/** Of pods the operator may delete only relief pods without a claim that are terminating. */
+export function operatorDeletionPolicy(operator: OperatorIdentity): Manifest[] {
+  return inForce({
+    name: `operator-deletions.${apiGroup}`,
+    resourceRules: [
+      { apiGroups: [""], apiVersions: ["v1"], operations: ["DELETE"], resources: ["pods"] },
+    ],
+    matchConditions: [isOperator(operator)],
+    validations: [
+      {
+        expression: [
+          mark("oldObject"),
+          "has(oldObject.metadata.deletionTimestamp)",
+          "oldObject.spec.?volumes.orValue([]).all(v, !has(v.persistentVolumeClaim))",
+        ].join(" && "),
+        message: `the operator may delete only pods that have the label ${labels.relief}, have no claim, and are terminating already`,
+        reason: "Forbidden",
+      },
+    ],
+  });
+}

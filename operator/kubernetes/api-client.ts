@@ -104,6 +104,8 @@ export type PatchType = "merge" | "json" | "strategic";
 export interface DeleteOptions extends RequestOptions {
   /** Refused with `CONFLICT` if the object is another one by now. */
   readonly uid?: string | undefined;
+  /** 0 removes a pod without waiting for its kubelet. @default that of the object */
+  readonly gracePeriodSeconds?: number;
   /** @default "Background" */
   readonly propagationPolicy?: "Background" | "Foreground" | "Orphan";
 }
@@ -285,11 +287,12 @@ export class ApiClient {
 
   /** Deletes an object; one that is gone already is no error. */
   async delete(type: ResourceType, place: ObjectPlace, options: DeleteOptions = {}): Promise<void> {
-    const { uid, propagationPolicy = "Background" } = options;
+    const { uid, gracePeriodSeconds, propagationPolicy = "Background" } = options;
     const body = {
       apiVersion: "v1",
       kind: "DeleteOptions",
       propagationPolicy,
+      gracePeriodSeconds,
       ...(uid === undefined ? {} : { preconditions: { uid } }),
     };
     try {

@@ -26,7 +26,8 @@ export const watchedRules: readonly PolicyRule[] = [
     verbs: ["patch"],
   },
   // patch: the annotation pod-deletion-cost and nothing else; operatorPodPolicy sees to it.
-  { apiGroups: [""], resources: ["pods"], verbs: ["list", "watch", "patch"] },
+  // delete: relief pods that are terminating already; operatorDeletionPolicy sees to it.
+  { apiGroups: [""], resources: ["pods"], verbs: ["list", "watch", "patch", "delete"] },
   // Contracts. Watched by label, read by name where the label is missing.
   { apiGroups: [""], resources: ["configmaps"], verbs: ["get", "list", "watch"] },
   {

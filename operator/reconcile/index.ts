@@ -11,6 +11,7 @@ export {
 } from "./capability.ts";
 export { reconcileDemand } from "./demand.ts";
 export { type Keeper, nextRing, type Ring, unmadeRing } from "./ring.ts";
+export { type StuckPods, stuckReliefPods } from "./stuck-relief-pods.ts";
 export { reconcileTier } from "./session-tier.ts";
 export { parseLabelSelector } from "./label-selector.ts";
 export { type MissingCounts, type MissingPod, MissingSidecars } from "./missing-sidecars.ts";

@@ -7,6 +7,7 @@ import type { FrontReport, Observed } from "./observed.ts";
 import type { Keeper, Ring } from "./ring.ts";
 import { reconcilerOf } from "./served.ts";
 import { asExpected, notApplied, rollingOut, sidecarsMissing } from "./sidecar-judgement.ts";
+import { type StuckPods, syncedEpochOf } from "./stuck-relief-pods.ts";
 import type { Survey } from "./survey.ts";
 
 /** What is seen of a SessionTier. */
@@ -15,6 +16,8 @@ export interface ObservedTier extends Observed<FrontReport> {
   readonly keepers?: readonly Keeper[];
   /** Absent: as `keepers`, or they are not made yet. */
   readonly ring?: Ring;
+  /** Absent: as `keepers`. */
+  readonly stuck?: StuckPods | undefined;
   /** The keepers are the way to a server that somebody else runs. @default false */
   readonly isElsewhere?: boolean;
 }
@@ -35,17 +38,18 @@ export const reconcileTier = reconcilerOf<
 >({
   accept: acceptance,
   countsOf,
-  judge: (surveyed, { refusal, read, observed: { keepers, ring, isElsewhere = false } }) => {
+  judge: (surveyed, { refusal, read, observed }) => {
+    const { keepers, ring, stuck, isElsewhere = false } = observed;
     const unapplied = notApplied(surveyed, read.ok ? read.resource.spec.front.selector : {});
-    const fewCopies = isElsewhere ? waysMissing(keepers ?? []) : copiesMissing(keepers ?? []);
+    const missing = missingPods(notReady(keepers ?? []), isElsewhere);
     // New sessions are refused only if two of their pods are full.
     const full = (keepers ?? []).filter(isFull).length >= 2 ? storageFull : undefined;
     const served = keepers === undefined && surveyed.applied.length > 1 ? notShared : serving;
-    const isAnswered = fewCopies?.isAnswered !== false;
     return {
-      Ready: refusal ?? unapplied ?? (isAnswered ? served : fewCopies.ready),
+      Ready: refusal ?? unapplied ?? missing.ready ?? served,
       Progressing: moving(ring) ?? rollingOut(surveyed),
-      Degraded: sidecarsMissing(surveyed) ?? full ?? fewCopies?.degraded ?? asExpected,
+      Degraded:
+        stuck?.degraded ?? sidecarsMissing(surveyed) ?? full ?? missing.degraded ?? asExpected,
       ...(keepers !== undefined && !isElsewhere && { Redundant: redundancy(keepers) }),
     };
   },
@@ -63,7 +67,7 @@ function countsOf(
   const pods = {
     selectedPods: living.length,
     fronts: applied.length,
-    ...(keepers && { reliefPodsInSync: keepers.filter(({ isReady }) => isReady).length }),
+    ...(keepers && { reliefPodsInSync: keepers.filter(isInSync).length }),
   };
   if (tables.length === 0 && living.length > 0) return pods;
   const sum = (of: keyof FrontReport): number =>
@@ -85,7 +89,7 @@ function countsOf(
 
 /** Each session is on three pods, and the tables have further copies. */
 function keptBy(keepers: readonly Keeper[]): Pick<Counts, "entries" | "capacity"> {
-  const known = keepers.flatMap((it) => (it.isReady ? (it.kept ?? []) : []));
+  const known = keepers.flatMap((it) => (isInSync(it) ? (it.kept ?? []) : []));
   if (known.length === 0) return {};
   const shareOf = (of: "entries" | "capacity"): number => {
     const mean = known.reduce((sum, kept) => sum + kept[of], 0) / known.length;
@@ -98,13 +102,15 @@ function keptBy(keepers: readonly Keeper[]): Pick<Counts, "entries" | "capacity"
 
 /** The relief pods that say they have all their sessions, and how many sessions that makes. */
 function inSyncOf(keepers: readonly Keeper[]): SessionTierStatus["lastInSync"] {
-  // A pod stays ready for a while after its node has died, so its sidecar's word counts.
-  const reporting = keepers.map((it) => {
-    return { ...it, isReady: it.start !== undefined && (it.kept?.wholeEpoch ?? 0) > 0 };
-  });
+  const reporting = keepers.map((it) => ({ ...it, isReady: syncedEpochOf(it) > 0 }));
   const { entries } = keptBy(reporting);
   const starts = reporting.flatMap(({ isReady, start }) => (isReady ? (start ?? []) : []));
   return entries === undefined ? undefined : { entries, starts };
+}
+
+/** A pod that has all its sessions is not ready while their partitions have no primary. */
+function isInSync(keeper: Keeper): boolean {
+  return keeper.isReady || syncedEpochOf(keeper) > 0;
 }
 
 /** Whether other pods are to keep the sessions. */
@@ -130,13 +136,29 @@ const storageFull: Judgement = {
     "The pods that keep the sessions are full, so nobody new can sign in. Raise spec.relief.expansion.memory, enlarge their disks, or lower spec.ttl.idle.",
 };
 
-/** What it means that some of those are missing who keep the sessions; undefined: none is. */
-function copiesMissing(keepers: readonly Keeper[]) {
-  const missing = notReady(keepers);
-  // Some sessions are on any two of them.
-  const isAnswered = missing.length < 2;
-  const outcome = isAnswered ? "The others work, but each session has one copy fewer." : onlyCopies;
-  return missingPods("CopiesMissing", missing, { isAnswered, outcome });
+/**
+ * A partition needs two of its three owners, and any two pods own some partitions together. A pod
+ * that knows of a partition without a primary is not ready, so that case is counted here too.
+ */
+function missingPods(
+  missing: readonly string[],
+  isElsewhere: boolean,
+): { readonly ready?: Judgement; readonly degraded?: Judgement } {
+  if (missing.length === 0) return {};
+  const named = `These relief pods are not ready: ${missing.join(", ")}.`;
+  const reason = isElsewhere ? "ValkeyAway" : "CopiesMissing";
+  if (missing.length === 1) {
+    const message = `${named} Sessions work, but not if a second pod stops, so do not start a rollout now.`;
+    return { degraded: { status: "True", reason, message } };
+  }
+  const remedy = isElsewhere
+    ? "Check whether the Valkey of spec.relief.valkey can be reached, and read the logs of these pods."
+    : "Check whether these pods run and reach each other.";
+  const message = `${named} So sessions have no primary, and their reads and writes fail with SESSIONS_AWAY. ${remedy}`;
+  return {
+    ready: { status: "False", reason: isElsewhere ? reason : "NoPrimary", message },
+    degraded: { status: "True", reason, message },
+  };
 }
 
 /** Whether everything would go on if any one pod, or machine, were lost. */
@@ -159,35 +181,9 @@ const redundant: Judgement = {
   message: "Each session has three copies, on three nodes.",
 };
 
-/** The same of those who are the way to a server that keeps them. */
-function waysMissing(keepers: readonly Keeper[]) {
-  const missing = notReady(keepers);
-  const isAnswered = missing.length < keepers.length;
-  const outcome = isAnswered
-    ? "The others work."
-    : `${onlyCopies} Check whether the Valkey of spec.relief.valkey can be reached, and read the logs of these pods.`;
-  return missingPods("ValkeyAway", missing, { isAnswered, outcome });
-}
-
-const onlyCopies = "Programs can only read the copies that their pods have.";
-
+/** A pod that was deleted is about to stop, even if it is still called ready. */
 function notReady(keepers: readonly Keeper[]): readonly string[] {
-  return keepers.filter(({ isReady }) => !isReady).map(({ pod }) => pod);
-}
-
-function missingPods(
-  reason: "CopiesMissing" | "ValkeyAway",
-  missing: readonly string[],
-  { isAnswered, outcome }: { readonly isAnswered: boolean; readonly outcome: string },
-) {
-  if (missing.length === 0) return undefined;
-  const message = `These pods cannot keep sessions now: ${missing.join(", ")}. ${outcome}`;
-  const judgement = { reason, message } as const;
-  return {
-    isAnswered,
-    ready: { status: "False", ...judgement },
-    degraded: { status: "True", ...judgement },
-  } as const;
+  return keepers.filter((it) => !it.isReady || it.deletion !== undefined).map(({ pod }) => pod);
 }
 
 const serving: Judgement = {

@@ -112,8 +112,8 @@ export class ApiClient {
   }
 
   /** DELETE, at once. */
-  async delete(path: string): Promise<void> {
-    const body = { kind: "DeleteOptions", apiVersion: "v1", gracePeriodSeconds: 0 };
+  async delete(path: string, gracePeriodSeconds = 0): Promise<void> {
+    const body = { kind: "DeleteOptions", apiVersion: "v1", gracePeriodSeconds };
     await this.#send("DELETE", path, body);
   }
 

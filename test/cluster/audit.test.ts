@@ -25,6 +25,7 @@ import {
 } from "./index.ts";
 import { leaderOf, type OperatorProcess, startOperator } from "./operator-process.ts";
 import { clusterWideSecrets, grantedTo, unused, wildcards } from "./permissions.ts";
+import { terminatePod } from "./pods.ts";
 import { type SidecarProcess, startSidecar } from "./sidecar-process.ts";
 import { collection, conditionOf, contractConfigMap } from "./workload.ts";
 
@@ -243,6 +244,28 @@ async function applyTier(): Promise<void> {
   await eventually(() => cluster.admin.api.get(`${sets}/${String(tier.metadata.name)}-relief`));
 }
 
+/** Starts the relief pods, and deletes one, which stays as on a dead node. @returns its uid. */
+async function loseReliefPod(): Promise<string> {
+  const { api } = cluster.admin;
+  const path = `/api/v1/namespaces/${namespace}/pods`;
+  const [tier] = await api.list(collection(namespace, "sessiontiers"));
+  const reliefs: SidecarProcess[] = [];
+  for (const index of [0, 1, 2]) {
+    const name = `${tier?.metadata.name}-relief-${index}`;
+    const { uid = "" } = (await eventually(() => api.get(`${path}/${name}`))).metadata;
+    const target = { kind: "Node", name: `node-${index}` };
+    await api.create(`${path}/${name}/binding`, { kind: "Binding", metadata: { name }, target });
+    const pod = { namespace, name, uid, serviceAccount: "default" };
+    await runPod(api, pod);
+    const sidecar = await startSidecar(cluster, pod, operator.controlAddress);
+    sidecars.set(uid, sidecar);
+    reliefs.push(sidecar);
+  }
+  const { pod } = reliefs[0] ?? expect.fail("no relief pod");
+  await terminatePod(api, pod);
+  return pod.uid;
+}
+
 /** A Demand that nobody serves, where it is and where it is not looked at. */
 async function applyElsewhere(): Promise<void> {
   const demand = demandManifest((it) => {
@@ -259,6 +282,7 @@ async function provokeAll(mode: Mode): Promise<void> {
   await applyRoutes();
   await applyElsewhere();
   await applyTier();
+  const stuck = await loseReliefPod();
   const pod = await createPod(cluster.admin.api, {
     namespace,
     name: "web-0",
@@ -273,6 +297,13 @@ async function provokeAll(mode: Mode): Promise<void> {
     await cancelItems(tickets);
     await scaledTo(1);
   }
+  await eventually(
+    async () => {
+      await tendPods();
+      return !sidecars.has(stuck);
+    },
+    { timeoutMs: 90_000, intervalMs: 500, what: "the deletion of a relief pod" },
+  );
   await replaceOperator(mode);
   const note = await eventually(() => sidecarMissing("asking"), {
     timeoutMs: 70_000,

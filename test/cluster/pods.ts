@@ -19,6 +19,8 @@ export interface PodOptions {
   readonly injected?: boolean;
   /** Whether its containers run; otherwise it stays Pending. @default true */
   readonly running?: boolean;
+  /** A claim that it has as a volume. @default none */
+  readonly claimName?: string;
 }
 
 /** A pod that exists in the API. */
@@ -41,7 +43,7 @@ const path = (namespace: string, name: string): string =>
 /** Creates a pod and plays its kubelet. */
 export async function createPod(api: ApiClient, options: PodOptions): Promise<Pod> {
   const { namespace, name, labels, annotations, injected = true, running = true } = options;
-  const { serviceAccount = "default", nodeName = "kube-node-1" } = options;
+  const { serviceAccount = "default", nodeName = "kube-node-1", claimName } = options;
   const marks = injected ? { "spillway.dev/injected": "true" } : {};
   const containers = [{ name: "app", image: "localhost/app:1" }];
   const sidecar = {
@@ -59,6 +61,7 @@ export async function createPod(api: ApiClient, options: PodOptions): Promise<Po
       nodeName,
       containers,
       initContainers: injected ? [sidecar] : [],
+      ...(claimName && { volumes: [{ name: "disk", persistentVolumeClaim: { claimName } }] }),
     },
   });
   const pod = { namespace, name, uid: created.metadata.uid ?? "", serviceAccount };
@@ -92,6 +95,11 @@ export async function runPod(api: ApiClient, pod: Pod): Promise<void> {
 /** Removes a pod at once. */
 export async function deletePod(api: ApiClient, pod: Pod): Promise<void> {
   await api.delete(path(pod.namespace, pod.name));
+}
+
+/** Deletes a pod with a grace period of 1 s. Without a kubelet it then stays `Terminating`. */
+export async function terminatePod(api: ApiClient, pod: Pod): Promise<void> {
+  await api.delete(path(pod.namespace, pod.name), 1);
 }
 
 /** What a token is asked for. */

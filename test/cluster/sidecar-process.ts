@@ -13,6 +13,7 @@ const program = join(import.meta.dirname, "../../dist/sidecar/main.js");
 /** Addresses that a sidecar bound, as its ready file has them. */
 interface BoundAddresses {
   readonly ops: { readonly host: string; readonly port: number };
+  readonly admin: { readonly host: string; readonly port: number };
 }
 
 /** One sidecar. */
@@ -34,6 +35,12 @@ export class SidecarProcess {
   async start(): Promise<void> {
     rmSync(this.#readyFile, { force: true });
     await this.process.start();
+  }
+
+  /** Its metrics, as Prometheus would read them. */
+  async metrics(): Promise<string> {
+    const { admin } = JSON.parse(readFileSync(this.#readyFile, "utf8")) as BoundAddresses;
+    return (await fetch(`http://${admin.host}:${admin.port}/metrics`)).text();
   }
 
   /** URL of its ops listener. */

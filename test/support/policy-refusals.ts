@@ -25,6 +25,7 @@ export const refusingPolicies = {
   scale: "operator-scale.spillway.dev",
   reliefs: "operator-relief.spillway.dev",
   budgets: "operator-budgets.spillway.dev",
+  deletions: "operator-deletions.spillway.dev",
 } as const;
 
 /** How the API server begins what a policy says. */
@@ -378,4 +379,20 @@ export const reliefRefusals: readonly RefusedSet[] = [
     },
     says: changed,
   },
+];
+
+/** A pod that the operator would delete. */
+export interface RefusedDeletion extends PolicyRefusal {
+  /** How it differs from a relief pod without a claim that is terminating. */
+  readonly differs: "label" | "claim" | "running";
+}
+
+const notStuck =
+  "the operator may delete only pods that have the label spillway.dev/relief, have no claim, and are terminating already";
+
+/** With the right to delete pods one could stop any application. */
+export const deletionRefusals: readonly RefusedDeletion[] = [
+  { name: "a pod of an application", differs: "label", says: notStuck },
+  { name: "a relief pod that nobody has deleted", differs: "running", says: notStuck },
+  { name: "a relief pod with a claim", differs: "claim", says: notStuck },
 ];

@@ -20,6 +20,7 @@ import type { Json } from "../../test/support/manifests.ts";
 import { table } from "./page-table.ts";
 import {
   configMapRefusals,
+  deletionRefusals,
   deputyRefusals,
   podRefusals,
   type PolicyRefusal,
@@ -225,6 +226,10 @@ It may write StatefulSets only to keep the sessions of a SessionTier (\`${refusi
 PodDisruptionBudgets only for their pods (\`${refusingPolicies.budgets}\`):
 
 ${policyTable(reliefRefusals)}
+
+It may delete pods only to replace a relief pod on a dead node (\`${refusingPolicies.deletions}\`):
+
+${policyTable(deletionRefusals)}
 
 ## Pods and templates of pods
 

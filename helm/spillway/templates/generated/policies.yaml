@@ -325,6 +325,43 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: operator-deletions.spillway.dev
+  labels:
+    {{- include "spillway.labels" $ | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups:
+          - ""
+        apiVersions:
+          - v1
+        operations:
+          - DELETE
+        resources:
+          - pods
+  matchConditions:
+    - name: is-the-operator
+      expression: "request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:spillway-operator'"
+  validations:
+    - expression: "'spillway.dev/relief' in oldObject.metadata.?labels.orValue({}) && has(oldObject.metadata.deletionTimestamp) && oldObject.spec.?volumes.orValue([]).all(v, !has(v.persistentVolumeClaim))"
+      message: the operator may delete only pods that have the label spillway.dev/relief, have no claim, and are terminating already
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: operator-deletions.spillway.dev
+  labels:
+    {{- include "spillway.labels" $ | nindent 4 }}
+spec:
+  policyName: operator-deletions.spillway.dev
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: pods.spillway.dev
   labels:
     {{- include "spillway.labels" $ | nindent 4 }}

@@ -44,6 +44,7 @@
     - list
     - watch
     - patch
+    - delete
 - apiGroups:
     - ""
   resources:

@@ -99,6 +99,7 @@ rules:
       - list
       - watch
       - patch
+      - delete
   - apiGroups:
       - ""
     resources:
@@ -975,6 +976,20 @@ spec: made
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: operator-deletions.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: shop
+    team: platform
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: operator-pods.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
@@ -1174,6 +1189,20 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: operator-configmaps.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: shop
+    team: platform
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: operator-deletions.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
     app.kubernetes.io/name: spillway

@@ -443,6 +443,7 @@ rules:
       - list
       - watch
       - patch
+      - delete
   - apiGroups:
       - ""
     resources:
@@ -526,6 +527,7 @@ rules:
       - list
       - watch
       - patch
+      - delete
   - apiGroups:
       - ""
     resources:

@@ -319,6 +319,7 @@ rules:
       - list
       - watch
       - patch
+      - delete
   - apiGroups:
       - ""
     resources:
@@ -402,6 +403,7 @@ rules:
       - list
       - watch
       - patch
+      - delete
   - apiGroups:
       - ""
     resources:

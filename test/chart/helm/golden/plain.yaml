@@ -93,6 +93,7 @@ rules:
       - list
       - watch
       - patch
+      - delete
   - apiGroups:
       - ""
     resources:
@@ -807,6 +808,18 @@ spec: made
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: operator-deletions.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: operator-pods.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
@@ -978,6 +991,18 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: operator-configmaps.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: operator-deletions.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
     app.kubernetes.io/name: spillway

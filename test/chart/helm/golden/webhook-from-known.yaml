@@ -55,6 +55,7 @@ rules:
       - list
       - watch
       - patch
+      - delete
   - apiGroups:
       - ""
     resources:

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import {
   installedPolicies,
   operatorBudgetPolicy,
+  operatorDeletionPolicy,
   operatorReliefPolicy,
 } from "../../../../operator/injection/index.ts";
 import {
@@ -14,6 +15,7 @@ import {
 } from "../../../../operator/manifests/index.ts";
 import {
   configMapRefusals,
+  deletionRefusals,
   deputyRefusals,
   podRefusals,
   refusingPolicies,
@@ -34,6 +36,7 @@ describe("the policies", () => {
     ["operator's scaling", operatorScalePolicy(operator)],
     ["operator's StatefulSets", operatorReliefPolicy(operator)],
     ["operator's budgets", operatorBudgetPolicy(operator)],
+    ["operator's deletions", operatorDeletionPolicy(operator)],
   ])("%s: refuses when it fails, and is bound", (_, manifests) => {
     const [policy, binding] = manifests;
     expect(policy).toMatchObject({ spec: { failurePolicy: "Fail" } });
@@ -49,6 +52,7 @@ describe("the policies", () => {
     operatorScalePolicy,
     operatorReliefPolicy,
     operatorBudgetPolicy,
+    operatorDeletionPolicy,
   ])("%o is the operator's alone", (policy) => {
     expect(JSON.stringify(policy(operator))).toContain(
       "request.userInfo.username == 'system:serviceaccount:spillway-system:spillway-operator'",
@@ -64,6 +68,7 @@ describe("the table of refusals", () => {
   const [scale] = operatorScalePolicy(operator);
   const [reliefs] = operatorReliefPolicy(operator);
   const [budgets] = operatorBudgetPolicy(operator);
+  const [deletions] = operatorDeletionPolicy(operator);
 
   test("names the policies that refuse", () => {
     expect(refusingPolicies).toEqual({
@@ -74,6 +79,7 @@ describe("the table of refusals", () => {
       scale: scale?.metadata.name,
       reliefs: reliefs?.metadata.name,
       budgets: budgets?.metadata.name,
+      deletions: deletions?.metadata.name,
     });
     const names = installedPolicies(operator).map(({ metadata }) => metadata.name);
     expect(new Set(names)).toEqual(new Set(Object.values(refusingPolicies)));
@@ -84,6 +90,7 @@ describe("the table of refusals", () => {
     ["ConfigMaps", configMaps, configMapRefusals],
     ["Secrets", secrets, secretRefusals],
     ["StatefulSets", reliefs, reliefRefusals],
+    ["deletions", deletions, deletionRefusals],
   ])("has every message of the policy on %s, and no other", (_, policy, refusals) => {
     const { validations } = policy?.["spec"] as { validations: { message: string }[] };
     expect(new Set(refusals.map(({ says }) => says))).toEqual(

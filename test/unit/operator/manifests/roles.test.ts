@@ -36,9 +36,12 @@ describe.each(duties)("the roles of an operator %s", (_, duty) => {
     }
   });
 
-  test("let it delete nothing and bind nothing", () => {
+  test("let it delete nothing but pods, and bind nothing", () => {
     const forbidden = ["delete", "deletecollection", "bind", "escalate", "impersonate"];
-    expect(every.flatMap(({ verbs }) => verbs).filter((it) => forbidden.includes(it))).toEqual([]);
+    const granted = every.flatMap(({ verbs, resources }) =>
+      verbs.filter((it) => forbidden.includes(it)).map((it) => `${it} ${resources.join()}`),
+    );
+    expect(new Set(granted)).toEqual(new Set(["delete pods"]));
   });
 });
 
@@ -56,7 +59,10 @@ describe("an operator of some namespaces", () => {
   const duty: OperatorDuties = { watchNamespaces: ["a", "b"] };
 
   test("has what is in namespaces by Roles in each of them and its own", () => {
-    expect(verbsOn(duty, "Role", "pods")).toEqual(["a: list watch patch", "b: list watch patch"]);
+    expect(verbsOn(duty, "Role", "pods")).toEqual([
+      "a: list watch patch delete",
+      "b: list watch patch delete",
+    ]);
     expect(verbsOn(duty, "Role", "namespaces")).toEqual(["a: get", "b: get"]);
     expect(verbsOn(duty, "Role", "leases")).toEqual([
       "spillway-system: create",

@@ -123,15 +123,15 @@ describe("a tier whose pods share their sessions", () => {
     expect(verdicts(status)).toMatchObject({ Degraded: "False/AsExpected" });
   });
 
-  test("in a Valkey is answered while one pod reaches it, and has as many as only that knows", () => {
+  test("in a Valkey works while a majority reaches it, and has as many as only that knows", () => {
     const without = (...missing: string[]) => keeping({ entries: 0, capacity: 0 }, missing, true);
     expect(without()).not.toHaveProperty("entries");
     expect(verdicts(without())).toMatchObject({ Degraded: "False/AsExpected" });
-    expect(verdicts(without("r-0", "r-1"))).toMatchObject({
+    expect(verdicts(without("r-0"))).toMatchObject({
       Ready: "True/Serving",
       Degraded: "True/ValkeyAway",
     });
-    expect(verdicts(without("r-0", "r-1", "r-2"))).toMatchObject({ Ready: "False/ValkeyAway" });
+    expect(verdicts(without("r-0", "r-1"))).toMatchObject({ Ready: "False/ValkeyAway" });
   });
 
   test("is redundant only while no two relief pods share a node", () => {
@@ -159,9 +159,24 @@ describe("a tier whose pods share their sessions", () => {
     });
     expect(messageOf(by("r-1"), "Degraded")).toContain("r-1");
     expect(verdicts(by("r-0", "r-1"))).toMatchObject({
-      Ready: "False/CopiesMissing",
+      Ready: "False/NoPrimary",
       Degraded: "True/CopiesMissing",
     });
+  });
+
+  test("warns when it loses its primaries, although pods have their sessions or seem ready", () => {
+    const kept = { entries: 7, capacity: 10, wholeEpoch: 1 };
+    const keepers = [
+      { pod: "r-0", isReady: true, kept, deletion: { uid: "0", graceEndsAtMs: nowMs } },
+      { pod: "r-1", isReady: false, kept, start: "1" },
+      { pod: "r-2", isReady: true, kept, start: "1" },
+    ];
+    const pods = [reporting("a", table)];
+    const observed = { pods, contract: undefined, leaderSinceMs: startMs, reconcilePaused: false };
+    const tier = storedTier((it) => (it.status = by()));
+    const { status, events } = reconcileTier(tier, { ...observed, keepers }, nowMs);
+    expect(status).toMatchObject({ reliefPodsInSync: 3, entries: 7 });
+    expect(events).toMatchObject([{ type: "Warning", reason: "NoPrimary" }]);
   });
 });
 

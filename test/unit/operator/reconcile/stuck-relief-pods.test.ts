@@ -1,0 +1,63 @@
+import { expect, test } from "vitest";
+import { type Keeper, stuckReliefPods } from "../../../../operator/reconcile/index.ts";
+
+const epoch = 7;
+const nowMs = 1_000_000;
+const kept = { entries: 1, capacity: 10, wholeEpoch: epoch };
+
+const deletedAgo = (agoMs: number): Partial<Keeper> => ({
+  deletion: { uid: "old", graceEndsAtMs: nowMs - agoMs },
+});
+const dead = { ...deletedAgo(60_000), isReady: false, start: undefined };
+
+/** @param changes how each pod differs from one that is in sync and reports. */
+function decide(changes: readonly Partial<Keeper>[], { hasClaims = false, next = 3 } = {}) {
+  const keepers = changes.map((change, at) => {
+    return { pod: `r-${at}`, machine: `node-${at}`, isReady: true, start: "1", kept, ...change };
+  });
+  const ring = { epoch, members: 3, next, pods: keepers.length };
+  return stuckReliefPods({ namespace: "shop", keepers, ring, hasClaims }, nowMs);
+}
+
+test("a pod is replaced a minute after its grace period, and not before", () => {
+  expect(decide([{}, { ...dead, ...deletedAgo(59_999) }, {}])).toEqual({ changesAfterMs: 1 });
+  expect(decide([{}, dead, {}])).toEqual({
+    replace: { pod: "r-1", uid: "old", machine: "node-1" },
+    changesAfterMs: Infinity,
+  });
+});
+
+test("a pod that nobody has deleted is never replaced", () => {
+  expect(decide([{}, { ...dead, deletion: undefined }, {}])).toEqual({ changesAfterMs: Infinity });
+});
+
+test.each<[string, Partial<Keeper>]>([
+  ["is still copying", { kept: { ...kept, wholeEpoch: 0 } }],
+  ["is in sync in an older epoch", { kept: { ...kept, wholeEpoch: epoch - 1 } }],
+  ["is still called ready, but does not report", { start: undefined }],
+  ["does not exist", { isReady: false, start: undefined, kept: undefined }],
+  ["is in sync, but was just deleted", deletedAgo(-30_000)],
+])("no pod is replaced while another one %s", (_, other) => {
+  const { replace, degraded } = decide([other, dead, {}]);
+  expect(replace).toBeUndefined();
+  expect(degraded?.message).toContain("kubectl delete pod -n shop r-1 --grace-period=0 --force");
+});
+
+test("a pod that is joining counts as another one, and a spare one does not", () => {
+  const starting = { isReady: false, kept: undefined };
+  expect(decide([{}, dead, {}, starting], { next: 4 }).replace).toBeUndefined();
+  expect(decide([{}, dead, {}, starting]).replace?.pod).toBe("r-1");
+});
+
+test("with two pods on dead nodes a person must act, and switch the nodes off first", () => {
+  const { replace, degraded } = decide([dead, {}, dead]);
+  expect(replace).toBeUndefined();
+  expect(degraded?.reason).toBe("ReliefPodsStuck");
+  expect(degraded?.message).toMatch(/switched off: node-0, node-2.*delete pod -n shop r-0 r-2 /);
+});
+
+test("a pod with a claim is left to a person", () => {
+  const { replace, degraded } = decide([{}, dead, {}], { hasClaims: true });
+  expect(replace).toBeUndefined();
+  expect(degraded?.message).toMatch(/claim.*switched off: node-1.*delete pod -n shop r-1 /);
+});
