@@ -1,6 +1,7 @@
 /** Metrics of session tiers, as all processes that use a table counted them. */
 import type { Counts } from "./table/index.ts";
 import { declareMetrics, type Metrics } from "../../runtime/index.ts";
+import type { TierState } from "./tier-state.ts";
 import type { Tiers } from "./tiers.ts";
 
 const tier = ["tier"] as const;
@@ -70,7 +71,37 @@ export const tierMetrics = declareMetrics("sidecar/sessions", {
   reliefWhole: {
     kind: "gauge",
     name: "spillway_relief_whole",
-    help: "1 while this pod has all shared sessions that it should keep, else 0.",
+    help: "1 while this pod is in sync and votes, else 0.",
+    labels: tier,
+  },
+  primaryPartitions: {
+    kind: "gauge",
+    name: "spillway_relief_primary_partitions",
+    help: "Partitions whose primary this pod is. The pods of a tier have 1,024 together.",
+    labels: tier,
+  },
+  partitionsWithoutPrimary: {
+    kind: "gauge",
+    name: "spillway_relief_partitions_without_primary",
+    help: "Partitions of this pod of which it has known no primary for 5 s. Either their calls fail, or this pod is cut off.",
+    labels: tier,
+  },
+  termsWon: {
+    kind: "counter",
+    name: "spillway_relief_terms_total",
+    help: "Times that this pod became the primary of a partition.",
+    labels: tier,
+  },
+  invalidations: {
+    kind: "counter",
+    name: "spillway_relief_invalidations_total",
+    help: "Messages with which this pod invalidated cache entries of a front.",
+    labels: tier,
+  },
+  leaseWaits: {
+    kind: "counter",
+    name: "spillway_relief_lease_waits_total",
+    help: "Invalidations that a front did not confirm, so that this pod waited up to 1 s for the end of its lease.",
     labels: tier,
   },
   reliefEpoch: {
@@ -94,15 +125,26 @@ export function mirrorTiers(tiers: Tiers, metrics: Metrics): void {
   const handles = metrics.register(tierMetrics);
   const { usable, sessions, capacity: room, away } = handles;
   const { reliefSessions, reliefCapacity, reliefWhole } = handles;
-  const gauges = [usable, sessions, room, away, reliefSessions, reliefCapacity, reliefWhole];
+  const { primaryPartitions, partitionsWithoutPrimary } = handles;
+  const ofRelief = [reliefSessions, reliefCapacity, reliefWhole, handles.reliefEpoch];
+  const ofElection = [primaryPartitions, partitionsWithoutPrimary];
+  const gauges = [usable, sessions, room, away, ...ofRelief, ...ofElection];
+  const seenFigures = new Map<string, TierState["figures"]>();
   const seen = new Map<string, Counts>();
   metrics.onCollect(() => {
-    for (const gauge of [...gauges, handles.reliefEpoch]) gauge.reset();
-    for (const { name, entries, capacity, wholeEpoch } of tiers.kept) {
+    for (const gauge of gauges) gauge.reset();
+    for (const { name, entries, capacity, wholeEpoch, figures } of tiers.kept) {
       handles.reliefSessions.set({ tier: name }, entries);
       handles.reliefCapacity.set({ tier: name }, capacity);
       handles.reliefWhole.set({ tier: name }, wholeEpoch === undefined ? 0 : 1);
       handles.reliefEpoch.set({ tier: name }, wholeEpoch ?? 0);
+      if (figures === undefined) continue;
+      primaryPartitions.set({ tier: name }, figures.primaryPartitions);
+      partitionsWithoutPrimary.set({ tier: name }, figures.partitionsWithoutPrimary);
+      for (const key of ["termsWon", "invalidations", "leaseWaits"] as const) {
+        handles[key].inc({ tier: name }, growthOf(figures[key], seenFigures.get(name)?.[key]));
+      }
+      seenFigures.set(name, figures);
     }
     for (const [name, { host, shared }] of tiers.fronts) {
       const { counts, view } = host;

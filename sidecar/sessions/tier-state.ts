@@ -1,6 +1,7 @@
 import type { SessionTierSettings } from "../../resources/settings/index.ts";
 import type { Epoch } from "../ring/engine/index.ts";
 import type { MemberNodes } from "../ring/member-links.ts";
+import type { ReliefFigures } from "./engine/relief-engine.ts";
 import type { SessionLife } from "./table/index.ts";
 
 /** Why the table of a tier is not as configured. */
@@ -31,6 +32,8 @@ export interface TierState {
   readonly evictions: number;
   /** Of who keeps sessions for others: the epoch in which it lacks nothing. Absent: none. */
   readonly wholeEpoch?: number | undefined;
+  /** Only a relief pod has them. */
+  readonly figures?: ReliefFigures | undefined;
 }
 
 /** How the pods of a tier share their sessions: who takes part. */

@@ -298,11 +298,26 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Pods cannot reach the pods that keep the shared sessions.
+          summary: Pods cannot reach the relief pods of their shared sessions.
           description: >-
-            For 2 minutes, pods of SessionTier {{ $labels.namespace }}/{{ $labels.tier }} have not reached any of the
-            pods that keep its sessions. Nobody new can sign in there.
+            For 2 minutes, pods of SessionTier {{ $labels.namespace }}/{{ $labels.tier }} have reached too few of its
+            relief pods. Reads and writes of sessions fail there.
           runbook_url: docs/runbooks/sessions-away.md
+
+      # The first part alone would fire if a pod is not scraped, and the second if one is cut off.
+      - alert: SpillwaySessionsWithoutPrimary
+        expr: >-
+          1024 - sum by (namespace, tier) (spillway_relief_primary_partitions) > 0
+          and max by (namespace, tier) (spillway_relief_partitions_without_primary) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Shared sessions have no primary, so their reads and writes fail.
+          description: >-
+            For 1 minute, partitions of SessionTier {{ $labels.namespace }}/{{ $labels.tier }} have had no primary.
+            Now it is {{ $value }} of 1024.
+          runbook_url: docs/runbooks/sessions-without-primary.md
 
       - alert: SpillwaySessionCopiesMissing
         expr: sum by (namespace, tier) (spillway_relief_whole) < 3

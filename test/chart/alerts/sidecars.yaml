@@ -291,6 +291,53 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 20m
 
+  - name: SpillwaySessionsWithoutPrimary fires when one pod is left
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x30
+      - series: spillway_relief_primary_partitions{namespace="shop",pod="carts-relief-0",tier="carts"}
+        values: 0x30
+      - series: spillway_relief_partitions_without_primary{namespace="shop",pod="carts-relief-0",tier="carts"}
+        values: 1024x30
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwaySessionsWithoutPrimary",alertstate="firing",severity="critical",
+              namespace="shop",tier="carts"}
+            value: 1
+
+  - name: SpillwaySessionsWithoutPrimary is silent when one pod is cut off, or is not scraped
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x30
+      - series: spillway_relief_primary_partitions{namespace="shop",pod="carts-relief-0",tier="carts"}
+        values: 0x30
+      - series: spillway_relief_partitions_without_primary{namespace="shop",pod="carts-relief-0",tier="carts"}
+        values: 1024x30
+      - series: spillway_relief_primary_partitions{namespace="shop",pod="carts-relief-1",tier="carts"}
+        values: 500x30
+      - series: spillway_relief_partitions_without_primary{namespace="shop",pod="carts-relief-1",tier="carts"}
+        values: 0x30
+      - series: spillway_relief_primary_partitions{namespace="shop",pod="carts-relief-2",tier="carts"}
+        values: 524x30
+      - series: spillway_relief_partitions_without_primary{namespace="shop",pod="carts-relief-2",tier="carts"}
+        values: 0x30
+      - series: spillway_relief_primary_partitions{namespace="shop",pod="users-relief-0",tier="users"}
+        values: 340x30
+      - series: spillway_relief_partitions_without_primary{namespace="shop",pod="users-relief-0",tier="users"}
+        values: 0x30
+      - series: spillway_relief_primary_partitions{namespace="shop",pod="users-relief-1",tier="users"}
+        values: 340x30
+      - series: spillway_relief_partitions_without_primary{namespace="shop",pod="users-relief-1",tier="users"}
+        values: 0x30
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+
   - name: SpillwaySessionCopiesMissing fires when one of three lacks sessions, or is gone
     interval: 1m
     input_series:

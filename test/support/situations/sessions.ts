@@ -57,19 +57,42 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "keepers-away",
-    what: "A pod cannot reach the pods that keep the shared sessions. It uses the copies that it has. Nobody new can sign in there.",
+    what: "A pod cannot reach the relief pods. Its reads and writes of sessions fail, and nobody is signed out.",
     says: { alert: "SpillwaySessionsAway" },
     next: "Check whether these pods run, and whether the network policies allow port 17077.",
     made: "promtool",
   },
   {
     name: "few-copies",
-    what: "Some pods that keep the shared sessions do not run, or are still copying. If most of them are missing, nobody new can sign in.",
+    what: "A relief pod does not run, is still copying, or is cut off. Sessions work, but not if a second one stops.",
     says: { condition: "Degraded=True CopiesMissing", alert: "SpillwaySessionCopiesMissing" },
     next: "Look at the pods that the message names, and at the events of their StatefulSet. During a rollout this is normal.",
     made: {
       file: "test/unit/operator/reconcile/session-tier.test.ts",
       test: "is degraded without one of those that keep them, and not ready without two",
+    },
+  },
+  {
+    name: "no-primary",
+    what: "Two or more relief pods are missing, or cannot reach each other. Reads and writes of sessions fail, and nobody is signed out.",
+    says: { condition: "Ready=False NoPrimary", alert: "SpillwaySessionsWithoutPrimary" },
+    next: "Bring back the pods that the message names. Do not delete the ones that still run.",
+    made: {
+      file: "test/unit/operator/reconcile/session-tier.test.ts",
+      test: "is degraded without one of those that keep them, and not ready without two",
+    },
+  },
+  {
+    name: "dead-nodes",
+    what: "Relief pods stay `Terminating` on dead nodes. The operator does not replace them, because they have claims or another one is missing too.",
+    says: {
+      condition: "Degraded=True ReliefPodsStuck",
+      status: ["CONDITION", "switched off"],
+    },
+    next: "First switch the nodes off. Then run the `kubectl delete pod` command in the message.",
+    made: {
+      file: "test/cluster/dead-nodes.test.ts",
+      test: "spillway status has the command that a person must run",
     },
   },
   {
@@ -88,7 +111,7 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "valkey-away",
-    what: "The Valkey server with the sessions does not answer, or refuses the pods. They use the copies that they have. Nobody new can sign in.",
+    what: "The Valkey server with the sessions does not answer, or refuses the pods. Reads and writes of sessions fail, and nobody is signed out.",
     says: {
       condition: "Ready=False ValkeyAway",
       status: ["CONDITION", "Check whether the Valkey of spec.relief.valkey can be reached"],
