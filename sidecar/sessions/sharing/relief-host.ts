@@ -28,6 +28,7 @@ import {
   type PeerMessage,
   type ReliefEffect,
   ReliefEngine,
+  type ReliefFigures,
   type ReliefInput,
 } from "../engine/relief-engine.ts";
 import { lifeOf, memberAt, ownersOf, type SharedTierResource } from "../tier-state.ts";
@@ -83,8 +84,8 @@ export class ReliefHost {
   readonly #peers: PeerLinks;
   readonly #toFronts: Outbox<LinkId, ReliefMessage>;
   readonly #agreedClock: AgreedClock;
-  /** The last pong of each member, and when it came. */
-  readonly #pongs = new Map<NodeId, Pong & { readonly atMs: number }>();
+  /** The last pong of each member. */
+  readonly #pongs = new Map<NodeId, Pong>();
   readonly #cancelTimers = new Map<string, () => void>();
   #linkedEpoch: Epoch | undefined;
   #onStopped: (() => void) | undefined;
@@ -140,10 +141,8 @@ export class ReliefHost {
     return isWhole ? engine.epoch.number : undefined;
   }
 
-  /** Whether a majority of the members, itself included, has responded since then. */
-  hasHeardMajority(sinceMs: number): boolean {
-    const members = this.#engine.epoch.members.map(({ nodeId }) => nodeId);
-    return isMajority(members, (it) => (this.#pongs.get(it)?.atMs ?? -Infinity) >= sinceMs);
+  get figures(): ReliefFigures {
+    return this.#engine.figures(this.#components.clock.nowMs());
   }
 
   configure(tier: SharedTierResource): void {
@@ -280,7 +279,7 @@ export class ReliefHost {
 
   #onPong(from: NodeId, pong: Pong): void {
     const atMs = this.#components.clock.nowMs();
-    this.#pongs.set(from, { ...pong, atMs });
+    this.#pongs.set(from, pong);
     this.#agreedClock.heard(from, pong.epochMs, (atMs - pong.sentAtMs) / 2);
   }
 

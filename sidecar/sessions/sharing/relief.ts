@@ -24,8 +24,6 @@ export interface ReliefComponents extends ReliefHostComponents {
 
 /** Between two checks of the health. */
 const checkMs = 250;
-/** A pod that has heard no majority for this long is not ready. */
-const silenceMs = 15_000;
 /** After a failure. Start numbers are times, so this keeps them below that of the next process. */
 const restartMs = 1_000;
 
@@ -33,7 +31,6 @@ const restartMs = 1_000;
 export class Relief {
   readonly #place: ReliefPlace;
   readonly #components: ReliefComponents;
-  readonly #startedMs: number;
   #tier: SharedTierResource;
   /** Undefined after a failure, until the next start. */
   #running: { readonly host: ReliefHost; readonly file: RecordFile } | undefined;
@@ -49,7 +46,6 @@ export class Relief {
     this.#tier = tier;
     this.#place = place;
     this.#components = components;
-    this.#startedMs = components.clock.nowMs();
     this.#start();
     this.#check();
   }
@@ -63,11 +59,12 @@ export class Relief {
   /** Its store, as a tier's state. */
   get state(): TierState {
     const { host, file } = this.#running ?? {};
-    const figures = {
+    const stored = {
       ...(file?.figures ?? { entries: 0, capacity: 0 }),
       wholeEpoch: host?.wholeEpoch,
+      figures: host?.figures,
     };
-    return { name: this.#tier.name, ...figures, hits: 0, misses: 0, evictions: 0 };
+    return { name: this.#tier.name, ...stored, hits: 0, misses: 0, evictions: 0 };
   }
 
   /** Hands its partitions over to the other pods. */
@@ -135,8 +132,8 @@ export class Relief {
     const host = this.#running?.host;
     if (host === undefined) return "the file with its sessions cannot be used. The log says why";
     if (!host.isVoting) return "this pod is still catching up with the others";
-    const sinceMs = this.#components.clock.nowMs() - silenceMs;
-    if (this.#startedMs >= sinceMs || host.hasHeardMajority(sinceMs)) return undefined;
-    return "too few of the other relief pods respond";
+    // The conditions of the tier rely on this, and so do budgets and rollouts.
+    if (host.figures.partitionsWithoutPrimary === 0) return undefined;
+    return "its sessions have no primary, because too few relief pods are in sync and reach each other";
   }
 }

@@ -33,10 +33,10 @@ export const folderSituations: readonly Situation[] = [
   },
   {
     name: "copying",
-    what: "A process that keeps sessions has restarted and copies them from the others. Or most of the others do not run: then nobody new can sign in.",
+    what: "A relief process has restarted, and copies its sessions from the others. It waits while one of them does not run.",
     says: {
-      status: ["SIDECAR_NOT_READY", "others that keep them"],
-      readyz: "others that keep them",
+      status: ["SIDECAR_NOT_READY", "catching up"],
+      readyz: "catching up",
     },
     next: "Wait some seconds after a start. If it does not end, `spillway status` shows which processes do not run.",
     made: {

@@ -44,7 +44,7 @@ test("a run is still found after a name was written into its apps.yaml", () => {
 });
 
 test("a process that keeps sessions, and still copies them from others, is told of", async () => {
-  const reason = "the sessions of the tier carts are copied from others that keep them";
+  const reason = "SessionTier carts: this pod is still catching up with the others";
   const listening = async (answer: object, at?: string): Promise<Server> => {
     const server = createServer((_, response) => void response.end(JSON.stringify(answer)));
     onTestFinished(() => void server.close());
