@@ -426,13 +426,13 @@ spec:
                 maxStaleness:
                   type: string
                   maxLength: 32
-                  description: "Used when pods share their sessions. A pod does not read a copy that may be older than this: it asks the pods that keep the session. From 3s to 1h."
+                  description: "Lets programs read sessions while the relief pods cannot be reached. After a call has failed, a pod may return a cached session that was last known to be current at most this long ago. It is marked as stale: it may have changed, or its user may have signed out. With 0s, such reads fail. From 0s to 1h."
                   x-kubernetes-validations:
                     - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                       message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
-                    - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('3s') && duration(self) <= duration('1h'))"
-                      message: is out of range. Write a duration from 3s to 1h.
-                  default: 10s
+                    - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('0s') && duration(self) <= duration('1h'))"
+                      message: is out of range. Write a duration from 0s to 1h.
+                  default: 0s
             status:
               type: object
               description: The state of the resource. Only the operator writes it.

@@ -223,9 +223,9 @@ export const sessionTierSpec = z
     ttl: ttl.prefault({}),
     relief: relief.optional(),
     maxStaleness: durationField(
-      "Used when pods share their sessions. A pod does not read a copy that may be older than this: it asks the pods that keep the session.",
-      { min: "3s", max: "1h" },
-    ).default("10s"),
+      "Lets programs read sessions while the relief pods cannot be reached. After a call has failed, a pod may return a cached session that was last known to be current at most this long ago. It is marked as stale: it may have changed, or its user may have signed out. With 0s, such reads fail.",
+      { min: "0s", max: "1h" },
+    ).default("0s"),
   })
   .meta({
     description: "Which pods use the sessions, how many there may be, and how long they last.",

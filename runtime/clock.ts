@@ -27,6 +27,14 @@ const maxDelayMs = 2 ** 31 - 1;
 /** Monotonic time of this process. */
 export const realClock: Clock = { nowMs: () => performance.now() };
 
+/** The monotonic clock that all processes of a machine share. `realClock` starts with the process. */
+export const realMachineClock: Clock = {
+  nowMs() {
+    const time = process.hrtime();
+    return time[0] * 1_000 + time[1] / 1_000_000;
+  },
+};
+
 /** The machine's date and time. */
 export const realWallClock: WallClock = { nowEpochMs: () => Date.now() };
 

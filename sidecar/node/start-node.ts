@@ -226,8 +226,10 @@ async function begin(
     unsavedItems: () => unsavedItemsOf(node),
     drain: drainOf(bothOf(node, tiers)),
     close: async (reason) => {
+      // First, because the fronts say goodbye on their links.
+      const tiersClosed = tiers.close();
       node.close(reason);
-      await Promise.all([queueFile.close(), tiers.close()]);
+      await Promise.all([queueFile.close(), tiersClosed]);
       await announcing?.announcements.stop();
       await transport.close(reason);
     },

@@ -47,13 +47,13 @@ export const tierMetrics = declareMetrics("sidecar/sessions", {
   departures: {
     kind: "counter",
     name: "spillway_tier_departures_total",
-    help: "Sessions that left the table. `reason`: evict (the table was full), expire, delete, revoke, replace (the session was written again), or copy (only a copy of a shared session was removed).",
+    help: "Sessions that left the table. `reason`: evict (the table was full), expire, delete, revoke, replace (the session was written again), or copy (only the cache entry of a shared session was evicted).",
     labels: ["tier", "reason"],
   },
   away: {
     kind: "gauge",
     name: "spillway_tier_away",
-    help: "1 while the pods that keep the shared sessions do not answer, else 0.",
+    help: "1 while calls for shared sessions fail because too few relief pods respond, else 0.",
     labels: tier,
   },
   reliefSessions: {

@@ -50,7 +50,7 @@ export class PodSessions implements TierSessions {
     return this.#host.ask(touchSession(id, ttlMs));
   }
 
-  delete(id: string): Promise<Result<void>> {
+  delete(id: string): Promise<Result<boolean>> {
     return this.#host.ask(deleteSession(id));
   }
 

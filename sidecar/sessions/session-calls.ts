@@ -91,9 +91,12 @@ export function touchSession(id: string, ttlMs: number | undefined): SessionCall
   };
 }
 
-/** One that is not there is no error. */
-export function deleteSession(id: string): SessionCall<void> {
-  return (table) => (table.delete(id) === busy ? busy : { ok: true, value: undefined });
+/** @returns whether there was a session. */
+export function deleteSession(id: string): SessionCall<boolean> {
+  return (table) => {
+    const existed = table.delete(id);
+    return existed === busy ? busy : { ok: true, value: existed };
+  };
 }
 
 /** Refusal: INVALID_ARGUMENT. */

@@ -66,6 +66,16 @@ export function lastWordsOf(bytes: Uint8Array): { readonly low: number; readonly
   return { low: view.readInt32LE(view.length - 8), high: view.readInt32LE(view.length - 4) };
 }
 
+/** The table's hash of the id that a key was made from. @param key as `textOfBytes` gives it. */
+export function hashOfKey(key: string): HashSeed {
+  const wordAt = (at: number): number =>
+    key.charCodeAt(at) |
+    (key.charCodeAt(at + 1) << 8) |
+    (key.charCodeAt(at + 2) << 16) |
+    (key.charCodeAt(at + 3) << 24);
+  return { low: wordAt(secretBytes), high: wordAt(secretBytes + 4) };
+}
+
 /** Bytes as characters of the codes 0 … 255, which the ring works with. */
 export function textOfBytes(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");

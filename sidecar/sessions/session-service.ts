@@ -9,8 +9,11 @@ export interface SessionView {
   readonly version: string;
   /** What remains if nobody touches it, ms. */
   readonly ttlMs: number;
-  /** Who had it: the table of this pod, or those that keep the sessions of all pods. */
-  readonly source: "front" | "relief";
+  /**
+   * `front`: the table of this pod. `relief`: the session's primary. `stale`: the table, after the
+   * primary could not be reached. The session may then have changed or ended.
+   */
+  readonly source: "front" | "relief" | "stale";
 }
 
 /** A session to be written. */
@@ -138,8 +141,8 @@ export interface TierSessions {
    * Refusals: UNKNOWN_SESSION, SESSION_REVOKED.
    */
   touch(id: string, ttlMs?: number): Promise<Result<void>>;
-  /** One that is not there is no error. */
-  delete(id: string): Promise<Result<void>>;
+  /** @returns whether there was a session. */
+  delete(id: string): Promise<Result<boolean>>;
   /** A page without sessions is the last one. Refusal: INVALID_ARGUMENT for a wrong cursor. */
   list(which: SessionsToList): Promise<Result<SessionsPage>>;
   /** Refusals: REVOCATIONS_FULL. */

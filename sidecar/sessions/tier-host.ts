@@ -9,8 +9,16 @@ import type { SessionTierSettings } from "../../resources/settings/index.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import type { TierView } from "./session-service.ts";
 import { lifeOf, type TierRefusal, type TierResource, type TierState } from "./tier-state.ts";
-import { busy, type Counts, defaultLife, TableError, wordsOf } from "./table/index.ts";
+import {
+  busy,
+  type Counts,
+  defaultLife,
+  type SessionLife,
+  TableError,
+  wordsOf,
+} from "./table/index.ts";
 import type { Health, Logger, Timers } from "../../runtime/index.ts";
+import type { Clock } from "../../runtime/pure/ports.ts";
 import type * as Shm from "./shm/index.ts";
 import { RecentGrowth } from "./recent-growth.ts";
 import type { SessionCall } from "./session-calls.ts";
@@ -23,6 +31,8 @@ export interface TierComponents {
   readonly logger: Logger;
   readonly timers: Timers;
   readonly health: Pick<Health, "set">;
+  /** Cache entries and their leases end by it. @default `realMachineClock` */
+  readonly machineClock?: Clock;
 }
 
 /** How often it is looked whether a table is as wanted, and tried again where it is not. */
@@ -101,6 +111,11 @@ export class TierHost {
       recentEvictions: this.#recentEvictions.upTo(evictions),
       ...(this.#isServing ? {} : { notServing: this.#obstacle }),
     };
+  }
+
+  /** How long the tier's sessions live. */
+  get life(): SessionLife {
+    return this.#life;
   }
 
   /** The table as it is now; undefined: there is none. */
@@ -237,7 +252,8 @@ export class TierHost {
       }
       mkdirSync(dirname(this.#file), { recursive: true });
       this.#shm ??= await import("./shm/index.ts");
-      const options = { ...wanted, file: this.#file, isMaker: true };
+      const { machineClock } = this.#components;
+      const options = { ...wanted, file: this.#file, isMaker: true, machineClock };
       this.#table = await this.#shm.SharedTable.open(options);
       await before?.close();
       return undefined;

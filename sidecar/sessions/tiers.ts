@@ -1,4 +1,5 @@
 /** The session tiers that this node uses, and those whose sessions it keeps for other pods. */
+import { realMachineClock } from "../../runtime/clock.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import { PodSessions } from "./pod-sessions.ts";
 import type { SessionService, TierSessions, TierView } from "./session-service.ts";
@@ -118,8 +119,8 @@ export class Tiers implements SessionService {
   #newFront(tier: TierResource): Front {
     const host = new TierHost(tier.name, this.#components);
     if (!isShared(tier)) return { host, sessions: new PodSessions(host), shared: undefined };
-    const { network } = this.#components;
-    const components = { ...this.#components, ...network, links: network.neighbourhood.links };
+    const { network, timers, logger, machineClock = realMachineClock } = this.#components;
+    const components = { timers, logger, machineClock, links: network.neighbourhood.links };
     const shared = new SharedTier(host, sharedOptionsOf(tier), components);
     return { host, sessions: shared, shared };
   }
@@ -139,9 +140,15 @@ function isShared(tier: TierResource): tier is SharedTierResource {
 }
 
 function sharedOptionsOf({ settings, sharing }: SharedTierResource): SharedTierOptions {
-  const { maxStalenessMs, relief } = settings;
+  const { maxStalenessMs, relief, table } = settings;
+  const { hashSeed, epoch, nodes } = sharing;
+  const { entrySizeBytes } = table;
   return {
-    ...{ hashSeed: sharing.hashSeed, relays: [...ownersOf(sharing)], maxStalenessMs },
+    hashSeed,
+    epoch,
+    nodes,
+    entrySizeBytes,
+    maxStalenessMs,
     gatewayUrl: relief?.gateway?.url,
   };
 }
@@ -149,8 +156,6 @@ function sharedOptionsOf({ settings, sharing }: SharedTierResource): SharedTierO
 function viewOf({ host, shared }: Front): TierView {
   const { table, ...view } = host.view;
   if (shared === undefined) return { ...view, table };
-  const silent = shared.isAway
-    ? { notServing: "too few of the pods that keep its sessions answer" }
-    : {};
+  const silent = shared.isAway ? { notServing: "too few of its relief pods respond" } : {};
   return { ...silent, ...view, sharedTable: table };
 }

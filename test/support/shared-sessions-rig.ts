@@ -98,7 +98,7 @@ export class SharedSessionsRig {
     const folder = join(this.#memory, nodeId);
     const logger = silentLogger;
     const health = new Health();
-    const tiers = new Tiers({ folder, timers: time, logger, health, network });
+    const tiers = new Tiers({ folder, timers: time, machineClock: time, logger, health, network });
     await tiers.configure([this.#tier(sharing)]);
     this.#pods.set(nodeId, { node, tiers, health });
   }

@@ -115,6 +115,7 @@ export function tableRig(options: RigOptions) {
     liveness: { isAlive: living },
     // Every look takes its time, so that no wait is for ever.
     clock: { nowMs: () => (nowMs += 0.5) },
+    machineClock: { nowMs: () => 0 },
     newBytes: (byteLength) => new Uint8Array(byteLength),
     onCorrupt: () => (corruptions += 1),
   });

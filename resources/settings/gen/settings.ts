@@ -217,7 +217,7 @@ export interface SessionTierSettings {
       readonly url: string;
     };
   };
-  /** Used when pods share their sessions. A pod does not read a copy that may be older than this: it asks the pods that keep the session. ms, 3,000 to 3,600,000. @default 10,000 */
+  /** Lets programs read sessions while the relief pods cannot be reached. After a call has failed, a pod may return a cached session that was last known to be current at most this long ago. It is marked as stale: it may have changed, or its user may have signed out. With 0s, such reads fail. ms, 0 to 3,600,000. @default 0 */
   readonly maxStalenessMs: number;
 }
 
@@ -301,6 +301,6 @@ export const sessionTierSettings: Settings<SessionTierSettings> = {
       ],
       isOptional: true,
     },
-    { name: "maxStaleness", is: "duration", min: 3000, max: 3600000, otherwise: 10000 },
+    { name: "maxStaleness", is: "duration", min: 0, max: 3600000, otherwise: 0 },
   ],
 };

@@ -18,6 +18,11 @@ export interface SessionEntry {
   readonly version: SessionVersion;
   /** How long it lives if nobody touches it, ms. */
   readonly ttlMs: number;
+  /**
+   * Present if the relief pods could not be reached, so that the session may have changed or ended.
+   * Only a SessionTier with `maxStaleness` returns such a session.
+   */
+  readonly isStale?: true;
 }
 
 /** What is written. */

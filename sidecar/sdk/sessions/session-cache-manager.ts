@@ -81,7 +81,7 @@ export class SessionCacheManager {
    * @param options `view`: the value need only be right until the next `getLocal`, which saves the
    *   making of one. @default false
    * @returns undefined: there is none; `busy`: ask again, or use `get`. Also until `ready`, and
-   *   where pods share their sessions and this one has no copy.
+   *   where pods share their sessions and this one has no valid cache entry.
    * @throws {SdkError} also `CLOSED`, and why the table could not be opened.
    */
   getLocal(

@@ -1,6 +1,9 @@
 /**
- * Sessions that all pods of a tier share: read from the copies in this pod's table, and for
+ * Sessions that all pods of a tier share: read from the cache in this pod's table, and for
  * everything else through the sidecar's `Sessions` stream. Only lists are HTTP.
+ *
+ * This process retains no session, and two reads never share a request: the second may have begun
+ * after a write that the first has not seen. So its calls are as linearizable as the table.
  */
 import type {
   RevokeSessions,
@@ -12,7 +15,6 @@ import {
   conflict,
   hexOf,
   noStamp,
-  revoked,
   type SessionLife,
   wordsOf,
 } from "../../sessions/table/index.ts";
@@ -53,10 +55,12 @@ const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
   INVALID_ARGUMENT: "INVALID_OPTION",
 };
 
-/** How long a call about one session waits for an answer: a sidecar that runs gives one sooner. */
-const callMs = 5_000;
+/** How long a call about one session waits. The sidecar gives up after 6 s, and says why. */
+const callMs = 7_000;
 /** The same for one about many. */
 const longCallMs = 30_000;
+
+const staleUpdate = "the relief pods do not respond. Nothing was changed. Try again in a second.";
 
 /** What holds for a program's sessions. */
 interface SharedRules {
@@ -85,14 +89,13 @@ export class SharedSessions implements ManagedSessions {
 
   /** Only who asks the others can say that there is none. */
   getLocal(id: string, isView: boolean): Buffer | undefined | typeof busy {
-    const found = this.#look((table) => table.getCopy(id, isView));
-    return found === undefined || found === revoked ? busy : found;
+    return this.#look((table) => table.getCached(id, isView)) ?? busy;
   }
 
   async get(id: string): Promise<SessionEntry | undefined> {
     const value = this.getLocal(id, false);
     if (Buffer.isBuffer(value)) {
-      return { value, version: this.#table.versionRead, ttlMs: this.#table.ttlReadMs };
+      return { value, version: this.#table.versionRead, ttlMs: this.#table.cachedTtlReadMs };
     }
     this.#checkId(id);
     const response = await this.#client.call({ case: "read", value: id }, callMs);
@@ -104,6 +107,7 @@ export class SharedSessions implements ManagedSessions {
       value: Buffer.from(found.value),
       version: wordsOf(found.version),
       ttlMs: Number(found.ttlMs),
+      ...(found.stale && { isStale: true }),
     };
   }
 
@@ -138,14 +142,16 @@ export class SharedSessions implements ManagedSessions {
     options: SetOptions,
   ): Promise<WrittenSession | typeof conflict | undefined> {
     const found = await this.get(id);
+    if (found?.isStale === true) throw sdkError("SESSIONS_AWAY", staleUpdate);
     const value = next(found?.value);
     return value && this.set(id, { value, expected: found?.version ?? noStamp }, options);
   }
 
-  /** Those who keep the session hear of it once its end would move by a tenth of its time. */
+  /** A touch that would add less than a tenth to the life of a cached session is not sent. */
   async touch(id: string, ttlMs: number | undefined): Promise<boolean> {
     this.#refuseReader();
-    if (this.#isTouched(id, ttlMs)) return true;
+    const touch = { ttlMs, tierTtlMs: this.#rules.life().ttlMs };
+    if (this.#look((table) => table.isSmallTouch(id, touch))) return true;
     this.#checkId(id);
     const value = { id, ttlMs: uint64Of(ttlMs) };
     const response = await this.#client.call({ case: "touch", value }, callMs);
@@ -156,11 +162,11 @@ export class SharedSessions implements ManagedSessions {
 
   async delete(id: string): Promise<boolean> {
     this.#refuseReader();
-    const found = await this.get(id);
+    this.#checkId(id);
     const response = await this.#client.call({ case: "delete", value: id }, callMs);
-    if (response.case !== "done" && !isGone(response)) throw errorOf(response, "change");
-    if (found !== undefined) this.#departed?.(id, "delete");
-    return found !== undefined;
+    if (response.case !== "done") throw errorOf(response, "change");
+    if (response.value.existed) this.#departed?.(id, "delete");
+    return response.value.existed;
   }
 
   async list({ tag, limit, cursor, withValues }: SessionsToList): Promise<SessionsPage> {
@@ -210,14 +216,6 @@ export class SharedSessions implements ManagedSessions {
     throw new SdkError("READ_ONLY", message);
   }
 
-  #isTouched(id: string, ttlMs: number | undefined): boolean {
-    const { ttlMs: usualMs } = this.#rules.life();
-    return this.#look((table) => {
-      if (!table.isTrusted) return false;
-      return table.needsTouch(id, ttlMs ?? usualMs, ttlMs === undefined) === false;
-    });
-  }
-
   /** What the table refuses, it refuses here as where pods do not share it. */
   #look<T>(act: (table: SharedTable) => T): T {
     try {
@@ -263,8 +261,9 @@ function errorOf(response: SessionResponse, command: "read" | "change"): SdkErro
     response.case === "refused" || response.case === "failed"
       ? response.value
       : { code: "INTERNAL", message: "the sidecar's response does not match the command." };
-  const isSent = response.case !== "failed" || response.isSent;
-  const isUncertain = command === "change" && isSent && errorCodes[code] === undefined;
+  // The sidecar's own SESSIONS_AWAY says whether the change may take effect.
+  const isOpen = response.case === "failed" ? response.isSent : code !== "SESSIONS_AWAY";
+  const isUncertain = command === "change" && isOpen && errorCodes[code] === undefined;
   return sdkError(code, isUncertain ? `${message} The write may have been saved.` : message);
 }
 

@@ -23,12 +23,16 @@ import { driftFactor, leaseMs } from "./timing.ts";
 
 /** A session in the cache. Programs use it while it has not expired and its pod's lease lasts. */
 export interface CacheEntry {
+  /** The id of the call whose response it is. */
+  readonly call: number;
   readonly key: string;
   readonly pod: NodeId;
   readonly value: Uint8Array;
   readonly version: Stamp;
   /** On the monotonic clock. */
   readonly expiresAtMs: number;
+  readonly hardExpiresAtMs: number;
+  readonly ownTtlMs: number | undefined;
 }
 
 /** `unavailable`: no primary was found in time, and the call has had no effect. */
@@ -39,8 +43,15 @@ export type RouterResult =
 /** The inputs of a front. */
 export type RouterInput =
   | { readonly type: "epoch"; readonly epoch: Epoch }
-  /** Each gets one `done` with its `id`. */
-  | { readonly type: "call"; readonly id: number; readonly call: Call }
+  /** How many calls may be in flight on one channel. At first there is no limit. */
+  | { readonly type: "window"; readonly calls: number }
+  /** Each gets one `done` with its `id`. `failsFast`: it tries each pod once, and does not wait. */
+  | {
+      readonly type: "call";
+      readonly id: number;
+      readonly call: Call;
+      readonly failsFast?: boolean;
+    }
   | { readonly type: "opened" | "closed"; readonly pod: NodeId }
   | { readonly type: "message"; readonly pod: NodeId; readonly message: ReliefMessage }
   /** The last input. */
@@ -63,7 +74,7 @@ const renewMs = 400;
 /** A channel is given up when a request has waited this long and nothing has arrived. */
 const silenceMs = 1_500;
 /** Longer than a failover. */
-const callMs = 6_000;
+export const callMs = 6_000;
 /** After all pods have said "moved". */
 const retryMs = 25;
 /** The entries whose time limits fall into one such interval are dropped together. */
@@ -73,9 +84,12 @@ interface PendingCall {
   readonly id: number;
   readonly call: Call;
   readonly endsAtMs: number;
+  readonly failsFast: boolean;
   /** The pods that have said "moved" in this round. */
   readonly tried: Set<NodeId>;
   isSent: boolean;
+  /** The queue in which it waits, while it is not sent. */
+  queue: Set<PendingCall> | undefined;
 }
 
 interface Channel {
@@ -85,6 +99,10 @@ interface Channel {
     number,
     { readonly sentAtMs: number; readonly pending?: PendingCall | undefined }
   >;
+  /** The requests that have a call, also one that was given up. */
+  callCount: number;
+  /** The calls that wait for the window, the oldest first. */
+  readonly waiting: Set<PendingCall>;
   /** A pod that is paused may accept a connection. Calls wait for its first response. */
   hasResponded: boolean;
   isLeaving: boolean;
@@ -107,6 +125,7 @@ export class Router {
   /** The pod that last served each partition. */
   readonly #primaries = new Map<number, NodeId>();
   #epoch: Epoch;
+  #window = Infinity;
   #lastRequest = 0;
   #retryAtMs = Infinity;
   #effects: RouterEffect[] = [];
@@ -149,14 +168,19 @@ export class Router {
       case "epoch":
         if (input.epoch.number > this.#epoch.number) this.#epoch = input.epoch;
         break;
+      case "window":
+        this.#window = input.calls;
+        break;
       case "call": {
-        const { id, call } = input;
+        const { id, call, failsFast = false } = input;
         const pending = {
           id,
           call,
           endsAtMs: nowMs + callMs,
           tried: new Set<NodeId>(),
+          failsFast,
           isSent: false,
+          queue: undefined,
         };
         this.#calls.set(id, pending);
         this.#route(pending, nowMs);
@@ -184,6 +208,8 @@ export class Router {
     const channel: Channel = {
       pod,
       requests: new Map(),
+      callCount: 0,
+      waiting: new Set(),
       hasResponded: false,
       isLeaving: false,
       hasCached: false,
@@ -198,7 +224,7 @@ export class Router {
 
   /** The lease stays, because the primary waits for its end too. */
   #lose(pod: NodeId, nowMs: number): void {
-    const requests = this.#channels.get(pod)?.requests ?? [];
+    const { requests = [], waiting = [] } = this.#channels.get(pod) ?? {};
     this.#channels.delete(pod);
     for (const [request, { pending }] of requests) {
       if (pending === undefined) continue;
@@ -206,6 +232,7 @@ export class Router {
       if (isReadOnly(pending.call)) this.#route(pending, nowMs);
       else this.#giveUp(pending);
     }
+    for (const pending of waiting) this.#route(pending, nowMs);
   }
 
   #stop(): void {
@@ -221,13 +248,19 @@ export class Router {
     if (!this.#calls.has(pending.id)) return;
     const { call, tried } = pending;
     const channel = this.#channelFor(call, tried);
-    pending.isSent = channel !== undefined;
-    if (channel === undefined) {
+    pending.isSent = channel !== undefined && channel.callCount < this.#window;
+    if (channel === undefined && pending.failsFast) this.#giveUp(pending);
+    else if (channel === undefined) {
       tried.clear();
-      this.#unsent.add(pending);
+      pending.queue = this.#unsent.add(pending);
       this.#retryAtMs = Math.min(this.#retryAtMs, nowMs + retryMs);
-      return;
-    }
+    } else if (pending.isSent) this.#send(channel, pending, nowMs);
+    else pending.queue = channel.waiting.add(pending);
+  }
+
+  #send(channel: Channel, pending: PendingCall, nowMs: number): void {
+    const { call } = pending;
+    channel.callCount += 1;
     if (call.type === "write" || call.type === "end")
       this.#effects.push({ type: "drop", keys: [call.key] });
     const request = this.#request(channel, pending, nowMs);
@@ -265,8 +298,14 @@ export class Router {
   #receive(channel: Channel, message: ReliefMessage, nowMs: number): void {
     const { pod } = channel;
     channel.heardAtMs = nowMs;
-    if (message.type === "response") this.#responded(channel, message, nowMs);
-    else if (message.type === "leaving") channel.isLeaving = true;
+    if (message.type === "response") {
+      this.#responded(channel, message, nowMs);
+      for (const pending of channel.waiting) {
+        if (channel.callCount >= this.#window) break;
+        channel.waiting.delete(pending);
+        this.#route(pending, nowMs);
+      }
+    } else if (message.type === "leaving") channel.isLeaving = true;
     else {
       this.#effects.push(
         message.type === "recall"
@@ -297,6 +336,7 @@ export class Router {
     }
     this.#effects.push({ type: "lease", pod, untilMs: channel.leaseEndMs });
     if (pending === undefined) return;
+    channel.callCount -= 1;
     const { call } = pending;
     const { result = { type: "unknown" }, mayCache, maxCacheMs } = response;
     const isLast = this.#wasLast(call, response.id);
@@ -308,8 +348,16 @@ export class Router {
     if (call.type !== "search") this.#primaries.set(partitionOf(call.key), pod);
     if (result.type === "session" && call.type !== "search" && mayCache === true && isLast) {
       const value = call.type === "write" ? call.session.value : result.value;
-      const expiresAtMs = sentAtMs + result.expiresInMs / driftFactor;
-      const entry = value && { key: call.key, pod, value, version: result.version, expiresAtMs };
+      const entry = value && {
+        call: pending.id,
+        key: call.key,
+        pod,
+        value,
+        version: result.version,
+        expiresAtMs: sentAtMs + result.expiresInMs / driftFactor,
+        hardExpiresAtMs: sentAtMs + result.hardExpiresInMs / driftFactor,
+        ownTtlMs: result.ownTtlMs,
+      };
       const untilMs = sentAtMs + (maxCacheMs ?? Infinity) / driftFactor;
       if (entry !== undefined) this.#cache(channel, entry, untilMs);
     }
@@ -340,7 +388,7 @@ export class Router {
   }
 
   #end(pending: PendingCall, result: RouterResult): void {
-    this.#unsent.delete(pending);
+    pending.queue?.delete(pending);
     if (this.#calls.delete(pending.id))
       this.#effects.push({ type: "done", id: pending.id, result });
   }

@@ -3,19 +3,21 @@ import type { FastifyInstance } from "fastify";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
-import type { SessionContext, SessionView, TierSessions } from "../session-service.ts";
+import type { SessionContext, SessionView } from "../session-service.ts";
 import { sessionTextOf } from "../session-checks.ts";
 import { scopeSchema } from "./session-input.ts";
 
 const text = { type: "string" } as const;
 
-/** Who has it, in words. */
-const places: Readonly<Record<`${TierSessions["scope"]}, ${SessionView["source"]}`, string>> = {
-  "every pod, front": "This pod has a copy of the session, and its programs read the copy.",
-  "every pod, relief": "The pods that keep the sessions have it. This pod had no copy until now.",
-  "this pod only, front": "The session is in the table of this pod. Other pods do not have it.",
-  "this pod only, relief": "The session is in the table of this pod. Other pods do not have it.",
+/** Where a shared session was found. */
+const sources: Readonly<Record<SessionView["source"], string>> = {
+  front: "This pod has cached the session, and its programs read it from shared memory.",
+  relief: "The relief pods have the session. This pod had no cache entry that it could use.",
+  stale:
+    "The relief pods do not respond. Because of maxStaleness, programs get the session as this " +
+    "pod has cached it, though it may have changed or ended.",
 };
+const unshared = "The session is in the table of this pod. Other pods do not have it.";
 
 /** Adds the route. The id is in the body: paths stand in logs. */
 export function explainSessionRoute(app: FastifyInstance, { node }: SessionContext): void {
@@ -50,7 +52,7 @@ export function explainSessionRoute(app: FastifyInstance, { node }: SessionConte
       const ends = `It ends in ${String(Math.ceil(ttlMs / 1_000))} s if nobody uses it.`;
       return reply.send({
         isThere: true,
-        message: `${places[`${scope}, ${source}`]} ${ends}`,
+        message: `${scope === "every pod" ? sources[source] : unshared} ${ends}`,
         scope,
       });
     },

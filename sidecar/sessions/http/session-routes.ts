@@ -149,9 +149,9 @@ function readRoute(app: FastifyInstance, context: SessionContext): void {
             },
             "Spillway-Source": {
               ...text,
-              enum: ["front", "relief"],
+              enum: ["front", "relief", "stale"],
               description:
-                "Where the session came from. `front`: this pod. `relief`: the pods that keep the shared sessions.",
+                "Where the session came from. `front`: this pod. `relief`: a relief pod. `stale`: this pod, because the relief pods could not be reached. The session may then have changed or ended. Only a tier with `maxStaleness` returns `stale`.",
             },
           },
           content: session,

@@ -2,6 +2,7 @@
 import { closeSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { markAsUntransferable } from "node:worker_threads";
+import { realMachineClock } from "../../../runtime/clock.ts";
 import {
   isFrozen,
   isReady,
@@ -14,8 +15,6 @@ import {
   type TableHeader,
   TableKey,
   TableMemory,
-  trustedUntilMs,
-  trustUntil,
 } from "../table/index.ts";
 import { mapFile, type Mapping } from "./libc.ts";
 import type { ProcessSlot } from "./process-slots.ts";
@@ -39,7 +38,11 @@ export class Attachment {
   #nextLock = 0;
 
   /** @param slot undefined: it only reads. @throws {ShmError} `FILE_REFUSED`. */
-  constructor(generation: OpenGeneration, slot: ProcessSlot | undefined) {
+  constructor(
+    generation: OpenGeneration,
+    slot: ProcessSlot | undefined,
+    machineClock = realMachineClock,
+  ) {
     const { header, descriptor } = generation;
     this.header = header;
     this.layout = layoutOf(header.geometry);
@@ -61,6 +64,7 @@ export class Attachment {
       // Who only reads repairs nothing: for them whoever holds a set lives.
       liveness: slot ?? { isAlive: () => true },
       newBytes,
+      machineClock,
       clock: { nowMs: () => performance.now() },
       onCorrupt: () => {
         markCorrupt(this.#memory);
@@ -103,15 +107,6 @@ export class Attachment {
     this.table.repairOwn(this.#nextLock, locksInOneGo);
     this.#nextLock += locksInOneGo;
     if (this.#nextLock >= this.layout.sets + 1) this.#nextLock = 0;
-  }
-
-  /** Until when copies may be believed, ms of the machine's monotonic clock. */
-  get trustedUntilMs(): number {
-    return trustedUntilMs(this.#memory);
-  }
-
-  trustUntil(monotonicMs: number): void {
-    trustUntil(this.#memory, monotonicMs);
   }
 
   /** Ends the mapping. */

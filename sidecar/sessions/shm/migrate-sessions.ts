@@ -15,8 +15,6 @@ const batchBytes = 1_048_576;
  * @throws {ShmError} `TABLE_BUSY`.
  */
 export async function migrateSessions(source: Attachment, target: Attachment): Promise<void> {
-  // A cache of shared sessions would miss invalidations while it is frozen. It refills by itself.
-  if (source.trustedUntilMs !== 0) return;
   source.freeze();
   await drain(source);
   if (!source.isReady) return;

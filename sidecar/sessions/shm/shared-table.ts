@@ -5,8 +5,8 @@
  */
 import {
   busy,
+  type Cache,
   capacityOf,
-  type Copy,
   type Counted,
   counter,
   type Counts,
@@ -16,12 +16,15 @@ import {
   type full,
   type HashSeed,
   type NewEntry,
+  type SessionToCache,
   type Stamp,
+  touchedPart,
   type WantedEntries,
   type Written,
   type WrittenLife,
 } from "../table/index.ts";
 import { maxDurationMs } from "../../../runtime/duration.ts";
+import { driftFactor } from "../engine/timing.ts";
 import type { Attachment } from "./attachment.ts";
 import { ShmError } from "./shm-error.ts";
 import { type Outdated, type SharedTableOptions, TableOpener } from "./table-opener.ts";
@@ -42,15 +45,16 @@ export type DepartureListener = (id: string, reason: Departure) => void;
 const tickMs = 500;
 /** Sets that the table's maker looks through with each tick, for entries whose end has come. */
 const setsOfTick = 1_024;
-/** Sets whose copies are taken out in one go, in less than a millisecond. */
-const setsForgotten = 1_024;
 /** An end that is further away than this needs no look at the clock: four ticks. */
 const farMs = 4 * tickMs;
 
-/** The clock that all processes of a machine share and nobody sets, ms. */
-function monotonicMs(): number {
-  const [seconds, nanoseconds] = process.hrtime();
-  return seconds * 1_000 + nanoseconds / 1_000_000;
+/** A touch of a cached session. */
+export interface CachedTouch {
+  /** Undefined: the session's own, or else the tier's. */
+  readonly ttlMs: number | undefined;
+  readonly tierTtlMs: number;
+  /** How long ago the entry's lease may have ended. @default 0 */
+  readonly staleMs?: number;
 }
 
 /** See the head of the file. */
@@ -60,7 +64,6 @@ export class SharedTable {
   #attachment: Attachment;
   #reopening: Promise<void> | undefined;
   #nowMs = Date.now();
-  #monotonicMs = monotonicMs();
   #listener: DepartureListener | undefined;
   #isClosed = false;
 
@@ -69,7 +72,6 @@ export class SharedTable {
     this.#attachment = attachment;
     this.#tick = setInterval(() => {
       this.#nowMs = Date.now();
-      this.#monotonicMs = monotonicMs();
       this.#attachment.check();
       if (this.isMigrating && !opener.isReader) void opener.thawIfAbandoned(this.#attachment);
       if (options.isMaker === true) this.#sweep();
@@ -130,19 +132,18 @@ export class SharedTable {
   /**
    * Reads a session. Its end may be seen late, by as long as this process was paused.
    * @param isView whether the value need only be right until the next call.
-   * @param isKeptHere false: one that is not there may be elsewhere, and is not counted as a miss.
    * @returns a copy of the value.
    */
-  get(id: string, isView = false, isKeptHere = true): Found<Buffer> {
+  get(id: string, isView = false): Found<Buffer> {
     const attachment = this.#attachment;
     if (!attachment.isReady) return this.#busySince();
     const { table, key } = attachment;
     key.take(id);
     const askedMs = this.#nowMs;
-    const value = table.get(key, askedMs, isView, isKeptHere);
+    const value = table.get(key, askedMs, isView);
     // A clock that was set back makes new sessions look as if they had ended long ago.
     const isSetBack = value === undefined && this.#readClock() < askedMs;
-    if (isSetBack) return table.get(key, this.#nowMs, isView, isKeptHere);
+    if (isSetBack) return table.get(key, this.#nowMs, isView);
     if (typeof value !== "object" || table.endRead - this.#nowMs > farMs) return value;
     return table.endRead > this.#readClock() ? value : undefined;
   }
@@ -208,15 +209,6 @@ export class SharedTable {
     });
   }
 
-  /** Whether a touch would move an entry's end; undefined: none is there. */
-  needsTouch(id: string, ttlMs: number, keepsTtl: boolean): boolean | undefined | typeof busy {
-    const { isReady, table, key } = this.#attachment;
-    if (!isReady) return this.#busySince();
-    key.take(id);
-    const endMs = table.endToMove(key, ttlMs, this.#readClock(), keepsTtl);
-    return typeof endMs === "number" ? endMs > 0 : endMs;
-  }
-
   /**
    * Revokes an id: it is gone, and nothing is written under it for as long as it could have lived.
    * @param maxAgeMs the longest life of an entry.
@@ -263,19 +255,34 @@ export class SharedTable {
   }
 
   /**
-   * Whether its entries, which are copies of sessions that are kept elsewhere, may be believed: who
-   * keeps them up to date has heard lately what changed.
+   * Reads the cache entry of a shared session.
+   * @param staleMs how long ago its lease may have ended.
+   * @returns undefined: none can be used now. Only the session's primary knows whether it exists.
    */
-  get isTrusted(): boolean {
-    const untilMs = this.#attachment.trustedUntilMs;
-    if (untilMs - this.#monotonicMs > farMs) return true;
-    this.#monotonicMs = monotonicMs();
-    return untilMs > this.#monotonicMs;
+  getCached(id: string, isView = false, staleMs = 0): Buffer | undefined {
+    if (!this.#isReady()) return undefined;
+    const { table, key } = this.#attachment;
+    key.take(id);
+    return table.getCached(key, isView, staleMs);
   }
 
-  /** Reads the copy of a session that is kept elsewhere; undefined: none that may be believed. */
-  getCopy(id: string, isView = false): Found<Buffer> {
-    return this.isTrusted ? this.get(id, isView, false) : undefined;
+  /** About how long the session that `getCached` returned last lives if nobody touches it. */
+  get cachedTtlReadMs(): number {
+    // An entry expires early, in case this machine's clock is slow.
+    return Math.min(this.#attachment.table.restReadMs * driftFactor, maxDurationMs);
+  }
+
+  /** Whether a shared session is cached, and a touch would add less than a tenth to its life. */
+  isSmallTouch(id: string, { ttlMs, tierTtlMs, staleMs = 0 }: CachedTouch): boolean {
+    if (!this.#isReady()) return false;
+    const { table, key } = this.#attachment;
+    key.take(id);
+    const life = table.cachedLife(key, staleMs);
+    if (life === undefined) return false;
+    const wantedMs = ttlMs ?? life.ownTtlMs ?? tierTtlMs;
+    const gainMs = Math.min(wantedMs - life.restMs * driftFactor, life.slackMs * driftFactor);
+    // A touch that shortens a life is a write. One millisecond covers rounding.
+    return gainMs > -1 && gainMs < wantedMs * touchedPart;
   }
 
   /** Counts what came of a call about a session that is kept elsewhere. */
@@ -283,11 +290,6 @@ export class SharedTable {
     this.#write(({ table }) => {
       table.counters.add(counter[what]);
     });
-  }
-
-  /** Says for how long copies may be believed from now on. */
-  trustFor(forMs: number): void {
-    this.#attachment.trustUntil(monotonicMs() + forMs);
   }
 
   /** @throws {TableError} as `set`, for what it would refuse. */
@@ -308,43 +310,23 @@ export class SharedTable {
     this.#attachment.tag.take(text);
   }
 
-  /** Puts a copy in, if there is room just now. */
-  keepCopy(id: string, copy: Copy): void {
-    this.#write(({ table, key }, nowMs) => {
-      key.take(id);
-      return table.copies.keep(key, copy, nowMs);
-    });
+  /** For the one process that writes the cache. Undefined: no reader uses this table any more. */
+  get cache(): Cache | undefined {
+    return this.#isReady() ? this.#attachment.table.cache : undefined;
   }
 
-  /**
-   * A session changed where it is kept: its copy goes, or its end is another.
-   * @param hash of its id, by this table's seed.
-   * @param version undefined: it has ended.
-   * @returns whether that is done; else somebody who lives holds a part of the table.
-   */
-  changeCopy(hash: HashSeed, version: Stamp | undefined, endsInMs: number): boolean {
-    const done = this.#write(({ table, key }, nowMs) => {
-      key.takeHash(hash);
-      return table.copies.changed(key, version, nowMs + endsInMs);
-    });
-    // A table that is being made has no copies.
-    return done === busy || done;
+  /** Caches a shared session, if it can be written just now. */
+  putCached(id: string, session: SessionToCache): void {
+    const { key } = this.#attachment;
+    key.take(id);
+    this.cache?.put(key, session);
   }
 
-  /**
-   * Takes copies out, some thousands at a time.
-   * @param first 0, or what the last call returned.
-   * @returns where to go on; undefined: none are left.
-   */
-  forgetCopies(first: number): number | undefined {
-    const next = this.#write(({ table, layout }) => {
-      const end = Math.min(first + setsForgotten, layout.sets);
-      for (let set = first; set < end; set += 1) {
-        if (!table.copies.forget(set)) return set;
-      }
-      return end === layout.sets ? undefined : end;
-    });
-    return next === busy ? first : next;
+  /** Drops a cache entry. It never fails. @param hash of the id, by this table's seed. */
+  dropCached(hash: HashSeed, partition: number): void {
+    const { key } = this.#attachment;
+    key.takeHash(hash);
+    this.cache?.drop(key, partition);
   }
 
   /** Tells who leaves by this process's doing from now on; undefined: nobody wants to know. */
@@ -411,6 +393,12 @@ export class SharedTable {
   #readClock(): number {
     this.#nowMs = Date.now();
     return this.#nowMs;
+  }
+
+  #isReady(): boolean {
+    if (this.#attachment.isReady) return true;
+    this.#reopenSoon();
+    return false;
   }
 
   #busySince(): typeof busy {

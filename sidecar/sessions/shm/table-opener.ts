@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { closeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Clock } from "../../../runtime/pure/ports.ts";
 import {
   type Geometry,
   geometryOf,
@@ -38,6 +39,8 @@ export interface SharedTableOptions {
   readonly waitMs?: number;
   /** Ends the waiting: `open` rejects then. @default none */
   readonly signal?: AbortSignal;
+  /** Cache entries and their leases end by it. @default `realMachineClock` */
+  readonly machineClock?: Clock | undefined;
 }
 
 /** Why another table is used than was asked for: there is no room beside it. */
@@ -269,7 +272,7 @@ export class TableOpener {
       closeSync(generation.descriptor);
       throw error;
     }
-    return new Attachment(generation, this.#slot);
+    return new Attachment(generation, this.#slot, this.#options.machineClock);
   }
 
   #differenceOf({ geometry, seed }: TableHeader): string | undefined {

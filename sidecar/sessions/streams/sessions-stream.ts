@@ -56,7 +56,7 @@ const readsPerTick = 16;
 /** A whole window of such values is no larger than one of writes, so they are never dropped. */
 const smallValueBytes = apiLimits.windowBytes / apiLimits.windowCommands;
 
-const done: EventKind = { case: "done", value: {} };
+const done: EventKind = { case: "done", value: { existed: true } };
 
 /** Makes the handler of a `Sessions` stream. */
 export function sessionsHandler(
@@ -136,7 +136,7 @@ class SessionsStream implements OpenStreamHandler<SessionCommand, SessionEvent> 
       void this.#call(
         number,
         (sessions) => sessions.delete(id.value),
-        () => done,
+        (existed) => ({ case: "done", value: { existed } }),
       );
     } else {
       this.#waitingReads.push({ number, id: id.value });
@@ -197,9 +197,10 @@ class SessionsStream implements OpenStreamHandler<SessionCommand, SessionEvent> 
       void this.#call(
         read.number,
         (sessions) => sessions.read(read.id),
-        ({ value, version, ttlMs }) => {
+        ({ value, version, ttlMs, source }) => {
           if (value.length <= smallValueBytes || !this.#stream.isFull) {
-            return { case: "found", value: { value, version, ttlMs: uint64Of(ttlMs) } };
+            const stale = source === "stale";
+            return { case: "found", value: { value, version, ttlMs: uint64Of(ttlMs), stale } };
           }
           this.#waitingReads.unshift(read);
           return undefined;

@@ -1,11 +1,13 @@
 /**
- * Where what stands in a table's file: header, counters of each process, a control line for each
- * set and one more, revocations, slots. Lengths in bytes, all multiples of 8.
+ * The parts of a table's file: header, counters of each process, a control line for each set and
+ * one more, revocations, leases and grants, slots. Lengths in bytes, all multiples of 8.
  */
 import {
   controlBytes,
   counterBytes,
+  grantCount,
   headerBytes,
+  leaseCount,
   processSlots,
   revocationBytes,
   revocationWays,
@@ -34,6 +36,8 @@ export interface Layout extends Geometry {
   readonly revocationsAt: number;
   /** Places for revoked tags, `revocationWays` in each. */
   readonly revocationSets: number;
+  readonly leasesAt: number;
+  readonly grantsAt: number;
   readonly slotsAt: number;
   readonly fileBytes: number;
 }
@@ -71,7 +75,9 @@ export function layoutOf(geometry: Geometry): Layout {
   const revocationsAt = controlsAt + (sets + 1) * controlBytes;
   // A tag for every fourth entry, 1,024 to 262,144 of them.
   const revocationSets = Math.min(32_768, Math.max(128, Math.ceil((sets * ways) / 40)));
-  const slotsAt = revocationsAt + revocationSets * revocationWays * revocationBytes;
+  const leasesAt = revocationsAt + revocationSets * revocationWays * revocationBytes;
+  const grantsAt = leasesAt + leaseCount * 8;
+  const slotsAt = grantsAt + grantCount * 4;
   const fileBytes = slotsAt + sets * ways * slotBytes;
   return {
     ...geometry,
@@ -79,6 +85,8 @@ export function layoutOf(geometry: Geometry): Layout {
     controlsAt,
     revocationsAt,
     revocationSets,
+    leasesAt,
+    grantsAt,
     slotsAt,
     fileBytes,
   };

@@ -11,7 +11,7 @@ import type { TableMemory } from "./table-memory.ts";
 /** "SPWT", read as a word. */
 const magic = 0x54575053;
 /** Of everything that stands in the file. */
-const layoutVersion = 4;
+const layoutVersion = 5;
 /** Reads as another number where the bytes of a word go the other way. */
 const byteOrder = 0x01020304;
 

@@ -4,6 +4,7 @@
  * killed at any store. Invariant: PURE; every store goes through `TableMemory`; a process that is
  * killed costs the entry that it was writing at most, and holds up nobody.
  */
+export type { Cache, SessionToCache } from "./cache.ts";
 export { counter, type Counted, type Counts, type Departure } from "./counters.ts";
 export type { Departed } from "./departures.ts";
 export type { EntriesPart, FoundEntry, WantedEntries } from "./entry-search.ts";
@@ -16,7 +17,7 @@ export {
   requestOf,
   type TableRequest,
 } from "./geometry.ts";
-export { headerBytes, processSlots } from "./sizes.ts";
+export { grantCount, headerBytes, leaseCount, processSlots } from "./sizes.ts";
 export type { HashSeed } from "./half-sip-hash.ts";
 export {
   isFrozen,
@@ -31,7 +32,6 @@ export {
   writeHeader,
 } from "./header.ts";
 export { hexOf, wordsOf } from "./hex-words.ts";
-export { type Copy, trustedUntilMs, trustUntil } from "./kept-copies.ts";
 export {
   defaultLife,
   lifeToWrite,
@@ -48,6 +48,7 @@ export {
   revoked,
   SessionTable,
   type SessionTableOptions,
+  touchedPart,
   type Written,
 } from "./session-table.ts";
 export type { Liveness } from "./set-locks.ts";

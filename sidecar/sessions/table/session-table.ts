@@ -1,12 +1,13 @@
 /**
  * The table as one process works with it: entries by key, read without a lock, written under those
- * of their sets. Times are of the wall clock, ms since 1970.
+ * of their sets. Times are of the wall clock, ms since 1970, except those of cache entries.
  */
+import type { Clock } from "../../../runtime/pure/ports.ts";
+import { Cache } from "./cache.ts";
 import { Copies, type NewBytes } from "./copies.ts";
 import { counter, Counters } from "./counters.ts";
 import { Departures } from "./departures.ts";
 import { EntrySearch } from "./entry-search.ts";
-import { KeptCopies } from "./kept-copies.ts";
 import { KeyPlaces, maxReads } from "./key-places.ts";
 import { Migration } from "./migration.ts";
 import { Revocations, type TagHash } from "./revocations.ts";
@@ -49,7 +50,7 @@ type Wanted = "copy" | "view" | "nothing";
 /** How long a deleted key is remembered, against a write that was on its way, ms. */
 const tombstoneMs = 10_000;
 /** A touch that would move an end by less than this part of the ttl changes nothing. */
-const touchedPart = 0.1;
+export const touchedPart = 0.1;
 /** Revoked ids of a set that take no more room in it from sessions, unless they had one there. */
 const maxRevokedIds = 4;
 /** Sets that are looked through for a tag when there is no row for it: some 20 ms. */
@@ -73,6 +74,8 @@ export interface SessionTableOptions<Value extends Uint8Array>
   readonly slot: number;
   /** Makes the memory that values are handed out in. */
   readonly newBytes: NewBytes<Value>;
+  /** The monotonic clock that all processes of the machine share. Cache entries expire by it. */
+  readonly machineClock: Clock;
 }
 
 /** See the head of the file. */
@@ -85,8 +88,8 @@ export class SessionTable<Value extends Uint8Array> {
   readonly sweep: Sweep;
   /** Finds entries by their tags. */
   readonly search: EntrySearch<Value>;
-  /** Entries that are copies of sessions which are kept elsewhere. */
-  readonly copies: KeptCopies;
+  /** The entries of sessions that pods share. */
+  readonly cache: Cache;
   /** Revoked tags. */
   readonly revocations: Revocations;
   /** Moves the entries to a table with other sizes. */
@@ -99,10 +102,14 @@ export class SessionTable<Value extends Uint8Array> {
   readonly #copies: Copies<Value>;
   readonly #isReader: boolean;
   readonly #sets: number;
+  readonly #machineClock: Clock;
   #lastVersion = noStamp;
   /** Of the read that is under way, and of what the last one found: a read makes its value only. */
   #value: Value | undefined;
   #nowMs = 0;
+  /** How long ago a lease may have ended. Negative: the read is not one of the cache. */
+  #staleMs = -1;
+  #slackRead = 0;
   #lowRead = 0;
   #highRead = 0;
   #endRead = 0;
@@ -110,7 +117,7 @@ export class SessionTable<Value extends Uint8Array> {
   #isNew = false;
 
   constructor(options: SessionTableOptions<Value>) {
-    const { memory, layout, slot } = options;
+    const { memory, layout, slot, machineClock } = options;
     this.#isReader = slot < 0;
     this.#sets = layout.sets;
     const counters = new Counters(memory, layout, slot);
@@ -121,11 +128,13 @@ export class SessionTable<Value extends Uint8Array> {
     this.revocations = new Revocations(memory, layout, locks);
     const slots = new Slots(memory, layout, this.revocations);
     const departures = new Departures(slots, counters);
-    const parts = { memory, layout, locks, slots, departures };
+    const parts = { memory, layout, locks, slots, departures, machineClock };
     this.#ways = new SetWays(parts);
     this.#places = new KeyPlaces(locks, this.#ways);
-    this.sweep = new Sweep({ ...parts, ways: this.#ways });
-    this.copies = new KeptCopies({ ...parts, ways: this.#ways, places: this.#places });
+    this.#machineClock = machineClock;
+    const cache = new Cache({ ...parts, ways: this.#ways, places: this.#places });
+    this.cache = cache;
+    this.sweep = new Sweep({ ...parts, ways: this.#ways, cache });
     this.migration = new Migration({
       ...parts,
       ways: this.#ways,
@@ -145,14 +154,36 @@ export class SessionTable<Value extends Uint8Array> {
 
   /**
    * @param isView whether the value need only be right until the next call.
-   * @param isKeptHere false: one that is not there may be elsewhere, and is not counted as a miss.
    * @returns a copy of the value.
    */
-  get(key: TableKey, nowMs: number, isView = false, isKeptHere = true): Found<Value> {
+  get(key: TableKey, nowMs: number, isView = false): Found<Value> {
     const found = this.#read(key, nowMs, isView ? "view" : "copy");
     if (found === true) this.counters.add(counter.hit);
-    else if (found !== busy && isKeptHere) this.counters.add(counter.miss);
+    else if (found !== busy) this.counters.add(counter.miss);
     return found === true ? this.#value : found;
+  }
+
+  /**
+   * Reads a cache entry. It always reads the clock: this process may have been paused.
+   * @param staleMs how long ago its lease may have ended.
+   * @returns undefined: the session may still exist, so no miss is counted.
+   */
+  getCached(key: TableKey, isView: boolean, staleMs: number): Value | undefined {
+    const nowMs = this.#machineClock.nowMs();
+    if (this.#read(key, nowMs, isView ? "view" : "copy", staleMs) !== true) return undefined;
+    this.counters.add(counter.hit);
+    return this.#value;
+  }
+
+  /** How long a cache entry lives, how much touches can add, and its own ttl. */
+  cachedLife(key: TableKey, staleMs: number) {
+    if (this.#read(key, this.#machineClock.nowMs(), "nothing", staleMs) !== true) return undefined;
+    return { restMs: this.restReadMs, slackMs: this.#slackRead, ownTtlMs: this.#ttlRead };
+  }
+
+  /** The time from the last read until the entry that it found expires. */
+  get restReadMs(): number {
+    return this.#endRead - this.#nowMs;
   }
 
   /** Whether what `set` wrote last took the place of no entry. */
@@ -211,7 +242,7 @@ export class SessionTable<Value extends Uint8Array> {
    * @returns whether it was there.
    */
   touch(key: TableKey, ttlMs: number, nowMs: number, keepsTtl = false): boolean | typeof busy {
-    const endMs = this.endToMove(key, ttlMs, nowMs, keepsTtl);
+    const endMs = this.#endToMove(key, ttlMs, nowMs, keepsTtl);
     if (endMs === undefined) return false;
     if (endMs === busy || endMs === 0) return endMs === 0 ? true : busy;
     if (!this.#places.hold(key, false)) return busy;
@@ -227,7 +258,7 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /** Where a touch would move an entry's end to. 0: it hardly would; undefined: none is there. */
-  endToMove(
+  #endToMove(
     key: TableKey,
     ttlMs: number,
     nowMs: number,
@@ -282,7 +313,9 @@ export class SessionTable<Value extends Uint8Array> {
 
   /** Looks at everything that stands in it. Cost: a walk over all slots that are in use. */
   survey(nowMs: number): Survey {
-    return survey({ slots: this.#slots, setWays: this.#ways }, this.#sets, nowMs);
+    const machineMs = this.#machineClock.nowMs();
+    const isCurrent = (at: number): boolean => this.cache.isCurrent(at, machineMs);
+    return survey({ slots: this.#slots, setWays: this.#ways, isCurrent }, this.#sets, nowMs);
   }
 
   /** Frees what is locked in this process's name: it writes nothing just now. */
@@ -291,8 +324,9 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /** Whether an entry is there. Its value, as far as it is wanted, is in `#value` then. */
-  #read(key: TableKey, nowMs: number, wants: Wanted): Found<true> {
+  #read(key: TableKey, nowMs: number, wants: Wanted, staleMs = -1): Found<true> {
     this.#nowMs = nowMs;
+    this.#staleMs = staleMs;
     return this.#readIn(key.home, key, wants) ?? this.#readIn(key.other, key, wants);
   }
 
@@ -308,9 +342,14 @@ export class SessionTable<Value extends Uint8Array> {
         continue;
       }
       const at = this.#slots.at(set, way);
-      const isAlive = this.#slots.isAlive(at, this.#nowMs);
-      if (wants === "nothing") this.#ttlRead = this.#slots.ownTtlMs(at);
-      else if (isAlive) this.#value = this.#valueOf(at, wants);
+      const isAlive =
+        this.#staleMs < 0
+          ? this.#slots.isAlive(at, this.#nowMs)
+          : this.cache.isUsable(at, this.#nowMs, this.#staleMs);
+      if (wants === "nothing") {
+        this.#ttlRead = this.#slots.ownTtlMs(at);
+        this.#slackRead = this.#slots.slackMs(at);
+      } else if (isAlive) this.#value = this.#valueOf(at, wants);
       const end = this.#slots.expiresAtMs(at);
       const low = this.#slots.versionLow(at);
       const high = this.#slots.versionHigh(at);

@@ -14,3 +14,7 @@ export const headerBytes = 4_096;
 export const revocationBytes = 24;
 /** Revoked tags that share a place. */
 export const revocationWays = 8;
+/** Lease words of a cache, 8 bytes each. A power of two. The first belongs to no relief pod. */
+export const leaseCount = 256;
+/** Grants of a cache, 4 bytes each: one for each partition of the ring. A power of two. */
+export const grantCount = 1_024;

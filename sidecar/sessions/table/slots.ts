@@ -4,7 +4,7 @@
  */
 import { type Layout } from "./geometry.ts";
 import { packTtl, unpackTtl } from "./packed-ttl.ts";
-import { slotHeaderBytes } from "./sizes.ts";
+import { grantCount, slotHeaderBytes } from "./sizes.ts";
 import { ways } from "./table-limits.ts";
 import type { Revocations, TagHash } from "./revocations.ts";
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
@@ -19,10 +19,14 @@ const field = {
   versionHigh: 3,
   hardEndLow: 6,
   hardEndHigh: 7,
+  /** In a cache entry, the partition and above it the packed time from expiry to hard end. */
+  partition: 6,
+  grant: 7,
 } as const;
 const fieldDouble = { expiresAt: 2 } as const;
 /** Bits of `lengths`, behind the key's length; the highest 18 are the entry's own ttl. */
 const flag = {
+  cached: 0x100,
   deleted: 0x200,
   tagShift: 10,
   tagMask: 7,
@@ -61,6 +65,8 @@ export interface SlotContent extends EntryToWrite {
   readonly beganAtMs: number;
   /** The entry is gone, and this is what is kept of it; undefined: it is there. */
   readonly tombstone: Tombstone | undefined;
+  /** Makes it a cache entry (`cache.ts`), whose times are on the machine's monotonic clock. */
+  readonly cached?: { readonly partition: number; readonly grant: number };
 }
 
 /** See the head of the file. A slot is named by `at`, its first byte. */
@@ -110,6 +116,7 @@ export class Slots {
     const before = this.#usedBytes(at);
     const flags =
       (tombstone === undefined ? 0 : tombstone === "revoked" ? flag.revoked : flag.deleted) |
+      (content.cached === undefined ? 0 : flag.cached) |
       (tags.length << flag.tagShift) |
       (packTtl(content.ownTtlMs) << flag.ttlShift);
     let keyAt = at + slotHeaderBytes;
@@ -121,13 +128,7 @@ export class Slots {
     memory.setWord(word + field.versionLow, version.low);
     memory.setWord(word + field.versionHigh, version.high);
     memory.setDouble(at / 8 + fieldDouble.expiresAt, content.expiresAtMs);
-    const hardEndMs = Math.min(Math.ceil(content.hardExpiresAtMs), hardEnd.maxMs);
-    const life = packTtl(Math.max(1, hardEndMs - content.beganAtMs));
-    memory.setWord(word + field.hardEndLow, hardEndMs % wordSize);
-    memory.setWord(
-      word + field.hardEndHigh,
-      Math.floor(hardEndMs / wordSize) | (life << hardEnd.lifeShift),
-    );
+    this.#writeHardEnd(word, content);
     for (const tag of tags) {
       memory.setWord(keyAt / 4, tag.low);
       memory.setWord(keyAt / 4 + 1, tag.high);
@@ -135,6 +136,24 @@ export class Slots {
     }
     memory.setWords(keyAt / 4, key.words, (byteLength + 3) >>> 2);
     memory.setBytes(keyAt + byteLength, value);
+  }
+
+  #writeHardEnd(word: number, content: SlotContent): void {
+    const memory = this.#memory;
+    const { cached, hardExpiresAtMs } = content;
+    if (cached !== undefined) {
+      const slack = packTtl(Math.max(0, hardExpiresAtMs - content.expiresAtMs));
+      memory.setWord(word + field.partition, cached.partition + slack * grantCount);
+      memory.setWord(word + field.grant, cached.grant);
+      return;
+    }
+    const hardEndMs = Math.min(Math.ceil(hardExpiresAtMs), hardEnd.maxMs);
+    const life = packTtl(Math.max(1, hardEndMs - content.beganAtMs));
+    memory.setWord(word + field.hardEndLow, hardEndMs % wordSize);
+    memory.setWord(
+      word + field.hardEndHigh,
+      Math.floor(hardEndMs / wordSize) | (life << hardEnd.lifeShift),
+    );
   }
 
   /** Nothing of what was there can be read any more. */
@@ -153,10 +172,31 @@ export class Slots {
     return (this.#memory.doubles[at / 8 + fieldDouble.expiresAt] ?? 0) <= nowMs;
   }
 
-  /** Whether an entry is there to be read. */
+  isCached(at: number): boolean {
+    return ((this.#memory.words[at / 4] ?? 0) & flag.cached) !== 0;
+  }
+
+  /** Of a cache entry. */
+  partitionOf(at: number): number {
+    return (this.#memory.words[at / 4 + field.partition] ?? 0) & (grantCount - 1);
+  }
+
+  /** Of a cache entry. */
+  grantOf(at: number): number {
+    return this.#memory.words[at / 4 + field.grant] ?? 0;
+  }
+
+  /** How far touches can move the expiry of a cache entry's session, rounded up. */
+  slackMs(at: number): number {
+    const word = (this.#memory.words[at / 4 + field.partition] ?? 0) >>> 0;
+    return unpackTtl(Math.floor(word / grantCount)) ?? 0;
+  }
+
+  /** Whether an entry is there to be read. A cache entry is not: `Cache` decides about it. */
   isAlive(at: number, nowMs: number): boolean {
     const lengths = this.#memory.words[at / 4] ?? 0;
-    if ((lengths & (flag.deleted | flag.revoked)) !== 0 || this.isOver(at, nowMs)) return false;
+    const isOther = (lengths & (flag.deleted | flag.revoked | flag.cached)) !== 0;
+    if (isOther || this.isOver(at, nowMs)) return false;
     return tagBytes(lengths) === 0 || !this.hasRevokedTag(at);
   }
 

@@ -22,9 +22,16 @@ export interface Survey {
   readonly byAge: Readonly<Record<keyof typeof ages | "older", number>>;
 }
 
+interface SurveyParts {
+  readonly slots: Slots;
+  readonly setWays: SetWays;
+  /** Whether a slot has a cache entry that still counts. */
+  readonly isCurrent: (at: number) => boolean;
+}
+
 /** @param sets of the table. Cost: a look at every slot that is in use. */
 export function survey(
-  { slots, setWays }: { readonly slots: Slots; readonly setWays: SetWays },
+  { slots, setWays, isCurrent }: SurveyParts,
   sets: number,
   nowMs: number,
 ): Survey {
@@ -34,7 +41,7 @@ export function survey(
     for (let way = 0; way < ways; way += 1) {
       if (!setWays.isFilled(set, way)) continue;
       const at = slots.at(set, way);
-      if (!slots.isAlive(at, nowMs)) {
+      if (!slots.isAlive(at, nowMs) && !isCurrent(at)) {
         found[slots.isTombstone(at) ? "tombstones" : "over"] += 1;
         continue;
       }

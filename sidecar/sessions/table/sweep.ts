@@ -2,6 +2,8 @@
  * Looks through the table a part at a time: entries whose end has come are freed, the others
  * counted. A set that somebody writes to just now is left for the next time.
  */
+import type { Clock } from "../../../runtime/pure/ports.ts";
+import type { Cache } from "./cache.ts";
 import type { Departures } from "./departures.ts";
 import type { Layout } from "./geometry.ts";
 import type { TagHash } from "./revocations.ts";
@@ -20,6 +22,8 @@ export interface SweepParts {
   readonly slots: Slots;
   readonly ways: SetWays;
   readonly departures: Departures;
+  readonly cache: Cache;
+  readonly machineClock: Clock;
 }
 
 /** See the head of the file. */
@@ -43,9 +47,10 @@ export class Sweep {
    * @param sets how many are looked at, 16 entries each.
    */
   goOn(sets: number, nowMs: number): void {
-    const { layout } = this.#parts;
+    const { layout, machineClock } = this.#parts;
+    const machineMs = machineClock.nowMs();
     for (let looked = 0; looked < sets; looked += 1) {
-      this.#counting += this.#sweepSet(this.#next, nowMs);
+      this.#counting += this.#sweepSet(this.#next, nowMs, machineMs);
       this.#next += 1;
       if (this.#next < layout.sets) continue;
       this.#counted = this.#counting;
@@ -85,21 +90,25 @@ export class Sweep {
   }
 
   /** @returns how many entries live there. */
-  #sweepSet(set: number, nowMs: number): number {
-    const { slots, ways: setWays, departures } = this.#parts;
+  #sweepSet(set: number, nowMs: number, machineMs: number): number {
+    const { slots, ways: setWays, departures, cache } = this.#parts;
+    const isGone = (at: number): boolean =>
+      slots.isCached(at)
+        ? !cache.isCurrent(at, machineMs)
+        : slots.isOver(at, nowMs) || slots.hasRevokedTag(at);
     let alive = 0;
     let isAnyOver = false;
     for (let way = 0; way < ways; way += 1) {
       if (!setWays.isFilled(set, way)) continue;
       const at = slots.at(set, way);
-      if (slots.isAlive(at, nowMs)) alive += 1;
-      else isAnyOver ||= slots.isOver(at, nowMs) || slots.hasRevokedTag(at);
+      if (slots.isAlive(at, nowMs) || cache.isCurrent(at, machineMs)) alive += 1;
+      else isAnyOver ||= isGone(at);
     }
     if (!isAnyOver) return alive;
-    const isGone = (at: number): boolean => slots.isOver(at, nowMs) || slots.hasRevokedTag(at);
     this.#freeWhere(set, isGone, (at) => {
-      if (!slots.isTombstone(at))
-        departures.note(slots.isOver(at, nowMs) ? "expire" : "revoke", at);
+      // The session of a cache entry may live on.
+      if (slots.isTombstone(at) || slots.isCached(at)) return;
+      departures.note(slots.isOver(at, nowMs) ? "expire" : "revoke", at);
     });
     return alive;
   }

@@ -70,7 +70,7 @@ describe("a resource as a sidecar is told it", () => {
     const told = sidecarResource(checked(schemas.SessionTier, manifest), { name: "carts" });
     expect(told).toMatchObject({ kind: "SessionTier", name: "carts", descriptorSet: "" });
     expect(specOf(told)).toEqual({
-      maxStaleness: "10s",
+      maxStaleness: "0s",
       table: { entryCount: 500, entrySizeBytes: 1_024, hashSeed: "5f3a09c2d41b7e86" },
       ttl: { idle: "1h", absolute: "24h" },
     });

@@ -154,7 +154,6 @@ test("a session without a copy is no miss before the sidecar has looked for it",
   const { sessions, table: file } = await sharedTier();
   const table = await SharedTable.open({ file });
   onTestFinished(() => table.close());
-  table.trustFor(60_000);
   expect(await sessions.get("ann")).toBeUndefined();
   expect(table.counts.miss).toBe(0);
 });

@@ -1,14 +1,10 @@
 import { closeSync, openSync, readdirSync, statSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import {
-  ToFrontSchema,
-  ToRelaySchema,
-} from "../../../../../proto/gen/spillway/sessions/v1/sessions_pb.ts";
 import type { ListedSession } from "../../../../../sidecar/sessions/session-service.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { valueOf } from "../../../../support/tier-rig.ts";
 
 describe("a session that pods share", () => {
   test("is known to all once its write is answered, and read from the pod's table after that", async () => {
@@ -154,19 +150,20 @@ describe("a session that pods share", () => {
 
   test("lives on for a user whose every request reaches another of 20 pods", async () => {
     const rig = await SharedSessionsRig.start(1, undefined, { fronts: 20 });
-    await rig.write("web-0", "ann", "a", { ttlMs: 120_000 });
-    const changes: unknown[] = [];
-    const changed = (some: readonly unknown[]) => changes.push(...some);
-    rig.storeAt("relief-0", { changed, restarted: () => undefined });
+    await rig.write("web-0", "ann", "a", { ttlMs: 120_000, tags: ["ann"] });
+    const expiries = new Set<number>();
     for (let request = 1; request <= 30; request += 1) {
       await rig.cluster.time.elapse(10_000);
       const nodeId = `web-${String(request % 20)}`;
       expect(await rig.read(nodeId, "ann"), `request ${String(request)}`).toMatch("a from");
       await rig.after(rig.sessionsOf(nodeId).touch("ann"));
+      const page = rig.sessionsOf(nodeId).list({ tag: "ann", limit: 1, withValues: false });
+      const [listed] = valueOf(await rig.after(page)).sessions;
+      expiries.add(Math.round((listed?.expiresAtMs ?? NaN) / 1_000));
     }
-    // At most one in 12 s reaches those who keep it.
-    expect(changes.length).toBeLessThanOrEqual(25);
-    expect(changes.length).toBeGreaterThan(5);
+    // At most one in 12 s is replicated.
+    expect(expiries.size).toBeLessThanOrEqual(25);
+    expect(expiries.size).toBeGreaterThan(5);
   });
 
   test("ends earlier when one pod says so", async () => {
@@ -264,31 +261,6 @@ describe("a session that pods share", () => {
     await rig.startPod("relief-0");
     await rig.cluster.time.elapse(15_000);
     expect(told()).toEqual({ relief: [], front: undefined });
-  });
-
-  test("is not held up for ever by an answer of a relay that makes no sense", async () => {
-    const rig = await SharedSessionsRig.start();
-    await rig.write("web-0", "ann", "a");
-    await rig.kill("relief-0");
-    const other = await rig.cluster.start("relief-0", { peers: ["web-0", "web-1"] });
-    const { links } = other.node.neighbourhood;
-    const session = { version: new Uint8Array(0), isNewest: true, endsInMs: 1_000 };
-    links.serve("sessions", () => ({
-      onMessage: (link, bytes) => {
-        // First comes the tier's name.
-        if (Buffer.from(bytes).toString() === "web") return;
-        const { call } = fromBinary(ToRelaySchema, bytes);
-        const answer = { call, kind: { case: "session", value: session } } as const;
-        links.send(link, toBinary(ToFrontSchema, create(ToFrontSchema, answer)));
-      },
-      onLost: () => undefined,
-    }));
-    await rig.cluster.time.elapse(2_000);
-    expect(await rig.write("web-0", "ann", "b")).toBe("SESSIONS_AWAY");
-    await other.kill();
-    await rig.startPod("relief-0");
-    await rig.cluster.time.elapse(5_000);
-    expect(await rig.write("web-0", "ann", "c")).toBe("ok");
   });
 
   test("is read and written at a pod whose relay has a damaged file, which is told", async () => {

@@ -166,9 +166,14 @@ test("with another seed, no session moves that could not be revoked by its tag",
 
 test("a cache of shared sessions starts empty", async () => {
   const { old, replace } = await rig();
-  old.trustFor(60_000);
-  old.set("ann", session("cached"));
-  expect(read(await replace(), "ann")).toBeUndefined();
+  const times = { expiresAtMs: Infinity, hardExpiresAtMs: Infinity, ownTtlMs: undefined };
+  const version = { low: 1, high: 1 };
+  old.cache?.setLease(1, Infinity);
+  old.putCached("ann", { value: Buffer.from("a"), version, pod: 1, partition: 0, ...times });
+  expect(old.getCached("ann")).toBeDefined();
+  const next = await replace();
+  next.cache?.setLease(1, Infinity);
+  expect([read(next, "ann"), next.getCached("ann")]).toEqual([undefined, undefined]);
 });
 
 test("a writer that is paused inside a lock keeps the old table in use, until it dies", async () => {

@@ -1,0 +1,309 @@
+/**
+ * Runs a front's `Router`: its channels, its timer, and its effects on the table.
+ *
+ * Effects on the table are synchronous and cannot fail (`table/cache.ts`). So an entry is gone
+ * before its confirmation is queued, and before a lease is renewed. The messages for a relief pod
+ * are queued, and leave together when the running callbacks are done.
+ */
+import { assertNever, type Clock } from "../../../runtime/pure/ports.ts";
+import { Scheduler } from "../../../runtime/scheduler.ts";
+import { KeptLink, type KeptLinkComponents } from "../../peers/named-links.ts";
+import { isMajority, membersOf, partitionOf } from "../../ring/engine/index.ts";
+import { MemberLinks } from "../../ring/member-links.ts";
+import type { Call, FrontMessage } from "../engine/messages.ts";
+import {
+  type CacheEntry,
+  callMs,
+  Router,
+  type RouterEffect,
+  type RouterInput,
+  type RouterResult,
+} from "../engine/router.ts";
+import { hashOfKey } from "../session-keys.ts";
+import type { SharedTable } from "../shm/index.ts";
+import { leaseCount } from "../table/index.ts";
+import type { TierHost } from "../tier-host.ts";
+import type { Sharing } from "../tier-state.ts";
+import { channelService, decodeReliefMessages, encodeFrontMessages } from "./channel-codec.ts";
+import { Outbox } from "./outbox.ts";
+
+/** The relief pods of a tier, and the size of its sessions. */
+export interface FrontOptions extends Pick<Sharing, "epoch" | "nodes"> {
+  readonly entrySizeBytes: number;
+}
+
+/** The dependencies of a front. */
+export interface FrontComponents extends KeptLinkComponents {
+  /** The clock by which programs read the table's leases. */
+  readonly machineClock: Clock;
+}
+
+/** One opening of a link. Its queued messages must not be sent on the next one. */
+interface Channel {
+  readonly pod: string;
+  hasResponded: boolean;
+}
+
+interface Pod {
+  /** The number of its lease word. 0 if none was free: its responses are not cached. */
+  readonly number: number;
+  link: KeptLink;
+  channel: Channel;
+}
+
+interface Caller {
+  readonly resolve: (result: RouterResult) => void;
+  /** The table finds entries by the session's id, which the Router never sees. */
+  readonly sessionId: string | undefined;
+}
+
+/**
+ * The calls in flight on one channel, and the bytes that their sessions may have. Both are a quarter
+ * of what a relief pod accepts. Further calls wait here.
+ */
+const window = { calls: 1_024, bytes: 4_194_304 } as const;
+/** A timer that is this late shows that the process did not run. */
+const lateMs = 100;
+
+/** The connection of one sidecar to the relief pods of one tier. */
+export class FrontHost {
+  readonly #tier: Pick<TierHost, "name" | "table">;
+  readonly #components: FrontComponents;
+  readonly #links: MemberLinks;
+  readonly #router: Router;
+  readonly #scheduler: Scheduler;
+  readonly #pods = new Map<string, Pod>();
+  readonly #outbox = new Outbox<Channel, FrontMessage>({
+    bytesOf,
+    encode: encodeFrontMessages,
+    send: (channel, bytes) => {
+      const pod = this.#pods.get(channel.pod);
+      if (pod?.channel === channel) pod.link.send(bytes);
+    },
+  });
+  readonly #callers = new Map<number, Caller>();
+  #members: readonly string[] = [];
+  #clearedTable: SharedTable | undefined;
+  #lastCall = 0;
+  #isFlushDue = false;
+  #isCatchingUp = false;
+  #isClosed = false;
+  /** Since when too few relief pods are connected. Infinity: enough are. */
+  #disconnectedAtMs: number;
+  /** When a call last found no primary. -Infinity: one has found it since. */
+  #failedAtMs = -Infinity;
+
+  constructor(
+    tier: Pick<TierHost, "name" | "table">,
+    options: FrontOptions,
+    components: FrontComponents,
+  ) {
+    this.#tier = tier;
+    this.#components = components;
+    this.#links = new MemberLinks(components.links, options.nodes);
+    this.#router = new Router(options.epoch);
+    this.#scheduler = new Scheduler({
+      clock: components.machineClock,
+      timers: components.timers,
+      nextDeadlineMs: () => this.#router.nextDeadlineMs(),
+      onDeadline: (nowMs) => this.#advance(nowMs),
+    });
+    this.#disconnectedAtMs = components.machineClock.nowMs();
+    this.configure(options);
+  }
+
+  configure({ epoch, nodes, entrySizeBytes }: FrontOptions): void {
+    const calls = Math.min(window.calls, Math.ceil(window.bytes / entrySizeBytes));
+    this.#handle({ type: "window", calls });
+    this.#handle({ type: "epoch", epoch });
+    this.#links.configure(nodes);
+    this.#members = epoch.members.map(({ nodeId }) => nodeId);
+    const pods = membersOf(epoch);
+    for (const [pod, { link }] of this.#pods) {
+      if (pods.has(pod)) continue;
+      link.close();
+      this.#perform({ type: "dropOfPod", pod });
+      this.#lost(pod);
+      this.#pods.delete(pod);
+    }
+    for (const pod of pods) if (!this.#pods.has(pod)) this.#addPod(pod);
+    this.#reviewConnections();
+  }
+
+  /** Whether an outage has lasted longer than a failover. Calls then fail without waiting. */
+  get isAway(): boolean {
+    const nowMs = this.#components.machineClock.nowMs();
+    return nowMs - this.#disconnectedAtMs > callMs || nowMs - this.#failedAtMs < callMs;
+  }
+
+  /**
+   * Ends within 6 s, and never rejects.
+   * @param sessionId the id of the call's key. Without it the response is not cached.
+   */
+  call(call: Call, sessionId?: string): Promise<RouterResult> {
+    if (this.#isClosed) return Promise.resolve({ type: "unavailable" });
+    return new Promise((resolve) => {
+      const id = (this.#lastCall += 1);
+      this.#callers.set(id, { resolve, sessionId });
+      this.#handle({ type: "call", id, call, failsFast: this.isAway });
+    });
+  }
+
+  /** Ends the leases and says goodbye, so that no write waits for this front. */
+  close(): void {
+    this.#handle({ type: "stop" });
+    this.#flush();
+    this.#isClosed = true;
+    this.#scheduler.close();
+    for (const { link } of this.#pods.values()) link.close();
+  }
+
+  #addPod(pod: string): void {
+    const used = new Set([...this.#pods.values()].map(({ number }) => number));
+    let number = leaseCount - 1;
+    while (number > 0 && used.has(number)) number -= 1;
+    this.#pods.set(pod, {
+      number,
+      link: this.#connect(pod),
+      channel: { pod, hasResponded: false },
+    });
+  }
+
+  #connect(pod: string): KeptLink {
+    const events = {
+      opened: () => this.#handle({ type: "opened", pod }),
+      message: (bytes: Uint8Array) => this.#receive(pod, bytes),
+      lost: () => this.#lost(pod),
+    };
+    const target = { nodeId: pod, service: channelService, name: this.#tier.name };
+    return new KeptLink(target, events, { ...this.#components, links: this.#links });
+  }
+
+  #lost(pod: string): void {
+    this.#reset(pod);
+    this.#handle({ type: "closed", pod });
+  }
+
+  #reset(pod: string): void {
+    const known = this.#pods.get(pod);
+    if (known !== undefined) known.channel = { pod, hasResponded: false };
+    this.#reviewConnections();
+  }
+
+  #reviewConnections(): void {
+    const isConnected = (pod: string) => this.#pods.get(pod)?.channel.hasResponded === true;
+    this.#disconnectedAtMs = isMajority(this.#members, isConnected)
+      ? Infinity
+      : Math.min(this.#disconnectedAtMs, this.#components.machineClock.nowMs());
+  }
+
+  #receive(pod: string, bytes: Uint8Array): void {
+    const { link, channel } = this.#pods.get(pod) ?? {};
+    const messages = decodeReliefMessages(bytes);
+    if (channel === undefined || messages === undefined) {
+      link?.refuse("a message of a relief pod is malformed");
+      return;
+    }
+    if (!channel.hasResponded) {
+      channel.hasResponded = true;
+      this.#reviewConnections();
+    }
+    for (const message of messages) this.#handle({ type: "message", pod, message });
+  }
+
+  #handle(input: RouterInput): void {
+    if (this.#isClosed) return;
+    this.#carryOut(this.#router.handle(input, this.#components.machineClock.nowMs()));
+  }
+
+  #carryOut(effects: readonly RouterEffect[]): void {
+    for (const effect of effects) this.#perform(effect);
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    queueMicrotask(() => this.#flush());
+  }
+
+  #flush(): void {
+    this.#isFlushDue = false;
+    if (this.#isClosed) return;
+    this.#outbox.flush();
+    this.#scheduler.arm();
+  }
+
+  #advance(nowMs: number): void {
+    // After a pause of this process, responses wait in the sockets. One more tick reads them.
+    this.#isCatchingUp = !this.#isCatchingUp && nowMs - this.#router.nextDeadlineMs() > lateMs;
+    if (!this.#isCatchingUp) this.#carryOut(this.#router.advance(nowMs));
+  }
+
+  #perform(effect: RouterEffect): void {
+    switch (effect.type) {
+      case "send": {
+        const channel = this.#pods.get(effect.pod)?.channel;
+        if (channel !== undefined) this.#outbox.add(channel, effect.message);
+        break;
+      }
+      case "reconnect":
+        this.#reconnect(effect.pod);
+        break;
+      case "cache":
+        this.#cache(effect.entry);
+        break;
+      case "drop":
+        for (const key of effect.keys) this.#table?.dropCached(hashOfKey(key), partitionOf(key));
+        break;
+      case "dropOfPod":
+        this.#table?.cache?.dropOfPod(this.#numberOf(effect.pod), effect.partitions);
+        break;
+      case "lease":
+        this.#table?.cache?.setLease(this.#numberOf(effect.pod), effect.untilMs);
+        break;
+      case "done":
+        this.#done(effect.id, effect.result);
+        break;
+      default:
+        assertNever(effect);
+    }
+  }
+
+  #reconnect(pod: string): void {
+    const known = this.#pods.get(pod);
+    if (known === undefined) return;
+    known.link.close();
+    known.link = this.#connect(pod);
+    this.#reset(pod);
+  }
+
+  #cache({ call, key, pod: name, ...entry }: CacheEntry): void {
+    const id = this.#callers.get(call)?.sessionId;
+    const pod = this.#numberOf(name);
+    if (id === undefined || pod === 0) return;
+    this.#table?.putCached(id, { ...entry, pod, partition: partitionOf(key) });
+  }
+
+  #done(id: number, result: RouterResult): void {
+    if (result.type === "unavailable") this.#failedAtMs = this.#components.machineClock.nowMs();
+    else if (result.type !== "unknown") this.#failedAtMs = -Infinity;
+    // A decoded value is a view of the link's buffer, which is used again.
+    const value = result.type === "session" && result.value && Buffer.from(result.value);
+    this.#callers.get(id)?.resolve(value ? { ...result, value } : result);
+    this.#callers.delete(id);
+  }
+
+  #numberOf(pod: string): number {
+    return this.#pods.get(pod)?.number ?? 0;
+  }
+
+  /** A table that was opened may have the entries of an earlier process. */
+  get #table(): SharedTable | undefined {
+    const { table } = this.#tier;
+    if (table !== this.#clearedTable) table?.cache?.dropAll();
+    this.#clearedTable = table;
+    return table;
+  }
+}
+
+function bytesOf(message: FrontMessage): number {
+  const call = message.type === "request" ? message.call : undefined;
+  return 64 + (call?.type === "write" ? call.session.value.length : 0);
+}

@@ -1,0 +1,43 @@
+/** The refusals that a program gets for the results of calls to the relief pods. */
+import type { Refusal } from "../../http/refusal.ts";
+import type { RouterResult } from "../engine/router.ts";
+import { endedSession, otherVersion, unknownSession } from "../session-refusals.ts";
+
+type Refused = { readonly ok: false; readonly refusal: Refusal };
+
+/** @param effect a sentence on whether the call has changed anything. */
+export function sessionsAway(effect: string): Refused {
+  const detail = `The relief pods of this SessionTier do not respond. ${effect} Try again in a second.`;
+  return { ok: false, refusal: { code: "SESSIONS_AWAY", detail, retryAfterMs: 1_000 } };
+}
+
+/** The relief pods have no capacity for a new or larger session. */
+export const storageFull: Refused = {
+  ok: false,
+  refusal: {
+    code: "STORAGE_FULL",
+    detail:
+      "The relief pods of this SessionTier are more than 95 % full, so they accept no new " +
+      "session. Existing ones continue. Raise relief.expansion.memory, or lower ttl.idle.",
+  },
+};
+
+const unavailable = sessionsAway("Nothing was changed.");
+const unknown = sessionsAway("The change may have been saved, or may still take effect.");
+
+/**
+ * The refusal for a result that is not the one that its call expects.
+ * @param revoked the refusal for a revoked id, which differs between reads and writes.
+ */
+export function refusalOf(result: RouterResult, revoked: Refused): Refused {
+  if (result.type === "unavailable") return unavailable;
+  if (result.type !== "refused") return unknown;
+  const refusals = {
+    none: unknownSession,
+    ended: endedSession,
+    revoked,
+    conflict: otherVersion,
+    full: storageFull,
+  };
+  return refusals[result.reason];
+}

@@ -1,0 +1,95 @@
+/**
+ * Lists and ends the shared sessions that have a tag. A search returns the keys that may have it,
+ * and the primary of each key then decides. So neither is atomic: a session that gets the tag
+ * meanwhile may be missed.
+ */
+import type { Result } from "../../http/refusal.ts";
+import type { SessionResult } from "../engine/messages.ts";
+import { lastUsedAtMs, maxPageBytes } from "../listed-sessions.ts";
+import { handleOf } from "../session-handles.ts";
+import { bytesOfText } from "../session-keys.ts";
+import type { ListedSession, SessionsPage, SessionsToList } from "../session-service.ts";
+import type { FrontHost } from "./front-host.ts";
+import { sessionsAway } from "./result-refusals.ts";
+
+/** The calls of one list or revocation in flight, and their values. Other calls wait behind them. */
+const inFlight = { calls: 32, bytes: 1_048_576 } as const;
+
+const listFailed = sessionsAway("The list may be incomplete, so none is returned.");
+const revocationFailed = sessionsAway("Some sessions of the tag may have been revoked.");
+
+/** @param which its tag and cursor as the relief pods have them. */
+export async function listTagged(
+  front: FrontHost,
+  { tag, limit, cursor, withValues: withValue, signal }: SessionsToList,
+  tier: { readonly ttlMs: number; readonly entrySizeBytes: number },
+): Promise<Result<SessionsPage>> {
+  const sessions: ListedSession[] = [];
+  const valuesAtOnce = withValue ? Math.ceil(inFlight.bytes / tier.entrySizeBytes) : Infinity;
+  let bytes = 0;
+  for await (const keys of keysOf(front, tag, cursor, Math.min(inFlight.calls, valuesAtOnce))) {
+    if (keys === undefined || signal?.aborted === true) return listFailed;
+    const peeks = keys.map(async (key) => {
+      return [key, await front.call({ type: "peek", key, tag, withValue })] as const;
+    });
+    for (const [key, result] of await Promise.all(peeks)) {
+      if (result.type === "refused") continue;
+      if (result.type !== "session") return listFailed;
+      const session = listed(key, result, tier.ttlMs);
+      sessions.push(session);
+      bytes += result.value?.length ?? 0;
+      if (sessions.length >= limit || bytes >= maxPageBytes) {
+        return { ok: true, value: { sessions, next: session.handle } };
+      }
+    }
+  }
+  return { ok: true, value: { sessions } };
+}
+
+/** @returns how many sessions were alive. */
+export async function endTagged(front: FrontHost, tag: string): Promise<Result<number>> {
+  let count = 0;
+  for await (const keys of keysOf(front, tag, undefined, inFlight.calls)) {
+    if (keys === undefined) return revocationFailed;
+    const ends = keys.map((key) => front.call({ type: "end", key, revokes: true, ifTagged: tag }));
+    for (const result of await Promise.all(ends)) {
+      if (result.type !== "ended") return revocationFailed;
+      if (result.wasAlive) count += 1;
+    }
+  }
+  return { ok: true, value: count };
+}
+
+/** Yields the keys in batches, each key once. It yields undefined if a search has failed. */
+async function* keysOf(
+  front: FrontHost,
+  tag: string,
+  cursor: string | undefined,
+  batchSize: number,
+): AsyncGenerator<readonly string[] | undefined> {
+  let after = cursor;
+  do {
+    const found = await front.call({ type: "search", tag, after });
+    if (found.type !== "keys") {
+      yield undefined;
+      return;
+    }
+    for (let first = 0; first < found.keys.length; first += batchSize) {
+      yield found.keys.slice(first, first + batchSize);
+    }
+    after = found.next;
+  } while (after !== undefined);
+}
+
+function listed(key: string, session: SessionResult, tierTtlMs: number): ListedSession {
+  const nowMs = Date.now();
+  const { value, ageMs, expiresInMs, ownTtlMs: ttlMs = tierTtlMs } = session;
+  const times = { beganAtMs: nowMs - ageMs, endsAtMs: nowMs + expiresInMs, ttlMs };
+  return {
+    handle: handleOf(bytesOfText(key)),
+    createdAtMs: times.beganAtMs,
+    lastUsedAtMs: lastUsedAtMs(times, nowMs),
+    expiresAtMs: times.endsAtMs,
+    value: value && Buffer.from(value.buffer, value.byteOffset, value.length),
+  };
+}
