@@ -111,10 +111,12 @@ export class MemorySessions implements SessionService {
     return { ok: true, value: undefined };
   }
 
-  async delete(tier: string, id: string): Promise<Result<void>> {
+  async delete(tier: string, id: string): Promise<Result<boolean>> {
     const known = this.#tier(tier);
-    if (known.ok) this.#sessions.delete(id);
-    return known;
+    if (!known.ok) return known;
+    const existed = this.#find(tier, id).ok;
+    this.#sessions.delete(id);
+    return { ok: true, value: existed };
   }
 
   async list(
