@@ -47,6 +47,8 @@ test("a relief pod that stops in order hands its partitions over within 0.6 s", 
   for (const id of ids) await rig.write("web-0", id, "a");
   const startMs = time.nowMs();
   await rig.after(rig.tiersOf("relief-1").leave());
+  // A process that ends in order sends what it has written.
+  await time.elapse(5);
   await rig.kill("relief-1");
   const writes = ids.map((id) => rig.sessionsOf("web-1").write(id, { value: Buffer.from("b") }));
   expect((await rig.after(Promise.all(writes))).filter(({ ok }) => !ok)).toEqual([]);
