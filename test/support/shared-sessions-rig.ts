@@ -21,6 +21,8 @@ export interface RigOptions {
   readonly aheadMs?: Readonly<Record<string, number>>;
   /** Pods that use the tier. @default 2 */
   readonly fronts?: number;
+  /** @default 0 */
+  readonly maxStalenessMs?: number;
 }
 
 interface Pod {
@@ -37,9 +39,12 @@ export class SharedSessionsRig {
   readonly #pods = new Map<string, Pod>();
   readonly #sharing: Sharing;
   readonly #aheadMs: Readonly<Record<string, number>>;
+  readonly #maxStalenessMs: number;
   #starts = 0;
 
-  private constructor(reliefs: number, folder: string, { aheadMs = {}, fronts = 2 }: RigOptions) {
+  private constructor(reliefs: number, folder: string, options: RigOptions) {
+    const { aheadMs = {}, fronts = 2, maxStalenessMs = 0 } = options;
+    this.#maxStalenessMs = maxStalenessMs;
     this.#folder = folder;
     this.#aheadMs = aheadMs;
     const members = Array.from({ length: reliefs }, (_, index) => ({
@@ -116,7 +121,7 @@ export class SharedSessionsRig {
     const relief = gatewayUrl === undefined ? settings.relief : { gateway: { url: gatewayUrl } };
     return {
       name,
-      settings: { ...settings, relief },
+      settings: { ...settings, relief, maxStalenessMs: this.#maxStalenessMs },
       sharing: { ...this.#sharing, ...sharing },
     };
   }

@@ -94,16 +94,29 @@ test("shared sessions that are to be read only are not written through the sidec
   expect(sidecar.calls).not.toHaveBeenCalled();
 });
 
-test("while nobody keeps shared sessions, only a write is told that it may count", async () => {
+test("the sidecar's own words say whether a failed write may still take effect", async () => {
   const { service, sessions } = await sharedTier();
-  vi.spyOn(service, "read").mockResolvedValue(away);
   vi.spyOn(service, "write").mockResolvedValue(away);
-  const [code, message] = ["SESSIONS_AWAY", "sessions: Nobody."];
-  await expect(sessions.get("ann")).rejects.toMatchObject({ code, message });
-  await expect(sessions.set("ann", "a")).rejects.toMatchObject({
-    code,
-    message: `${message} The write may have been saved.`,
-  });
+  const error = { code: "SESSIONS_AWAY", message: "sessions: Nobody." };
+  await expect(sessions.set("ann", "a")).rejects.toMatchObject(error);
+});
+
+test("a stale session is marked, and `update` does not build on it", async () => {
+  const { service, sessions } = await sharedTier();
+  const value = { value: Buffer.from("a"), version: "0".repeat(16), ttlMs: 1 };
+  vi.spyOn(service, "read").mockResolvedValue({ ok: true, value: { ...value, source: "stale" } });
+  expect(await sessions.getEntry("ann")).toMatchObject({ isStale: true });
+  const update = sessions.update("ann", () => undefined);
+  await expect(update).rejects.toMatchObject({ code: "SESSIONS_AWAY" });
+});
+
+test("a read does not share the request of an earlier one, which may precede a write", async () => {
+  const { service, sessions } = await sharedTier();
+  const reads = vi.spyOn(service, "read").mockImplementationOnce(never);
+  sessions.get("ann").catch(() => undefined);
+  await eventually(() => reads.mock.calls.length === 1);
+  await service.write("web", "ann", { value: Buffer.from("a") });
+  expect(String(await sessions.get("ann"))).toBe("a");
 });
 
 test("slow reads delay no other read, and any number of them delays no write", async () => {
@@ -115,23 +128,23 @@ test("slow reads delay no other read, and any number of them delays no write", a
   const invent = (length: number) =>
     Promise.allSettled(Array.from({ length }, (_, id) => sessions.get(`invented ${String(id)}`)));
   const first = invent(256);
-  expect(await sessions.delete("ann")).toBe(false);
+  expect(await sessions.get("ann")).toBeUndefined();
   const second = invent(1_000);
   await sessions.set("ann", "a");
   await sessions.close();
   await Promise.all([first, second]);
 });
 
-test("a sidecar that has stopped holds a call for 5 s, and is told as away", async () => {
+test("a sidecar that has stopped holds a call for 7 s, and is told as away", async () => {
   const { service, sessions } = await sharedTier();
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   vi.spyOn(service, "read").mockImplementation(() => {
-    vi.advanceTimersByTime(5_000);
+    vi.advanceTimersByTime(7_000);
     return never();
   });
   await expect(sessions.get("ann").finally(() => vi.useRealTimers())).rejects.toMatchObject({
     code: "SESSIONS_AWAY",
-    message: "sessions: the sidecar did not answer within 5s.",
+    message: "sessions: the sidecar did not answer within 7s.",
   });
 });
 
@@ -150,7 +163,7 @@ test("a sidecar that is not there is told of, and what to do", async () => {
   }
 });
 
-test("a session without a copy is no miss before the sidecar has looked for it", async () => {
+test("a session that is not cached is no miss before the sidecar has looked for it", async () => {
   const { sessions, table: file } = await sharedTier();
   const table = await SharedTable.open({ file });
   onTestFinished(() => table.close());

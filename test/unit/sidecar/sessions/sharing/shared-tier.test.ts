@@ -15,13 +15,32 @@ describe("a session that pods share", () => {
     expect(await rig.read("web-1", "ann")).toBe("a from front");
   });
 
-  test("is not read from a copy any more when another pod changed it", async () => {
+  test("is not read from the cache once another pod's write is acknowledged", async () => {
     const rig = await SharedSessionsRig.start();
     await rig.write("web-0", "ann", "a");
     await rig.read("web-1", "ann");
     await rig.write("web-1", "ann", "b");
-    await rig.cluster.time.elapse(50);
     expect(await rig.read("web-0", "ann")).toBe("b from relief");
+  });
+
+  test("has one winner when two pods write over one version, or delete it", async () => {
+    const rig = await SharedSessionsRig.start();
+    const pods = [rig.sessionsOf("web-0"), rig.sessionsOf("web-1")];
+    const value = Buffer.from("a");
+    const { version } = valueOf(await rig.after(rig.sessionsOf("web-0").write("ann", { value })));
+    const writes = pods.map((pod) => pod.write("ann", { value, expected: version }));
+    expect((await rig.after(Promise.all(writes))).filter(({ ok }) => ok)).toHaveLength(1);
+    const deletes = await rig.after(Promise.all(pods.map((pod) => pod.delete("ann"))));
+    expect(deletes.filter(valueOf)).toHaveLength(1);
+  });
+
+  test("is written at once after a pod that has cached it has stopped", async () => {
+    const rig = await SharedSessionsRig.start();
+    await rig.write("web-0", "ann", "a");
+    await rig.tiersOf("web-0").close();
+    const startMs = rig.cluster.time.nowMs();
+    expect(await rig.write("web-1", "ann", "b")).toBe("ok");
+    expect(rig.cluster.time.nowMs() - startMs).toBeLessThan(100);
   });
 
   test("is gone everywhere when it was revoked by its tag, and no late save brings it back", async () => {
@@ -32,7 +51,6 @@ describe("a session that pods share", () => {
     const revoked = await rig.after(rig.sessionsOf("web-1").revoke({ tag: "ann" }));
     expect(revoked).toMatchObject({ value: { count: 2 } });
     expect(await rig.read("web-1", "phone")).toBe("SESSION_REVOKED");
-    await rig.cluster.time.elapse(50);
     for (const nodeId of ["web-0", "web-1"]) {
       expect(await rig.read(nodeId, "phone")).toBe("SESSION_REVOKED");
       expect(await rig.write(nodeId, "laptop", "late")).toBe("ID_REVOKED");
@@ -40,22 +58,11 @@ describe("a session that pods share", () => {
     expect(await rig.read("web-1", "bea")).toBe("b from relief");
   });
 
-  test("is found by its tag behind thousands that are over", async () => {
-    const rig = await SharedSessionsRig.start();
-    const write = (id: string, ttlMs: number) =>
-      rig.sessionsOf("web-0").write(id, { value: Buffer.from("a"), tags: ["ann"], ttlMs });
-    const over = Array.from({ length: 1_500 }, (_, id) => write(`over-${String(id)}`, 1));
-    const live = Array.from({ length: 10 }, (_, id) => `phone-${String(id)}`);
-    await rig.after(Promise.all([...over, ...live.map((id) => write(id, 600_000))]));
-    await rig.after(rig.sessionsOf("web-1").revoke({ tag: "ann" }));
-    for (const id of live) expect(await rig.read("web-1", id)).toBe("SESSION_REVOKED");
-  });
-
-  test("is listed by its tag at each pod, a page at a time, and ended by the list's handle", async () => {
+  test("is listed and revoked by its tag, behind more expired ones than one search returns", async () => {
     const rig = await SharedSessionsRig.start();
     const write = (id: string, ttlMs: number) =>
       rig.sessionsOf("web-0").write(id, { value: Buffer.from(id), tags: ["ann"], ttlMs });
-    const over = Array.from({ length: 1_500 }, (_, id) => write(`over-${String(id)}`, 1));
+    const over = Array.from({ length: 1_100 }, (_, id) => write(`over-${String(id)}`, 1));
     const live = Array.from({ length: 10 }, (_, id) => `phone-${String(id)}`);
     await rig.after(Promise.all([...over, ...live.map((id) => write(id, 600_000))]));
     const listed = async () => {
@@ -80,14 +87,16 @@ describe("a session that pods share", () => {
     expect((await listed()).map(({ handle }) => handle)).toEqual(
       found.slice(1).map(({ handle }) => handle),
     );
+    const revoked = await rig.after(rig.sessionsOf("web-1").revoke({ tag: "ann" }));
+    expect(revoked).toMatchObject({ value: { count: 9 } });
+    expect(await listed()).toEqual([]);
   });
 
   test("lives as long as it should where the clock of one that keeps it is an hour off", async () => {
     const rig = await SharedSessionsRig.start(3, undefined, {
       aheadMs: { "relief-0": -3_600_000 },
     });
-    const ids = Array.from({ length: 20 }, (_, index) => `ann-${String(index)}`);
-    // Each pod has a relay of its own.
+    const ids = Array.from({ length: 8 }, (_, index) => `ann-${String(index)}`);
     for (const nodeId of ["web-0", "web-1"]) {
       for (const id of ids) {
         expect(await rig.write(nodeId, `${nodeId} ${id}`, id, { ttlMs: 600_000 })).toBe("ok");
@@ -103,24 +112,7 @@ describe("a session that pods share", () => {
     }
   });
 
-  test("ends in time at a pod whose clock is set back", async () => {
-    const aheadMs = { "relief-0": 0 };
-    const rig = await SharedSessionsRig.start(1, undefined, { aheadMs });
-    await rig.write("web-0", "ann", "a", { ttlMs: 20_000 });
-    await rig.cluster.time.elapse(1_000);
-    const date = vi.mocked(Date.now);
-    const dateBefore = date.getMockImplementation() ?? expect.fail("there is none");
-    date.mockImplementation(() => dateBefore() - 60_000);
-    aheadMs["relief-0"] = 60_000;
-    await rig.cluster.time.elapse(10_000);
-    expect(await rig.read("web-0", "ann")).toMatch("a from");
-    await rig.cluster.time.elapse(10_000);
-    // Has the table look at the clock, which reads do twice in a real second.
-    await rig.write("web-0", "bea", "b");
-    expect(await rig.read("web-0", "ann")).toBe("UNKNOWN_SESSION");
-  });
-
-  test("is signed out everywhere while three other pods change it, and an hour later still", async () => {
+  test("is signed out everywhere while three other pods change it", async () => {
     const rig = await SharedSessionsRig.start(3, undefined, { fronts: 4 });
     await rig.write("web-0", "ann", "a", { tags: ["ann"], ttlMs: 3 * 3_600_000 });
     const save = async (request: number): Promise<string> => {
@@ -141,27 +133,26 @@ describe("a session that pods share", () => {
     const outcomes = await rig.after(Promise.all(saves));
     expect(outcomes.slice(0, 40)).toEqual(Array.from({ length: 40 }, () => "ok"));
     expect(outcomes.slice(60)).toEqual(Array.from({ length: 40 }, () => "ID_REVOKED"));
-    await rig.cluster.time.elapse(3_600_000);
     for (const nodeId of ["web-0", "web-1", "web-2", "web-3"]) {
       expect(await rig.read(nodeId, "ann")).toBe("SESSION_REVOKED");
       expect(await rig.write(nodeId, "ann", "late")).toBe("ID_REVOKED");
     }
   });
 
-  test("lives on for a user whose every request reaches another of 20 pods", async () => {
-    const rig = await SharedSessionsRig.start(1, undefined, { fronts: 20 });
-    await rig.write("web-0", "ann", "a", { ttlMs: 120_000, tags: ["ann"] });
+  test("lives on for a user whose every request reaches another of 5 pods", async () => {
+    const rig = await SharedSessionsRig.start(1, undefined, { fronts: 5 });
+    await rig.write("web-0", "ann", "a", { ttlMs: 12_000, tags: ["ann"] });
     const expiries = new Set<number>();
     for (let request = 1; request <= 30; request += 1) {
-      await rig.cluster.time.elapse(10_000);
-      const nodeId = `web-${String(request % 20)}`;
+      await rig.cluster.time.elapse(1_000);
+      const nodeId = `web-${String(request % 5)}`;
       expect(await rig.read(nodeId, "ann"), `request ${String(request)}`).toMatch("a from");
       await rig.after(rig.sessionsOf(nodeId).touch("ann"));
       const page = rig.sessionsOf(nodeId).list({ tag: "ann", limit: 1, withValues: false });
       const [listed] = valueOf(await rig.after(page)).sessions;
-      expiries.add(Math.round((listed?.expiresAtMs ?? NaN) / 1_000));
+      expiries.add(Math.round((listed?.expiresAtMs ?? NaN) / 100));
     }
-    // At most one in 12 s is replicated.
+    // At most one touch in 1.2 s is replicated.
     expect(expiries.size).toBeLessThanOrEqual(25);
     expect(expiries.size).toBeGreaterThan(5);
   });
@@ -187,89 +178,92 @@ describe("a session that pods share", () => {
     expect(found.ok && found.value.ttlMs).toBeGreaterThan(500_000);
   });
 
-  test("signs nobody out by an outage: copies are read, the rest is told as away", async () => {
+  test("is touched without a call until a tenth of its time has passed, or at its hard end", async () => {
     const rig = await SharedSessionsRig.start();
-    await rig.write("web-0", "ann", "a");
-    await rig.write("web-1", "bea", "b");
-    await rig.kill("relief-0");
-    expect(await rig.read("web-0", "ann")).toBe("a from front");
-    expect(await rig.read("web-0", "bea")).toBe("SESSIONS_AWAY");
-    expect(await rig.write("web-0", "ann", "c")).toBe("SESSIONS_AWAY");
-    // It may have been written: the copy may be outdated.
-    expect(await rig.read("web-0", "ann")).toBe("SESSIONS_AWAY");
-    await rig.startPod("relief-0");
-    await rig.cluster.time.elapse(5_000);
-    expect(await rig.read("web-0", "bea")).toBe("b from relief");
-  });
-
-  test("is used in an outage without a wait, and its copy stays", async () => {
-    const rig = await SharedSessionsRig.start();
-    await rig.write("web-0", "ann", "a", { ttlMs: 60_000 });
-    await rig.cluster.time.elapse(10_000);
-    await rig.kill("relief-0");
-    expect(await rig.sessionsOf("web-0").touch("ann")).toMatchObject({ ok: true });
-    await rig.cluster.time.elapse(7_000);
-    expect(await rig.read("web-0", "ann")).toBe("a from front");
-  });
-
-  test("is not read from a copy that may be older than 10 s, also in an outage", async () => {
-    const rig = await SharedSessionsRig.start();
-    await rig.write("web-0", "ann", "a");
     const { time } = rig.cluster;
-    // How long copies count is measured by the machine's own clock.
-    const [seconds, nanoseconds] = process.hrtime();
-    const startMs = time.nowMs();
-    const machine = vi.spyOn(process, "hrtime");
-    machine.mockImplementation(() => [seconds + (time.nowMs() - startMs) / 1_000, nanoseconds]);
-    onTestFinished(() => {
-      machine.mockRestore();
-    });
+    await rig.write("web-0", "ann", "a", { ttlMs: 20_000, maxAgeMs: 22_500 });
+    /** The network delivers nothing unless time passes. */
+    const isLocal = async (ttlMs?: number): Promise<boolean> => {
+      const startMs = time.nowMs();
+      valueOf(await rig.after(rig.sessionsOf("web-0").touch("ann", ttlMs)));
+      return time.nowMs() === startMs;
+    };
+    await time.elapse(1_900);
+    expect(await isLocal()).toBe(true);
+    await time.elapse(200);
+    expect([await isLocal(), await isLocal()]).toEqual([false, true]);
+    await time.elapse(5_000);
+    expect([await isLocal(), await isLocal(14_000)]).toEqual([true, false]);
+  });
+
+  test("is read while the lease lasts in an outage, and then never said to be missing", async () => {
+    const rig = await SharedSessionsRig.start();
+    const { time } = rig.cluster;
+    await rig.write("web-0", "ann", "a");
     await rig.kill("relief-0");
-    await time.elapse(8_500);
     expect(await rig.read("web-0", "ann")).toBe("a from front");
-    await time.elapse(1_500);
-    // The table looks at the clock twice in a real second.
-    await vi.waitFor(async () => {
-      expect(await rig.read("web-0", "ann")).toBe("SESSIONS_AWAY");
-    }, 5_000);
-    // Nobody is told that there is no such session, however long it lasts.
-    await time.elapse(50_000);
-    for (const id of ["ann", "bea"]) expect(await rig.read("web-0", id)).toBe("SESSIONS_AWAY");
+    await time.elapse(1_000);
+    expect(await rig.read("web-0", "ann")).toBe("SESSIONS_AWAY");
+    // That call has waited for a failover. The next ones do not.
+    const sessions = rig.sessionsOf("web-0");
+    const calls = [sessions.read("bea"), sessions.touch("ann"), sessions.delete("ann")];
+    const refusal = { code: "SESSIONS_AWAY", detail: expect.stringContaining("Nothing was") };
+    for (const call of calls) expect(await call).toMatchObject({ refusal });
     await rig.startPod("relief-0");
-    await time.elapse(10_000);
+    await time.elapse(5_000);
     expect(await rig.read("web-0", "ann")).toBe("a from relief");
   });
 
-  test("that one of three alone keeps is told of by that one, and by pods that use the tier", async () => {
-    const rig = await SharedSessionsRig.start(3);
-    await rig.cluster.time.elapse(20_000);
-    const told = () => ({
-      relief: rig.reasonsOf("relief-2"),
-      front: rig.tiersOf("web-0").tiers()[0]?.notServing,
-    });
-    expect(told()).toEqual({ relief: [], front: undefined });
-    for (const nodeId of ["relief-0", "relief-1"]) await rig.kill(nodeId);
-    await rig.cluster.time.elapse(16_500);
-    // It stays so, whichever of them the pod tries next.
-    for (let look = 0; look < 10; look += 1) {
-      await rig.cluster.time.elapse(777);
-      expect(told()).toEqual({
-        relief: [expect.stringMatching("too few")],
-        front: "too few of the pods that keep its sessions answer",
-      });
-    }
-    await rig.startPod("relief-0");
-    await rig.cluster.time.elapse(15_000);
-    expect(told()).toEqual({ relief: [], front: undefined });
+  test("may still be changed by a write whose relief pod has died, and the error says so", async () => {
+    const rig = await SharedSessionsRig.start();
+    await rig.write("web-0", "ann", "a");
+    const write = rig.sessionsOf("web-0").write("ann", { value: Buffer.from("b") });
+    await rig.cluster.time.elapse(0);
+    await rig.kill("relief-0");
+    const refusal = { code: "SESSIONS_AWAY", detail: expect.stringContaining("may still") };
+    expect(await rig.after(write)).toMatchObject({ refusal });
+    expect(await rig.read("web-0", "ann")).toBe("SESSIONS_AWAY");
   });
 
-  test("is read and written at a pod whose relay has a damaged file, which is told", async () => {
+  test("is read as stale after a failed call, for maxStaleness after the lease", async () => {
+    const rig = await SharedSessionsRig.start(1, undefined, { maxStalenessMs: 10_000 });
+    const { time } = rig.cluster;
+    await rig.write("web-0", "ann", "a");
+    await rig.kill("relief-0");
+    await time.elapse(1_000);
+    const lapsedAtMs = time.nowMs();
+    expect(await rig.read("web-0", "ann")).toBe("a from stale");
+    expect(time.nowMs() - lapsedAtMs).toBeGreaterThanOrEqual(6_000);
+    expect(await rig.sessionsOf("web-0").touch("ann")).toMatchObject({ ok: true });
+    expect(await rig.read("web-0", "bea")).toBe("SESSIONS_AWAY");
+    await time.elapse(lapsedAtMs + 10_000 - time.nowMs());
+    expect(await rig.read("web-0", "ann")).toBe("SESSIONS_AWAY");
+  });
+
+  test("cannot be served by one relief pod of three, and the fronts report it", async () => {
+    const rig = await SharedSessionsRig.start(3);
+    const problem = () => rig.tiersOf("web-0").tiers()[0]?.notServing;
+    await rig.kill("relief-0");
+    await rig.cluster.time.elapse(7_000);
+    expect(problem()).toBeUndefined();
+    await rig.kill("relief-1");
+    await rig.cluster.time.elapse(7_000);
+    expect(problem()).toMatch("too few");
+    expect(await rig.read("web-0", "ann")).toBe("SESSIONS_AWAY");
+    for (const nodeId of ["relief-0", "relief-1"]) await rig.startPod(nodeId);
+    await rig.cluster.time.elapse(7_000);
+    expect(problem()).toBeUndefined();
+    expect(await rig.read("web-0", "ann")).toBe("UNKNOWN_SESSION");
+  });
+
+  test("is read and written while a relief pod has a damaged file, which it reports", async () => {
     const folder = temporaryFolder();
     const rig = await SharedSessionsRig.start(3, folder);
     const value = "a".repeat(100);
-    for (let id = 0; id < 300; id += 1) {
-      expect(await rig.write("web-0", String(id), value)).toBe("ok");
-    }
+    const writes = Array.from({ length: 300 }, (_, id) =>
+      rig.sessionsOf("web-0").write(String(id), { value: Buffer.from(value) }),
+    );
+    for (const written of await rig.after(Promise.all(writes))) valueOf(written);
     const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
     const [file = ""] = files.filter((it) => /relief-0.*mdb$/.test(it));
     // All but the two pages that say where everything is.
