@@ -37,8 +37,9 @@ export class Hints {
   /** @param call number of the request, which the owners may answer still. */
   add(call: number, hint: Pick<Hint, "entry" | "view" | "silent">, nowMs: number): void {
     if (hint.silent.size === 0) return;
-    const entry = withOwnBytes(hint.entry);
-    this.#put(call, { ...hint, entry, dueMs: nowMs + periodMs, endsAtMs: nowMs + keptMs });
+    const { entry, view, silent } = hint;
+    this.#put(call, { entry, view, silent, dueMs: nowMs + periodMs, endsAtMs: nowMs + keptMs });
+    if (this.#hints.size <= most.hints && this.#bytes <= most.bytes) return;
     for (const first of this.#hints.keys()) {
       if (this.#hints.size <= most.hints && this.#bytes <= most.bytes) break;
       this.#take(first);
@@ -80,8 +81,10 @@ export class Hints {
       if (hint.dueMs > nowMs) break;
       this.#take(call);
       if (hint.endsAtMs <= nowMs) continue;
-      this.#put(call, { ...hint, dueMs: nowMs + periodMs });
-      const { entry, view, silent } = hint;
+      // Not before now: nearly every hint is confirmed within milliseconds.
+      const entry = withOwnBytes(hint.entry);
+      this.#put(call, { ...hint, entry, dueMs: nowMs + periodMs });
+      const { view, silent } = hint;
       for (const to of silent) requests.push({ to, request: { type: "write", call, entry, view } });
     }
     return requests;

@@ -21,7 +21,14 @@
  * Source: D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, §4.3, §6.4.1 and §9.6.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { type Epoch, isMajority, membersOf, type Owner, ringOf } from "../../ring/engine/index.ts";
+import {
+  type Epoch,
+  isMajority,
+  membersOf,
+  type Owner,
+  type Owners,
+  ringOf,
+} from "../../ring/engine/index.ts";
 import { heartbeatMs, leadMs, voteMs } from "./timing.ts";
 
 /** A request for the vote of one partition. */
@@ -85,8 +92,17 @@ export interface ElectionFigures {
   readonly termsWon: number;
 }
 
+/** This pod's place among the owners of a partition, in one epoch. */
+interface Role extends Owners {
+  readonly isOwner: boolean;
+  readonly isNextOwner: boolean;
+  /** The owners that are preferred to this pod as the primary. */
+  readonly earlier: readonly NodeId[];
+}
+
 interface Partition {
   readonly id: number;
+  role: Role;
   /** Infinity while this pod is not in sync. */
   readyAtMs: number;
   /** When this pod sent the last heartbeat to which a ready majority has responded. */
@@ -118,6 +134,8 @@ export class Election {
   readonly #flagCount: number;
   readonly #peers = new Map<NodeId, { readonly status: Status; readonly atMs: number }>();
   readonly #rounds = new Map<number, Round>();
+  /** Of the roles. */
+  #epoch: Epoch;
   #lastRound = 0;
   #highestTerm = 0;
   #termsWon = 0;
@@ -131,10 +149,12 @@ export class Election {
     this.#owner = owner;
     this.#termFloor = termFloor;
     this.#emit = emit;
+    this.#epoch = owner.epoch;
     this.#flagCount = (partitions.at(-1) ?? 0) + 1;
     for (const id of partitions) {
       this.#partitions.set(id, {
         id,
+        role: roleOf(self, owner.epoch, id),
         readyAtMs: Infinity,
         heardAtMs: -Infinity,
         earlierFitSinceMs: Infinity,
@@ -155,16 +175,15 @@ export class Election {
 
   /** Whether this pod votes in all partitions that it owns or is going to own. */
   isReady(nowMs: number): boolean {
-    return [...this.#partitions.values()].every(({ id, readyAtMs }) => {
-      const { now, next } = this.#ownersOf(id);
-      return nowMs >= readyAtMs || !(now.includes(this.#self) || next.includes(this.#self));
-    });
+    return [...this.#partitions.values()].every(
+      ({ role, readyAtMs }) => nowMs >= readyAtMs || !(role.isOwner || role.isNextOwner),
+    );
   }
 
   /** Whether this pod votes in all partitions that it owns now. */
   isVoting(nowMs: number): boolean {
     return [...this.#partitions.values()].every(
-      ({ id, readyAtMs }) => nowMs >= readyAtMs || !this.#ownersOf(id).now.includes(this.#self),
+      ({ role, readyAtMs }) => nowMs >= readyAtMs || !role.isOwner,
     );
   }
 
@@ -190,13 +209,16 @@ export class Election {
   /** Ends the terms that cannot continue. Call it when the epoch has changed. */
   review(nowMs: number): void {
     const ending: Partition[] = [];
+    const isNewEpoch = this.#epoch !== this.#owner.epoch;
+    this.#epoch = this.#owner.epoch;
     this.#lapseAtMs = Infinity;
     for (const partition of this.#partitions.values()) {
       const { id, lead } = partition;
+      if (isNewEpoch) partition.role = roleOf(this.#self, this.#epoch, id);
       if (!this.#owner.isInSync(id)) partition.readyAtMs = Infinity;
       else if (partition.readyAtMs === Infinity) partition.readyAtMs = nowMs + voteMs;
       this.#highestTerm = Math.max(this.#highestTerm, this.#owner.termOf(id));
-      const isBehind = this.#hasEarlierFitOwner(id, nowMs);
+      const isBehind = this.#anySays(partition.role.earlier, id, flag.fit, nowMs);
       partition.earlierFitSinceMs = isBehind
         ? Math.min(partition.earlierFitSinceMs, nowMs)
         : Infinity;
@@ -296,46 +318,43 @@ export class Election {
     if (!this.#isFit(partition, nowMs) || !isFree(partition, nowMs)) return false;
     const wouldVote = (nodeId: NodeId): boolean =>
       nodeId === this.#self || has(this.#recent(nodeId, nowMs), id, flag.ready | flag.free);
-    return isMajority(this.#ownersOf(id).now, wouldVote);
+    return isMajority(partition.role.now, wouldVote);
   }
 
   #vote(candidate: NodeId, claims: readonly Claim[], nowMs: number): Status {
-    const responses: (readonly [partition: number, bit: number])[] = [];
+    const responses = new Uint8Array(this.#flagCount);
     for (const { partition: id, term, isWon } of claims) {
       const partition = this.#partitions.get(id);
       if (partition === undefined) continue;
       if (isWon) partition.ledAtMs = nowMs;
       const storedTerm = this.#owner.termOf(id);
-      if (term < storedTerm) responses.push([id, flag.superseded]);
+      if (term < storedTerm) responses[id] = flag.superseded;
       const isRenewal = partition.vote?.candidate === candidate && partition.vote.term === term;
-      const mayVote =
-        this.#isReady(partition, nowMs) || this.#ownersOf(id).next.includes(this.#self);
+      const mayVote = this.#isReady(partition, nowMs) || partition.role.isNextOwner;
       const isOpen = term > storedTerm || (term === storedTerm && (isWon || isRenewal));
       if (!mayVote || !isOpen || !(isRenewal || isFree(partition, nowMs))) continue;
       this.#owner.raiseTerm(id, term);
       partition.vote = { candidate, term, untilMs: nowMs + voteMs };
-      responses.push([id, flag.granted]);
+      responses[id] = flag.granted;
     }
-    const status = this.#status(nowMs);
-    for (const [id, bit] of responses) status.flags[id] = (status.flags[id] ?? 0) | bit;
-    return status;
+    return this.#status(nowMs, responses);
   }
 
   #count(round: Round, from: NodeId, status: Status, nowMs: number): void {
     round.responses.set(from, status);
     const superseded: Partition[] = [];
+    const own = round.responses.get(this.#self);
     for (const partition of this.#partitions.values()) {
       const { id, lead } = partition;
-      const { now, next } = this.#ownersOf(id);
-      const said = (bits: number) => (nodeId: NodeId) => has(round.responses.get(nodeId), id, bits);
-      if (isMajority(now, said(flag.ready))) {
-        partition.heardAtMs = Math.max(partition.heardAtMs, round.askedAtMs);
+      const { now, next } = partition.role;
+      if (partition.heardAtMs < round.askedAtMs && mostSay(now, round, id, flag.ready)) {
+        partition.heardAtMs = round.askedAtMs;
       }
       if (lead === undefined || lead.term !== round.terms.get(id)) continue;
       if (has(status, id, flag.superseded)) superseded.push(partition);
-      const hasOld = isMajority(now, said(flag.ready | flag.granted));
-      const hasNext = isMajority(next, said(flag.granted));
-      if (!said(flag.granted)(this.#self) || !hasOld || !hasNext) continue;
+      const hasOld = mostSay(now, round, id, flag.ready | flag.granted);
+      const hasNext = mostSay(next, round, id, flag.granted);
+      if (!has(own, id, flag.granted) || !hasOld || !hasNext) continue;
       if (!lead.isWon) this.#termsWon += 1;
       lead.isWon = true;
       lead.untilMs = Math.max(lead.untilMs, round.askedAtMs + leadMs);
@@ -364,11 +383,12 @@ export class Election {
     }
   }
 
-  #status(nowMs: number): Status {
-    const flags = new Uint8Array(this.#flagCount);
+  /** @param flags the responses to claims, to which the rest is added. */
+  #status(nowMs: number, flags = new Uint8Array(this.#flagCount)): Status {
     const hasBackend = this.#termFloor(nowMs) !== Infinity;
     for (const partition of this.#partitions.values()) {
       flags[partition.id] =
+        (flags[partition.id] ?? 0) |
         (this.#isReady(partition, nowMs) ? flag.ready : 0) |
         (hasBackend && this.#isFit(partition, nowMs) ? flag.fit : 0) |
         (isFree(partition, nowMs) ? flag.free : 0) |
@@ -377,8 +397,8 @@ export class Election {
     return { highestTerm: this.#highestTerm, flags };
   }
 
-  #isReady({ id, readyAtMs }: Partition, nowMs: number): boolean {
-    return nowMs >= readyAtMs && this.#ownersOf(id).now.includes(this.#self);
+  #isReady({ role, readyAtMs }: Partition, nowMs: number): boolean {
+    return nowMs >= readyAtMs && role.isOwner;
   }
 
   #isFit(partition: Partition, nowMs: number): boolean {
@@ -386,25 +406,15 @@ export class Election {
     return this.#isReady(partition, nowMs) && !this.#isStopping && hearsMajority;
   }
 
-  /** Owners that are leaving come last, so that they have handed over by the time they go. */
-  #hasEarlierFitOwner(id: number, nowMs: number): boolean {
-    const { now, next } = this.#ownersOf(id);
-    const leaves = (nodeId: NodeId): number => Number(!next.includes(nodeId));
-    const order =
-      next.length === 0 ? now : now.toSorted((one, other) => leaves(one) - leaves(other));
-    for (const nodeId of order) {
-      if (nodeId === this.#self) return false;
-      if (has(this.#recent(nodeId, nowMs), id, flag.fit)) return true;
-    }
-    return false;
+  /** A pod that is cut off from the primary alone learns from the third owner that there is one. */
+  #lacksPrimary({ id, role, ledAtMs }: Partition, nowMs: number): boolean {
+    if (!role.isOwner || nowMs - ledAtMs < recentMs) return false;
+    return !this.#anySays(role.now, id, flag.led, nowMs);
   }
 
-  /** A pod that is cut off from the primary alone learns from the third owner that there is one. */
-  #lacksPrimary({ id, ledAtMs }: Partition, nowMs: number): boolean {
-    if (nowMs - ledAtMs < recentMs) return false;
-    const { now } = this.#ownersOf(id);
-    const hearsOne = (nodeId: NodeId): boolean => has(this.#recent(nodeId, nowMs), id, flag.led);
-    return now.includes(this.#self) && !now.some(hearsOne);
+  #anySays(peers: readonly NodeId[], id: number, bits: number, nowMs: number): boolean {
+    for (const peer of peers) if (has(this.#recent(peer, nowMs), id, bits)) return true;
+    return false;
   }
 
   #recent(nodeId: NodeId, nowMs: number): Status | undefined {
@@ -412,15 +422,28 @@ export class Election {
     return peer !== undefined && nowMs - peer.atMs < recentMs ? peer.status : undefined;
   }
 
-  #ownersOf(partition: number) {
-    return ringOf(this.#owner.epoch).ownersOf(partition);
-  }
-
   #broadcast(message: ElectionMessage): void {
     for (const to of membersOf(this.#owner.epoch)) {
       if (to !== this.#self) this.#emit({ type: "elect", to, message });
     }
   }
+}
+
+/** Owners that are leaving come last, so that they have handed over by the time they go. */
+function roleOf(self: NodeId, epoch: Epoch, partition: number): Role {
+  const { now, next } = ringOf(epoch).ownersOf(partition);
+  const leaves = (nodeId: NodeId): number => Number(!next.includes(nodeId));
+  const order = now.toSorted((one, other) => leaves(one) - leaves(other));
+  const isOwner = now.includes(self);
+  const earlier = isOwner ? order.slice(0, order.indexOf(self)) : order;
+  return { now, next, isOwner, isNextOwner: next.includes(self), earlier };
+}
+
+/** `isMajority` without its closure, because this runs thousands of times for each heartbeat. */
+function mostSay(owners: readonly NodeId[], round: Round, id: number, bits: number): boolean {
+  let count = 0;
+  for (const owner of owners) if (has(round.responses.get(owner), id, bits)) count += 1;
+  return count > owners.length / 2 || owners.length === 0;
 }
 
 function isFree({ vote }: Partition, nowMs: number): boolean {

@@ -76,7 +76,7 @@ export const leasesBreaks: readonly SourceBreak[] = [
     name: "next-owners-do-not-vote",
     checker: "one-primary",
     file: `${engine}election.ts`,
-    from: "isMajority(next, said(flag.granted))",
+    from: "mostSay(next, round, id, flag.granted)",
     to: "next.length >= 0",
     firstSeed: 473,
   },
