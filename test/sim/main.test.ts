@@ -9,6 +9,7 @@ import { brokenSource } from "./breaks/install-break.ts";
 import { leasesBreaks } from "./breaks/leases-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
+import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
 
 const main = fileURLToPath(new URL("main.ts", import.meta.url));
@@ -32,6 +33,7 @@ describe.concurrent("a damaged engine is noticed", () => {
     ...queuesBreaks.map((it) => ({ ...it, simulation: "queues" })),
     ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
     ...leasesBreaks.map((it) => ({ ...it, simulation: "sessions" })),
+    ...valkeyBreaks.map((it) => ({ ...it, simulation: "valkey" })),
   ];
   test.each(breaks)("$simulation: $name by $checker", async (damage) => {
     const { simulation, name, checker, firstSeed = 1 } = damage;

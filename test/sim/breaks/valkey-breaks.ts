@@ -51,7 +51,7 @@ export const valkeyBreaks: readonly SourceBreak[] = [
   },
   {
     name: "new-run-id-keeps-the-terms",
-    checker: "linearizable",
+    checker: "lost-value",
     file: `${engine}server-backend.ts`,
     from: "this.#options.endTerms(nowMs);",
     to: "if (input.runId === undefined) this.#options.endTerms(nowMs);",

@@ -206,7 +206,9 @@ class Run {
     const singles = { ...faults.single, ...ofServer?.single };
     const firstMs = times.faultsMs + 500 * random.next();
     if (single !== undefined) {
-      world.at(firstMs, () => faults.aim(singles[single] ?? singles.nothing));
+      // The first primaries hand partitions back after 2 s, which would hide stale entries.
+      const atMs = single in serverWaitsMs ? firstMs + 2_000 : firstMs;
+      world.at(atMs, () => faults.aim(singles[single] ?? singles.nothing));
       return;
     }
     const aimed = this.#hasWrongClocks ? faults.wrongClocks : (ofServer ?? faults).sequences;

@@ -22,6 +22,8 @@ const promisedMs = 5_000;
 /** The same on a calm network, when the `run_id` has changed: one check, and the recall. */
 const noticedMs = 600;
 const pollMs = 200;
+/** Of the replica that takes over. */
+const lagsMs = [0, 300, 4_000];
 
 interface Parties {
   readonly server: SimServer;
@@ -57,8 +59,9 @@ export class ServerFaults {
       this.#lost("is emptied", promisedMs);
     },
     failover: () => {
-      this.#parties.server.failOver(this.#simulation.random.pick([0, 300, 3_000]));
-      this.#lost("fails over", this.#plan.isSingle ? noticedMs : promisedMs);
+      const { isSingle } = this.#plan;
+      this.#parties.server.failOver(this.#simulation.random.pick(isSingle ? [4_000] : lagsMs));
+      this.#lost("fails over", isSingle ? noticedMs : promisedMs);
     },
     podLosesServer: ({ process }) => {
       const [{ network }, { server }] = [this.#simulation, this.#parties];
@@ -76,17 +79,28 @@ export class ServerFaults {
     // Writes run, and their responses are lost.
     ({ process }) =>
       this.#simulation.network.cut(this.#parties.server.process, process, this.#untilMs(3_000)),
-    // Writes run long after their primary has given up.
-    ({ process }) => {
-      const forMs = this.#simulation.random.integer(2_100, 5_000);
-      this.#parties.server.writesHeldUntilMs.set(process, this.#untilMs(forMs));
+    // A write runs just after its primary has given up.
+    () => {
+      const { random } = this.#simulation;
+      this.#parties.server.onNextWrite = () => this.#untilMs(1_980 + 60 * random.next());
     },
-    // The writes of a dead primary run under its successor.
-    (primary) => {
+    // The write of a dead primary runs under its successor.
+    () => {
       const { world, random } = this.#simulation;
-      const untilMs = this.#untilMs(random.integer(4_500, 6_000));
-      this.#parties.server.writesHeldUntilMs.set(primary.process, untilMs);
-      world.at(this.#untilMs(1_000), () => this.#restart(primary, { untilMs, losesDisk: false }));
+      const { server, tier } = this.#parties;
+      server.onNextWrite = ({ name }) => {
+        const untilMs = this.#untilMs(random.integer(2_500, 3_500));
+        const restart = { untilMs, losesDisk: false };
+        world.after(0, () => this.#restart(tier.named(name), restart));
+        return untilMs;
+      };
+    },
+    // A record is lost between a primary's read and its write.
+    (primary) => {
+      this.#parties.server.onNextWrite = () => {
+        this.single.emptied(primary);
+        return 0;
+      };
     },
     (primary) => {
       this.#parties.server.fullUntilMs = this.#untilMs(2_000);
@@ -119,16 +133,18 @@ export class ServerFaults {
     const { server, fronts } = this.#parties;
     let key = "quiet";
     for (let index = 0; partitionOf(key) !== partitions[0]; index += 1) key = `quiet-${index}`;
-    let seenAtMs = world.nowMs;
+    let lostAtMs = Infinity;
     const session = { value: Buffer.from("quiet") };
     fronts[0]?.call({ type: "write", key, session }, () => undefined);
     const poll = (): void => {
       world.after(pollMs, poll);
-      if (server.recordOf(key) !== undefined) seenAtMs = world.nowMs;
+      const isLost = server.recordOf(key) === undefined;
+      lostAtMs = isLost ? Math.min(lostAtMs, world.nowMs) : Infinity;
+      const window = this.#windows.findLast(({ fromMs }) => fromMs <= lostAtMs);
       for (const front of fronts) {
         if (front.readCache(key) === undefined) front.call({ type: "read", key }, () => undefined);
-        else if (world.nowMs - seenAtMs > promisedMs + pollMs) {
-          fail("lost-value", `${front.process.name} serves a value 5 s after the server lost it`);
+        else if (isLost && world.nowMs > (window?.untilMs ?? 0)) {
+          fail("lost-value", `${front.process.name} still serves a value that the server has lost`);
         }
       }
     };

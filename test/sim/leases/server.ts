@@ -36,8 +36,8 @@ export class SimServer {
   fullUntilMs = 0;
   /** Until then, requests fail. */
   downUntilMs = 0;
-  /** The writes of each of these processes are held up until then. Its other requests are not. */
-  readonly writesHeldUntilMs = new Map<SimProcess, number>();
+  /** Called when the next write is sent. It returns the time until which that write is held up. */
+  onNextWrite: ((sender: SimProcess) => number) | undefined;
   readonly #world: World;
   readonly #network: Network;
   /** All states since the last loss, for a replica that lags. */
@@ -68,11 +68,13 @@ export class SimServer {
   }
 
   request(client: ServerClient, { id, request }: ServerEffect): void {
+    const onWrite = request.type === "store" ? this.onNextWrite : undefined;
+    if (onWrite !== undefined) this.onNextWrite = undefined;
     this.#send(client, {
       run: () => this.#run(request),
       onDone: (response = { type: "failed" }) =>
         client.handle({ type: "serverResponse", id, response }),
-      heldUntilMs: request.type === "store" ? this.writesHeldUntilMs.get(client.process) : 0,
+      heldUntilMs: onWrite?.(client.process),
     });
   }
 
