@@ -37,6 +37,7 @@ export default defineConfig({
                   "test/integration/largest-payloads.test.ts",
                   "test/integration/session-waits.test.ts",
                   "test/integration/up/what-can-break.test.ts",
+                  "test/integration/valkey-losses.test.ts",
                 ]),
           ],
         },

@@ -204,7 +204,7 @@ export class ValkeyConnection {
       if (master === this.#client) master.disconnect(true);
       throw new Error("it is not the master");
     }
-    return { runId, hasReplica: /^connected_slaves:[1-9]/m.test(replication) };
+    return { runId, hasReplica: /^slave\d+:.*state=online/m.test(replication) };
   }
 
   /** A master that has been replaced goes on serving until a sentinel reaches it. */

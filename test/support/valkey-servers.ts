@@ -1,11 +1,13 @@
 /** Servers that speak the protocol of Redis, on loopback, each with a folder of its own. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { Redis } from "iovalkey";
 import { onTestFinished } from "vitest";
 import { eventually } from "./eventually.ts";
 import { freePort } from "./running-folder.ts";
-import { temporaryFolder } from "./temporary-folder.ts";
 
 /** Where a server listens, and how it is spoken to. */
 export interface ValkeyServer {
@@ -22,15 +24,32 @@ export function hasValkey(): boolean {
   return spawnSync(program, ["--version"]).status === 0;
 }
 
-/** Starts a server. @param more arguments. @param config file of a sentinel. */
+/** Registers a function that ends a server. */
+export type OnEnd = (end: () => Promise<void>) => void;
+
+interface ServerOptions {
+  /** @default a free one */
+  readonly port?: number;
+  /** It is a sentinel with this configuration. */
+  readonly sentinel?: string;
+  /** @default it ends with the test */
+  readonly onEnd?: OnEnd | undefined;
+}
+
+/** Starts a server. @param more its further arguments. */
 export async function startValkey(
   more: readonly string[] = [],
-  { port, config }: { readonly port?: number; readonly config?: string } = {},
+  { port, sentinel, onEnd = onTestFinished }: ServerOptions = {},
 ): Promise<ValkeyServer> {
   const own = port ?? (await freePort());
-  // A sentinel has a file, and saves nothing else.
-  const first = config === undefined ? ["--save", ""] : [config, "--sentinel"];
-  const args = [...first, "--port", String(own), "--bind", "127.0.0.1", "--dir", temporaryFolder()];
+  const folder = mkdtempSync(join(tmpdir(), "spillway-valkey-"));
+  const config = join(folder, "sentinel.conf");
+  if (sentinel !== undefined) writeFileSync(config, sentinel);
+  const first =
+    sentinel === undefined
+      ? ["--save", "", "--repl-diskless-sync-delay", "0"]
+      : [config, "--sentinel"];
+  const args = [...first, "--port", String(own), "--bind", "127.0.0.1", "--dir", folder];
   const child: ChildProcess = spawn(program, [...args, ...more], {
     stdio: ["ignore", "pipe", "ignore"],
   });
@@ -43,23 +62,48 @@ export async function startValkey(
     client.disconnect();
     child.kill("SIGKILL");
     await ended;
+    rmSync(folder, { recursive: true, force: true });
   };
-  onTestFinished(kill);
+  onEnd(kill);
   const isUp = await Promise.race([client.ping().then(() => true), ended.then(() => false)]);
   if (!isUp) throw new Error(`${program} ended at its start:\n${log}`);
   return { port: own, client, kill };
 }
 
+/** Starts a replica, and waits until it has caught up. @param port at which it reaches its master. */
+export async function startReplica(
+  master: ValkeyServer,
+  { port = master.port, more = [] as readonly string[] } = {},
+): Promise<ValkeyServer> {
+  const replica = await startValkey(["--replicaof", "127.0.0.1", String(port), ...more]);
+  const isOnline = new RegExp(`port=${replica.port},state=online`);
+  await eventually(async () => isOnline.test(await master.client.info("replication")));
+  return replica;
+}
+
+/** Starts a sentinel for the master `shop`, and waits until it could promote each replica. */
+export async function startSentinel(master: ValkeyServer, replicas: number): Promise<ValkeyServer> {
+  const monitor = `sentinel monitor shop 127.0.0.1 ${master.port} 1`;
+  const sentinel = await startValkey([], {
+    sentinel: `${monitor}\nsentinel down-after-milliseconds shop 2000\n`,
+  });
+  await eventually(async () => {
+    const known = (await sentinel.client.call("SENTINEL", "REPLICAS", "shop")) as string[][];
+    return known.filter((it) => it[it.indexOf("runid") + 1] !== "").length === replicas;
+  });
+  return sentinel;
+}
+
 const slots = 16_384;
 
-/** Three masters with a replica each, that know each other. @returns a port of one. */
-export async function startValkeyCluster(): Promise<readonly ValkeyServer[]> {
+/** Three masters with a replica each, that know each other. The masters come first. */
+export async function startValkeyCluster(onEnd?: OnEnd): Promise<readonly ValkeyServer[]> {
   const more = ["--cluster-enabled", "yes", "--cluster-node-timeout", "2000"];
   const servers = await Promise.all(
     Array.from({ length: 6 }, async () => {
       // By default it is the port + 10,000, which any connection of this machine may have taken.
       const busPort = String(await freePort());
-      return { ...(await startValkey([...more, "--cluster-port", busPort])), busPort };
+      return { ...(await startValkey([...more, "--cluster-port", busPort], { onEnd })), busPort };
     }),
   );
   const [first, ...others] = servers;

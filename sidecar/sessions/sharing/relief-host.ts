@@ -22,6 +22,8 @@ import {
 import { MemberLinks } from "../../ring/member-links.ts";
 import { AgreedClock } from "../../store/agreed-clock.ts";
 import type { RecordFile } from "../../store/record-file.ts";
+import type { ValkeyStatus } from "../../store/valkey-connection.ts";
+import type { ServerEffect, ServerRequest, ServerResponse } from "../engine/backend.ts";
 import type { ReliefMessage } from "../engine/messages.ts";
 import type { PrimarySettings } from "../engine/primary.ts";
 import {
@@ -36,6 +38,21 @@ import { decodeFrontMessages, encodeReliefMessages, variableBytesOf } from "./ch
 import { Outbox } from "./outbox.ts";
 import type { Pong } from "./peer-codec.ts";
 import { type PeerLink, PeerLinks } from "./peer-links.ts";
+
+/** A connection to the external server that stores a tier's records. */
+interface ExternalServer {
+  /** The server's time. */
+  readonly clock: WallClock;
+  /** Never rejects. */
+  request(request: ServerRequest): Promise<ServerResponse>;
+  close(): void;
+}
+
+/** Connects to a tier's server. `onStatus` is called only later, and not after `close`. */
+export type OpenServer = (
+  tier: SharedTierResource,
+  onStatus: (status: ValkeyStatus) => void,
+) => ExternalServer;
 
 /** One run of a relief pod's engine. */
 export interface ReliefHostOptions {
@@ -55,6 +72,8 @@ export interface ReliefHostComponents extends KeptLinkComponents {
   readonly clock: Clock;
   /** Of this machine. */
   readonly wallClock: WallClock;
+  /** Undefined: the relief pods store the records. */
+  readonly openServer: OpenServer | undefined;
   /** The links that relief pods and fronts open. */
   readonly served: { readonly peers: NamedLinks; readonly fronts: NamedLinks };
 }
@@ -84,6 +103,8 @@ export class ReliefHost {
   readonly #peers: PeerLinks;
   readonly #toFronts: Outbox<LinkId, ReliefMessage>;
   readonly #agreedClock: AgreedClock;
+  readonly #server: ExternalServer | undefined;
+  #serverProblem: string | undefined = "its server could not be reached yet";
   /** The last pong of each member. */
   readonly #pongs = new Map<NodeId, Pong>();
   readonly #cancelTimers = new Map<string, () => void>();
@@ -101,7 +122,8 @@ export class ReliefHost {
       {
         ...{ self, start, partitions, maxHeldKeys, ...settingsOf(tier) },
         ...{ epoch: tier.sharing.epoch, store: file, terms: file.terms },
-        epochMsOf: () => this.#agreedClock.nowEpochMs(),
+        hasServer: components.openServer !== undefined,
+        epochMsOf: () => (this.#server?.clock ?? this.#agreedClock).nowEpochMs(),
         knowsTime: () => this.#knowsTime,
         isFullFor: (key, moreBytes) => this.#isFullFor(key, moreBytes),
       },
@@ -123,6 +145,10 @@ export class ReliefHost {
       send: (channel, bytes) => links.send(channel, bytes),
     });
     this.#pump = this.#newPump();
+    this.#server = components.openServer?.(tier, ({ runId, problem }) => {
+      this.#serverProblem = problem;
+      this.#pump.later({ type: "server", runId });
+    });
     this.#repeat("ping", () => this.#ping());
     // Before it says what it has, so that it copies no expired records.
     this.#repeat("sweep", () => this.#sweep());
@@ -134,11 +160,16 @@ export class ReliefHost {
     return this.#engine.isVoting(this.#components.clock.nowMs());
   }
 
+  /** Why the tier's external server cannot be used, as one clause. */
+  get serverProblem(): string | undefined {
+    return this.#server && this.#serverProblem;
+  }
+
   /** The epoch in which it has all that it is to have, and no more. Undefined: in none yet. */
   get wholeEpoch(): number | undefined {
     const engine = this.#engine;
     const isWhole = engine.isReady(this.#components.clock.nowMs()) && !engine.owner.hasOthers;
-    return isWhole ? engine.epoch.number : undefined;
+    return isWhole && this.serverProblem === undefined ? engine.epoch.number : undefined;
   }
 
   get figures(): ReliefFigures {
@@ -182,6 +213,7 @@ export class ReliefHost {
     this.#pump.close();
     for (const cancel of this.#cancelTimers.values()) cancel();
     this.#peers.close();
+    this.#server?.close();
     const { peers, fronts } = this.#components.served;
     for (const served of [peers, fronts]) served.serve(this.#options.tier.name, undefined);
     this.#onStopped?.();
@@ -218,7 +250,14 @@ export class ReliefHost {
       if (effect.type === "peer") this.#peers.send(effect.to, effect.message, requestLink);
       else if (effect.type === "send") this.#toFronts.add(effect.channel, effect.message);
       else if (effect.type === "close") this.#components.served.fronts.close(effect.channel);
+      else this.#sendToServer(effect);
     }
+  }
+
+  #sendToServer({ id, request }: ServerEffect): void {
+    void this.#server
+      ?.request(request)
+      .then((response) => this.#pump.later({ type: "serverResponse", id, response }));
   }
 
   #finishTurn(): readonly never[] {

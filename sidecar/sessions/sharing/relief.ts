@@ -13,8 +13,6 @@ export interface ReliefPlace {
   readonly incarnation: number;
   /** For the store. It outlives the process. */
   readonly folder: string;
-  /** With the credentials of an external server. */
-  readonly secrets: string;
 }
 
 /** The dependencies of a relief pod. */
@@ -59,8 +57,10 @@ export class Relief {
   /** Its store, as a tier's state. */
   get state(): TierState {
     const { host, file } = this.#running ?? {};
+    // Only an external server knows how many records it has, and its capacity.
+    const ofFile = this.#components.openServer === undefined ? file?.figures : undefined;
     const stored = {
-      ...(file?.figures ?? { entries: 0, capacity: 0 }),
+      ...(ofFile ?? { entries: 0, capacity: 0 }),
       wholeEpoch: host?.wholeEpoch,
       figures: host?.figures,
     };
@@ -131,6 +131,7 @@ export class Relief {
   get #problem(): string | undefined {
     const host = this.#running?.host;
     if (host === undefined) return "the file with its sessions cannot be used. The log says why";
+    if (host.serverProblem !== undefined) return host.serverProblem;
     if (!host.isVoting) return "this pod is still catching up with the others";
     // The conditions of the tier rely on this, and so do budgets and rollouts.
     if (host.figures.partitionsWithoutPrimary === 0) return undefined;

@@ -115,14 +115,23 @@ export class Reliefs {
     const { network, timers, logger, health } = this.#components;
     const { nodeId, incarnation, stateFolder, neighbourhood, clock, wallClock } = network;
     const folder = join(stateFolder, "sessions");
-    const secrets = join(stateFolder, "valkey");
+    const valkey = tier.settings.relief?.valkey;
+    // Most tiers have no server, and never load its client.
+    const openServer =
+      valkey &&
+      (await import("./valkey-server.ts")).valkeyOpener(valkey, join(stateFolder, "valkey"), {
+        clock,
+        wallClock,
+        timers,
+      });
     return new Relief(
       tier,
-      { nodeId, incarnation, folder, secrets },
+      { nodeId, incarnation, folder },
       {
         ...{ clock, wallClock, timers, logger, health },
         links: neighbourhood.links,
         served: this.#served,
+        openServer,
       },
     );
   }

@@ -1,0 +1,65 @@
+/** Carries out a relief engine's requests at the Valkey or Redis that a SessionTier names. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { ValkeyAddress, ValkeyComponents } from "../../store/valkey-connection.ts";
+import { ValkeyStore } from "../../store/valkey-store.ts";
+import type { ServerRequest, ServerResponse } from "../engine/backend.ts";
+import type { SharedTierResource } from "../tier-state.ts";
+import type { OpenServer } from "./relief-host.ts";
+
+/** `spec.relief.valkey` of a SessionTier. */
+export type ValkeySettings = NonNullable<
+  NonNullable<SharedTierResource["settings"]["relief"]>["valkey"]
+>;
+
+const encrypted: ReadonlySet<string> = new Set(["valkeys:", "rediss:"]);
+
+/** @param secrets a folder that may have the files `address`, `username`, `password`, `ca.crt`. */
+export function valkeyOpener(
+  settings: ValkeySettings,
+  secrets: string,
+  components: ValkeyComponents,
+): OpenServer {
+  return ({ name: tier, sharing: { hashSeed } }, onStatus) => {
+    const address = addressOf(settings, secrets);
+    const store = new ValkeyStore({ tier, hashSeed, address, onStatus }, components);
+    return {
+      clock: store.clock,
+      // If the server stays unusable, the connection's next check reports why.
+      request: (request) => carryOut(store, request).catch(() => ({ type: "failed" })),
+      close: () => store.close(),
+    };
+  };
+}
+
+async function carryOut(store: ValkeyStore, request: ServerRequest): Promise<ServerResponse> {
+  if (request.type === "load") return { type: "loaded", record: await store.load(request.key) };
+  if (request.type === "store") {
+    return { type: "stored", result: await store.store(request.entry, request.over) };
+  }
+  return { type: "keys", ...(await store.search(request.tag, request.after)) };
+}
+
+function addressOf({ address, cluster, sentinel }: ValkeySettings, secrets: string): ValkeyAddress {
+  const { protocol, hostname, port } = new URL(address);
+  const read = (name: string): string | undefined => {
+    try {
+      return readFileSync(join(secrets, name), "utf8").trim();
+    } catch {
+      // The Secret and each of its keys are optional.
+      return undefined;
+    }
+  };
+  const ca = read("ca.crt");
+  // The author of a tier may name any server, and need not be allowed to read the Secret.
+  const isForIt = read("address") === address;
+  return {
+    host: hostname,
+    port: Number(port),
+    tls: encrypted.has(protocol) ? (ca === undefined ? {} : { ca }) : undefined,
+    username: isForIt ? read("username") : undefined,
+    password: isForIt ? read("password") : undefined,
+    isCluster: cluster,
+    masterName: sentinel,
+  };
+}

@@ -1,0 +1,226 @@
+/** The scripts and the connection of a tier's Valkey, against real servers. */
+import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { realClock, realTimers, realWallClock } from "../../runtime/index.ts";
+import type { SessionRecord } from "../../sidecar/ring/engine/index.ts";
+import { valkeyOpener, type ValkeySettings } from "../../sidecar/sessions/sharing/valkey-server.ts";
+import type { ValkeyAddress, ValkeyStatus } from "../../sidecar/store/valkey-connection.ts";
+import { ValkeyStore } from "../../sidecar/store/valkey-store.ts";
+import { eventually } from "../support/eventually.ts";
+import { freePort } from "../support/running-folder.ts";
+import { skipUnless } from "../support/skip-unless.ts";
+import { TcpProxy } from "../support/tcp-proxy.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+import { tierResource } from "../support/tier-resource.ts";
+import {
+  hasValkey,
+  startReplica,
+  startSentinel,
+  startValkey,
+  startValkeyCluster,
+} from "../support/valkey-servers.ts";
+
+const components = { clock: realClock, wallClock: realWallClock, timers: realTimers };
+const hashSeed = "0123456789abcdef";
+const tag = "of anna ";
+const endsAtMs = Date.now() + 3_600_000;
+
+function recordOf(version: number, rest: Partial<SessionRecord> = {}): SessionRecord {
+  const stamp = { low: version, high: 7 };
+  const value = Buffer.from(`version ${version}`);
+  return { term: 1, began: stamp, stamp, endsAtMs, hardEndsAtMs: endsAtMs, value, ...rest };
+}
+
+async function openStore(where: Partial<ValkeyAddress> & { port: number }, aheadMs = 0) {
+  const address = { host: "127.0.0.1", tls: undefined, isCluster: false, masterName: undefined };
+  const statuses: ValkeyStatus[] = [];
+  const onStatus = (status: ValkeyStatus): void => void statuses.push(status);
+  const store = new ValkeyStore(
+    { tier: "web", hashSeed, address: { ...address, ...where }, onStatus },
+    { ...components, wallClock: { nowEpochMs: () => Date.now() + aheadMs } },
+  );
+  onTestFinished(() => store.close());
+  /** @returns the `runId`, once it can be used and is not `former`. */
+  const usable = (former?: string): Promise<string> =>
+    eventually(() => {
+      const { runId, problem } = statuses.at(-1) ?? {};
+      return problem === undefined && runId !== former && runId;
+    });
+  const unusable = (reason: string): Promise<ValkeyStatus> =>
+    eventually(() => statuses.at(-1)?.problem?.includes(reason) === true && statuses.at(-1));
+  return { store, usable, unusable, runId: await usable() };
+}
+
+const withRedis = skipUnless(hasValkey(), "needs redis-server");
+
+withRedis("a write", () => {
+  test("takes effect only over the term, version and expiry that were read", async () => {
+    const { store } = await openStore(await startValkey());
+    const first = recordOf(1, { tags: [tag] });
+    expect(await store.store(["ann", recordOf(2)], first)).toBe("rejected");
+    expect(await store.load("ann")).toBeUndefined();
+    expect(await store.store(["ann", { ...first, formerTags: ["of bea  "] }], undefined)).toBe(
+      "stored",
+    );
+    const others = [{ term: 2 }, { stamp: { low: 9, high: 7 } }, { endsAtMs: endsAtMs - 1 }];
+    for (const over of [undefined, ...others.map((it) => ({ ...first, ...it }))]) {
+      expect(await store.store(["ann", recordOf(2)], over)).toBe("rejected");
+    }
+    expect(await store.store(["ann", recordOf(3)], await store.load("ann"))).toBe("stored");
+    expect(await store.load("ann")).toMatchObject(recordOf(3));
+  });
+
+  test("that fails does not take a session out of its tag's index early", async () => {
+    const { store } = await openStore(await startValkey());
+    await store.store(["ann", recordOf(1, { tags: [tag] })], undefined);
+    const expired = recordOf(2, { tags: [tag], hardEndsAtMs: Date.now() - 60_000 });
+    expect(await store.store(["ann", expired], undefined)).toBe("rejected");
+    await store.store(["bea", recordOf(1, { tags: [tag] })], undefined);
+    expect((await store.search(tag)).keys).toEqual(["ann", "bea"]);
+  });
+
+  test("to a full server is refused if it needs memory, but touches and sign-outs work", async () => {
+    const { port, client } = await startValkey();
+    const { store } = await openStore({ port });
+    const session = recordOf(1, { tags: [tag] });
+    await store.store(["ann", session], undefined);
+    await client.config("SET", "maxmemory", "1");
+    expect(await store.store(["bea", recordOf(1)], undefined)).toBe("full");
+    expect(await store.store(["ann", recordOf(2, { tags: ["another "] })], session)).toBe("full");
+    const touched = { ...session, term: 2, endsAtMs: endsAtMs + 1_000 };
+    expect(await store.store(["ann", touched], session)).toBe("stored");
+    const tombstone = recordOf(2, { value: undefined, isRevoked: true });
+    expect(await store.store(["ann", tombstone], touched)).toBe("stored");
+    // A pod that starts now can use it too.
+    await openStore({ port });
+  });
+
+  test("is not acknowledged once the replica has gone, which may have been promoted", async () => {
+    const master = await startValkey();
+    const replica = await startReplica(master);
+    const { store, unusable, runId } = await openStore(master);
+    expect(await store.store(["ann", recordOf(1)], undefined)).toBe("stored");
+    await replica.kill();
+    expect(await store.store(["bea", recordOf(1)], undefined)).not.toBe("stored");
+    expect(await unusable("its replica is gone")).toMatchObject({ runId });
+    expect(await store.store(["ann", recordOf(2)], recordOf(1))).toBe("rejected");
+    // A read in a new term needs this.
+    expect(await store.store(["ann", recordOf(1, { term: 2 })], recordOf(1))).toBe("stored");
+  });
+});
+
+withRedis("a connection", () => {
+  test("reports a server that is down, and its new run_id when it is back", async () => {
+    const server = await startValkey();
+    const { store, usable, unusable, runId } = await openStore(server);
+    await server.kill();
+    await expect(store.load("ann")).rejects.toThrow();
+    expect((await unusable("ECONNREFUSED")).runId).toBeUndefined();
+    await startValkey([], { port: server.port });
+    await usable(runId);
+    expect(await store.load("ann")).toBeUndefined();
+  });
+
+  test("does not use a server that takes no writes", async () => {
+    const { port, client } = await startValkey();
+    const { usable, unusable } = await openStore({ port });
+    await client.config("SET", "min-replicas-to-write", "1");
+    expect((await unusable("NOREPLICAS")).runId).toBeUndefined();
+    await client.config("SET", "min-replicas-to-write", "0");
+    await usable();
+  });
+
+  test("goes by the server's clock", async () => {
+    const { store } = await openStore(await startValkey(), 3_600_000);
+    expect(Math.abs(store.clock.nowEpochMs() - Date.now())).toBeLessThan(5_000);
+  });
+
+  test("is replaced when a firewall has forgotten it", async () => {
+    const { port } = await startValkey();
+    const proxy = await TcpProxy.open({ host: "127.0.0.1", port });
+    onTestFinished(() => proxy.close());
+    const { store, usable, unusable } = await openStore({ port: proxy.port });
+    proxy.strand();
+    await unusable("cannot be used");
+    await usable();
+    expect(await store.load("ann")).toBeUndefined();
+  });
+
+  test("leaves a master that the sentinel has replaced, although it still serves", async () => {
+    const master = await startValkey();
+    await startReplica(master);
+    const sentinel = await startSentinel(master, 1);
+    const { usable, runId } = await openStore({ port: sentinel.port, masterName: "shop" });
+    // As in a partition, the sentinel cannot demote it.
+    await master.client.call("ACL", "SETUSER", "default", "-slaveof", "-replicaof");
+    await eventually(() => sentinel.client.call("SENTINEL", "FAILOVER", "shop"));
+    await usable(runId);
+    expect(await master.client.info("replication")).toContain("role:master");
+  });
+
+  test("follows the failover of a cluster's master", async () => {
+    const [first, second] = await startValkeyCluster();
+    const { store, usable, runId } = await openStore({ port: first?.port ?? 0, isCluster: true });
+    const keys = Array.from({ length: 30 }, (_, index) => `key ${index}`);
+    await Promise.all(keys.map((key) => store.store([key, recordOf(1)], undefined)));
+    await second?.kill();
+    const records = await eventually(() => Promise.all(keys.map((key) => store.load(key))));
+    expect(records).not.toContain(undefined);
+    await usable(runId);
+  });
+});
+
+/** @returns the arguments for a further port with TLS, and a Secret that has the certificate. */
+function tlsSetup() {
+  const secrets = temporaryFolder();
+  const [certificate, key] = [join(secrets, "ca.crt"), join(secrets, "key")];
+  const subject = ["-subj", "/CN=valkey", "-addext", "subjectAltName=IP:127.0.0.1"];
+  const files = ["-nodes", "-keyout", key, "-out", certificate];
+  execFileSync("openssl", ["req", "-x509", "-newkey", "rsa:2048", ...subject, ...files], {
+    stdio: "ignore",
+  });
+  const argsFor = (port: number): string[] =>
+    `--tls-port ${port} --tls-auth-clients no --tls-replication yes --tls-key-file ${key}`
+      .split(" ")
+      .concat("--tls-cert-file", certificate, "--tls-ca-cert-file", certificate);
+  return { secrets, argsFor };
+}
+
+function statusesOf(settings: ValkeySettings, secrets: string): readonly ValkeyStatus[] {
+  const statuses: ValkeyStatus[] = [];
+  const epoch = { number: 1, members: [] };
+  const sharing = { fronts: [], hashSeed, nodes: new Map<string, string>(), epoch };
+  const open = valkeyOpener(settings, secrets, components);
+  const server = open({ ...tierResource(), sharing }, (status) => statuses.push(status));
+  onTestFinished(() => server.close());
+  return statuses;
+}
+
+withRedis("with TLS", () => {
+  test("the password of a Secret is sent only to the address in that Secret", async () => {
+    const [{ secrets, argsFor }, port] = [tlsSetup(), await freePort()];
+    const { client } = await startValkey(argsFor(port));
+    await client.config("SET", "requirepass", "sesame");
+    const settings = { address: `valkeys://127.0.0.1:${port}`, cluster: false };
+    writeFileSync(join(secrets, "password"), "sesame\n");
+    writeFileSync(join(secrets, "address"), "valkeys://of.another:6379\n");
+    const without = statusesOf(settings, secrets);
+    await eventually(() => without.at(-1)?.problem?.includes("NOAUTH"));
+    writeFileSync(join(secrets, "address"), `${settings.address}\n`);
+    const withPassword = statusesOf(settings, secrets);
+    await eventually(() => withPassword.at(-1)?.runId);
+  });
+
+  test("a sentinel and its master are both reached encrypted", async () => {
+    const { secrets, argsFor } = tlsSetup();
+    const [masterPort, port] = [await freePort(), await freePort()];
+    await startValkey(argsFor(masterPort));
+    const sentinel = `sentinel monitor shop 127.0.0.1 ${masterPort} 1\n`;
+    await startValkey(argsFor(port), { sentinel });
+    const settings = { address: `valkeys://127.0.0.1:${port}`, cluster: false, sentinel: "shop" };
+    const statuses = statusesOf(settings, secrets);
+    await eventually(() => statuses.at(-1)?.runId);
+  });
+});
