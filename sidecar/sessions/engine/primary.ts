@@ -35,7 +35,7 @@ export interface PrimaryOptions extends PrimarySettings {
   /** Holders are known for this many keys. */
   readonly maxHeldKeys: number;
   /** Fronts may use a cache entry for this long. Undefined: until it is invalidated. */
-  readonly maxCacheMs: number | undefined;
+  readonly maxCacheMs?: number | undefined;
   readonly emit: (request: BackendRequest) => void;
 }
 

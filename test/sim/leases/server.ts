@@ -70,7 +70,7 @@ export class SimServer {
   request(client: ServerClient, { id, request }: ServerEffect): void {
     const onWrite = request.type === "store" ? this.onNextWrite : undefined;
     if (onWrite !== undefined) this.onNextWrite = undefined;
-    this.#send(client, {
+    this.#send<ServerResponse>(client, {
       run: () => this.#run(request),
       onDone: (response = { type: "failed" }) =>
         client.handle({ type: "serverResponse", id, response }),
