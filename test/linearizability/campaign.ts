@@ -23,7 +23,7 @@ type Counts = ReturnType<typeof countsOf>;
 const leastCounts: Partial<Counts> = { writes: 20, "cache hits": 20, "calls during faults": 10 };
 
 /** With this many histories, a family of faults that has not happened is a failure. */
-const historiesForAllFaults = 12;
+const historiesForAllFaults = 50;
 
 /** Prints one line for each history, and one with the sums. @returns whether all have passed. */
 export async function runCampaign(campaign: Campaign): Promise<boolean> {

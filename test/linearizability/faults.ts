@@ -38,7 +38,7 @@ export interface PlannedFault extends Pick<Scene, "victim" | "peer"> {
 }
 
 /** A campaign must have faults of each. */
-export const faultFamilies = ["SIGKILL", "SIGTERM", "SIGSTOP", "partition", "members"] as const;
+export const faultFamilies = ["SIGKILL", "SIGTERM", "SIGSTOP", "partition", "members", "table"] as const;
 
 const everyone = ({ tier }: Scene): string[] => [...tier.fronts, ...tier.reliefs];
 
@@ -71,6 +71,10 @@ const ofFront = [
   kind("SIGSTOP", "is paused with its program", ({ tier, programOf, victim }) =>
     all(programOf(victim).pause(), tier.pause(victim)),
   ),
+  kind("table", "gets a table of another size", async ({ tier, victim }) => {
+    await tier.resizeTable(victim, 2_000);
+    return () => tier.resizeTable(victim, 3_000);
+  }),
   kind("SIGKILL", "has its program killed", async ({ programOf, victim }) => {
     await programOf(victim).kill();
     return () => programOf(victim).start();

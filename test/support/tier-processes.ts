@@ -14,6 +14,7 @@ import { join } from "node:path";
 import { sidecarResource } from "../../resources/index.ts";
 import { sessionTierSpec } from "../../resources/session-tier.ts";
 import type { SidecarAddresses } from "../../sidecar/process/sidecar.ts";
+import { partitionCount } from "../../sidecar/ring/engine/index.ts";
 import { createTestCluster, type TestCluster } from "./certificates.ts";
 import { eventually } from "./eventually.ts";
 import { type Json, tierManifest } from "./manifests.ts";
@@ -63,6 +64,7 @@ export class TierProcesses {
   readonly #allPods: Pod[] = [];
   readonly #children = new Set<ChildProcess>();
   readonly #cuts = new Set<{ readonly from: string; readonly to: string }>();
+  readonly #entryCounts = new Map<string, number>();
   #ring: { readonly epoch: number; readonly members: number; readonly next: number };
   #publishing: Promise<void> = Promise.resolve();
 
@@ -189,6 +191,22 @@ export class TierProcesses {
       return true;
     };
     await eventually(check, { what: "the readiness of the relief pods", intervalMs: 200 });
+  }
+
+  /** Waits until each member is the primary of about its share of the partitions. */
+  async balanced(): Promise<void> {
+    const least = (0.75 * partitionCount) / this.reliefs.length;
+    for (const name of this.reliefs) {
+      const count = () => this.metricOf(name, "spillway_relief_primary_partitions");
+      const what = `the return of the partitions to ${name}`;
+      await eventually(async () => (await count()) >= least, { what, intervalMs: 200 });
+    }
+  }
+
+  /** Changes the size of one front's table, which makes its sidecar replace the table. */
+  resizeTable(name: string, entryCount: number): Promise<void> {
+    this.#entryCounts.set(name, entryCount);
+    return this.#publish();
   }
 
   /** The value of a metric of the tier at a pod, or NaN. */
@@ -343,18 +361,23 @@ export class TierProcesses {
         readyFile: join(folder, "ready.json"),
       },
       discovery: { staticPeers },
-      resources: takesPart ? [this.#resource()] : [],
+      resources: takesPart ? [this.#resourceOf(name)] : [],
     };
   }
 
-  #resource(): Json {
+  #resourceOf(pod: string): Json {
     const { epoch, members, next } = this.#ring;
     const owners = (count: number) =>
       namesOf("relief", count).map((name) => ({
         name,
         nodeId: this.#pods.get(name)?.nodeId ?? "",
       }));
-    const spec = sessionTierSpec.parse({ ...tierManifest().spec, relief: {}, ...this.#plan.spec });
+    const spec = sessionTierSpec.parse({
+      ...tierManifest().spec,
+      relief: {},
+      table: { entryCount: this.#entryCounts.get(pod) },
+      ...this.#plan.spec,
+    });
     const kind = "SessionTier";
     return {
       kind,

@@ -71,8 +71,6 @@ const cachedKeys = idsOf("cached", 12);
 const uncachedKeys = idsOf("uncached", 6);
 /** Between two calls of one key at one front. With more reads than writes, it is mostly cached. */
 const gapMs = { read: 20, write: 100 } as const;
-/** A pod that is ready again gets its partitions back after 2 s. */
-const handBackMs = 3_000;
 
 /** Calls until it is stopped. */
 class Load {
@@ -126,6 +124,7 @@ export async function measureWaits(rounds: number): Promise<FaultWaits[]> {
     // Cold code is slow.
     await users.write("web-0", [...cachedKeys, ...idsOf("warm", 2_000)]);
     await users.check("web-1", cachedKeys);
+    await tier.balanced();
     const results: FaultWaits[] = [];
     for (const { begin, isOfFront, ...promise } of faults) {
       const result: FaultWaits = { ...promise, waitsMs: [], uncachedWaitsMs: [], errors: 0 };
@@ -137,7 +136,8 @@ export async function measureWaits(rounds: number): Promise<FaultWaits[]> {
         await delay(promise.promisedMs + 1_000);
         await undo();
         await tier.ready();
-        await delay(isOfFront ? 500 : handBackMs);
+        await tier.balanced();
+        await delay(500);
         await load.stop();
         result.waitsMs.push(Math.max(load.longestMs.cached, load.longestMs.uncached));
         result.uncachedWaitsMs.push(load.longestMs.uncached);
