@@ -6,6 +6,7 @@
  * No command is ever sent twice. The second run of a compare-and-set would report that nothing was
  * written, and the front would then repeat a write that has taken effect.
  */
+import { lookup } from "node:dns/promises";
 import { Cluster, Redis, type RedisOptions } from "iovalkey";
 import type { Timers, WallClock } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
@@ -199,7 +200,7 @@ export class ValkeyConnection {
     const runId = /^run_id:(\w+)/m.exec(server)?.[1] ?? nameOf(master);
     const epochMs = Number(seconds) * 1_000 + Number(microseconds) / 1_000;
     this.clock.heard(runId, epochMs, (clock.nowMs() - sentAtMs) / 2);
-    if (/^role:slave/m.test(replication) || (await this.#isDeposed(runId))) {
+    if (/^role:slave/m.test(replication) || (await this.#isDeposed(master).catch(() => false))) {
       // The address or the sentinel leads to the new master.
       if (master === this.#client) master.disconnect(true);
       throw new Error("it is not the master");
@@ -208,12 +209,12 @@ export class ValkeyConnection {
   }
 
   /** A master that has been replaced goes on serving until a sentinel reaches it. */
-  async #isDeposed(runId: string): Promise<boolean> {
+  async #isDeposed({ stream: { remoteAddress, remotePort } }: Redis): Promise<boolean> {
     const { masterName = "" } = this.#options.address;
-    const fields = await this.#sentinel?.call("sentinel", "master", masterName).catch(() => []);
-    if (!Array.isArray(fields) || !fields.includes("runid")) return false;
-    const named: unknown = fields[fields.indexOf("runid") + 1];
-    return named !== "" && named !== runId;
+    const named = await this.#sentinel?.call("sentinel", "get-master-addr-by-name", masterName);
+    if (!Array.isArray(named)) return false;
+    const hosts = await lookup(String(named[0]), { all: true });
+    return Number(named[1]) !== remotePort || !hosts.some((it) => it.address === remoteAddress);
   }
 
   #reportLoss(error: unknown): void {

@@ -13,6 +13,8 @@ import {
   startValkeyCluster,
 } from "../support/valkey-servers.ts";
 
+const isFull = process.env["CI_FULL"] === "1";
+
 interface Running {
   readonly tier: TierProcesses;
   readonly users: TierUsers;
@@ -61,8 +63,9 @@ const promises: Record<string, (running: Running) => Promise<void>> = {
   },
   "a tag lists and revokes each of its sessions once, and no others": async (running) => {
     const { users, one, other } = running;
-    // More than one page of a search.
-    const [ended = "", untagged = "", ...tagged] = idsOf("phone", 1_100);
+    // The larger count fills more than one page of a search.
+    const count = isFull ? 1_100 : 50;
+    const [ended = "", untagged = "", ...tagged] = idsOf("phone", count);
     await users.write("web-0", [ended, untagged, ...tagged], { tags: ["fay"] });
     await one.delete(ended);
     await one.set(untagged, "of another", { tags: ["gus"] });
@@ -110,7 +113,7 @@ skipUnless(hasValkey(), "needs redis-server")("in a Redis", () =>
   }),
 );
 
-if (process.env["CI_FULL"] === "1") {
+if (isFull) {
   skipUnless(hasValkey(), "needs redis-server")("in a Redis cluster with replicas", () =>
     testContract(async (onEnd) => {
       const [first] = await startValkeyCluster(onEnd);

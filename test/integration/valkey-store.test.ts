@@ -50,7 +50,7 @@ async function openStore(where: Partial<ValkeyAddress> & { port: number }, ahead
     });
   const unusable = (reason: string): Promise<ValkeyStatus> =>
     eventually(() => statuses.at(-1)?.problem?.includes(reason) === true && statuses.at(-1));
-  return { store, usable, unusable, runId: await usable() };
+  return { store, statuses, usable, unusable, runId: await usable() };
 }
 
 const withRedis = skipUnless(hasValkey(), "needs redis-server");
@@ -152,11 +152,14 @@ withRedis("a connection", () => {
     const master = await startValkey();
     await startReplica(master);
     const sentinel = await startSentinel(master, 1);
-    const { usable, runId } = await openStore({ port: sentinel.port, masterName: "shop" });
+    const { usable, runId, statuses } = await openStore({ port: sentinel.port, masterName: "shop" });
     // As in a partition, the sentinel cannot demote it.
     await master.client.call("ACL", "SETUSER", "default", "-slaveof", "-replicaof");
     await eventually(() => sentinel.client.call("SENTINEL", "FAILOVER", "shop"));
+    const { length: checks } = statuses;
     await usable(runId);
+    // Checks are 500 ms apart at least, and a slow machine only makes them fewer.
+    expect(statuses.length - checks).toBeLessThan(12);
     expect(await master.client.info("replication")).toContain("role:master");
   });
 
