@@ -1,0 +1,46 @@
+/** The simulations test most of the router. These cases need a schedule that they rarely meet. */
+import { expect, test } from "vitest";
+import { noStamp } from "../../../../../runtime/pure/stamp.ts";
+import type { SessionResult } from "../../../../../sidecar/sessions/engine/messages.ts";
+import { Router, type RouterEffect } from "../../../../../sidecar/sessions/engine/router.ts";
+
+const pod = "relief-0";
+const session: SessionResult = {
+  type: "session",
+  value: new Uint8Array(1),
+  version: noStamp,
+  expiresInMs: 60_000,
+  hardExpiresInMs: 60_000,
+  ownTtlMs: undefined,
+  ageMs: 0,
+  isNew: false,
+};
+
+function requestsOf(effects: readonly RouterEffect[]): number[] {
+  return effects.flatMap((it) =>
+    it.type === "send" && it.message.type === "request" ? [it.message.id] : [],
+  );
+}
+
+/** Reads a key at time 0, and renews the lease while the read waits. */
+function isCachedAfter(waitMs: number): boolean {
+  const router = new Router({ number: 1, members: [{ nodeId: pod }] });
+  const renew = (effects: readonly RouterEffect[], nowMs: number): void => {
+    for (const id of requestsOf(effects)) {
+      router.handle({ type: "message", pod, message: { type: "response", id } }, nowMs);
+    }
+  };
+  renew(router.handle({ type: "opened", pod }, 0), 0);
+  const read = router.handle({ type: "call", id: 1, call: { type: "read", key: "ann" } }, 0);
+  const [id = 0] = requestsOf(read);
+  for (let nowMs = 0; nowMs <= waitMs; nowMs += 100) renew(router.advance(nowMs), nowMs);
+  const response = { id, result: session, mayCache: true, maxCacheMs: 5_000 };
+  return router
+    .handle({ type: "message", pod, message: { type: "response", ...response } }, waitMs)
+    .some(({ type }) => type === "cache");
+}
+
+test("a late response is not cached if the lease already outlasts its time limit", () => {
+  expect(isCachedAfter(3_000)).toBe(true);
+  expect(isCachedAfter(4_500)).toBe(false);
+});
