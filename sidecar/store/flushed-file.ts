@@ -7,7 +7,7 @@ import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeFileSync } f
 const flushed = "flushed";
 
 /** Changes with each start of the machine. */
-function bootId(): string {
+export function bootId(): string {
   return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
 }
 

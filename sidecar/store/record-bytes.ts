@@ -3,7 +3,7 @@
  * former tag, and the value. Numbers are little-endian.
  */
 import { type Stamp, stampMs } from "../../runtime/pure/stamp.ts";
-import type { SessionRecord } from "../ring/engine/index.ts";
+import { maxFormerTags, type SessionRecord } from "../ring/engine/index.ts";
 
 /** Of each key. The last 8 are the hash by which tables know it. */
 export const keyBytes = 24;
@@ -12,8 +12,6 @@ const layoutVersion = 2;
 const headerBytes = 64;
 const tagBytes = 8;
 const maxTags = 4;
-/** Only writes that fail one after the other add to them, each by `maxTags` at most. */
-const maxFormerTags = 255;
 /** The first bytes that hold all of a record but its value, at most. */
 export const mostBeforeValue = headerBytes + (maxTags + maxFormerTags) * tagBytes;
 
@@ -38,14 +36,13 @@ const noTags: readonly string[] = [];
 
 /** The number of bytes that `writeRecord` writes. */
 export function recordSize(record: SessionRecord): number {
-  const tagCount = (record.tags?.length ?? 0) + formerTagsOf(record).length;
+  const tagCount = (record.tags?.length ?? 0) + (record.formerTags?.length ?? 0);
   return headerBytes + tagCount * tagBytes + (record.value?.length ?? 0);
 }
 
 /** Writes a record at an offset. */
 export function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
-  const { value, tags = noTags, began, stamp } = record;
-  const formerTags = formerTagsOf(record);
+  const { value, tags = noTags, formerTags = noTags, began, stamp } = record;
   to[first + at.version] = layoutVersion;
   to[first + at.flags] =
     (value === undefined ? flag.ended : 0) | (record.isRevoked === true ? flag.revoked : 0);
@@ -87,10 +84,10 @@ export function recordOf(bytes: Uint8Array): SessionRecord | undefined {
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const tagCount = view[at.tags] ?? 0;
   const formerAt = headerBytes + tagCount * tagBytes;
-  const valueAt = formerAt + (view[at.formerTags] ?? 0) * tagBytes;
-  if (view.length < valueAt || view[at.version] !== layoutVersion || tagCount > maxTags) {
-    return undefined;
-  }
+  const formerCount = view[at.formerTags] ?? 0;
+  const valueAt = formerAt + formerCount * tagBytes;
+  if (view.length < valueAt || view[at.version] !== layoutVersion) return undefined;
+  if (tagCount > maxTags || formerCount > maxFormerTags) return undefined;
   const flags = view[at.flags] ?? 0;
   const ownTtlMs = view.readDoubleLE(at.ttl);
   const record = {
@@ -112,10 +109,6 @@ export function recordOf(bytes: Uint8Array): SessionRecord | undefined {
     Math.min(term, endsAtMs, hardEndsAtMs, formerExpiryMs, ownTtlMs) >= 0 &&
     Number.isSafeInteger(term);
   return isPossible ? record : undefined;
-}
-
-function formerTagsOf({ formerTags = noTags }: SessionRecord): readonly string[] {
-  return formerTags.length > maxFormerTags ? formerTags.slice(-maxFormerTags) : formerTags;
 }
 
 function tagsAt(view: Buffer, first: number, end: number): readonly string[] {

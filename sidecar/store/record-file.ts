@@ -16,10 +16,12 @@ import {
   type Place,
   type RecordStore,
   type SessionRecord,
+  type StateStore,
   type TermStore,
 } from "../ring/engine/index.ts";
-import { flushFile, forgetTornFile } from "./flushed-file.ts";
+import { bootId, flushFile, forgetTornFile } from "./flushed-file.ts";
 import { mostBeforeValue, recordBytes, recordOf } from "./record-bytes.ts";
+import { SavedState } from "./saved-state.ts";
 
 const binary = { encoding: "binary", keyEncoding: "binary" } as const;
 const nothing = Buffer.alloc(0);
@@ -63,6 +65,9 @@ export class RecordFile implements RecordStore {
   readonly #termList: Database<Buffer, Buffer>;
   readonly #pending = new Map<string, PendingRecord>();
   readonly #pendingTerms = new Map<number, number>();
+  readonly #state: SavedState;
+  /** Of the first commit that has failed. */
+  #failure: { readonly error: unknown } | undefined;
   #pendingBytes = 0;
   #growthBytes = Infinity;
   /** What may be written before the room is measured again. */
@@ -71,16 +76,21 @@ export class RecordFile implements RecordStore {
   /** Where `forgetEnded` goes on. */
   #next: Buffer = nothing;
 
-  /** @param file made where it is not there; its folder must be. @throws LMDB's errors. */
-  constructor(file: string) {
+  /**
+   * @param file is created if it is missing. Its folder must exist.
+   * @param boot names the boot of the machine.
+   * @throws LMDB's errors.
+   */
+  constructor(file: string, boot = bootId()) {
     this.#file = file;
-    forgetTornFile(file);
+    forgetTornFile(file, boot);
     // Waiting for the disk takes thirty times as long as the write. Other nodes have it as well.
     const unsynced = { overlappingSync: false, noSync: true };
-    this.#root = open({ path: file, noSubdir: true, maxDbs: 3, ...unsynced, ...binary });
+    this.#root = open({ path: file, noSubdir: true, maxDbs: 4, ...unsynced, ...binary });
     this.#records = this.#root.openDB({ name: "records", ...binary });
     this.#tagged = this.#root.openDB({ name: "tagged", ...binary });
     this.#termList = this.#root.openDB({ name: "terms", ...binary });
+    this.#state = new SavedState(this.#root.openDB({ name: "state", ...binary }), file, boot);
     const all = new Map<number, number>();
     for (const { key, value } of this.#termList.getRange()) {
       all.set(key.readUInt16BE(), value.readDoubleLE());
@@ -94,9 +104,8 @@ export class RecordFile implements RecordStore {
     };
   }
 
-  /** Only groups calls: nothing is written before `commit`. */
-  together(act: () => void): void {
-    act();
+  get state(): StateStore {
+    return this.#state;
   }
 
   get(key: string): SessionRecord | undefined {
@@ -115,10 +124,28 @@ export class RecordFile implements RecordStore {
   }
 
   /**
-   * Writes the terms and records that were set since the last commit.
-   * @throws LMDB's errors. Only some of them may have been written then, and the rest is lost.
+   * Writes the terms, the records and the state that were set since the last commit, in this order.
+   * @throws LMDB's errors. Only some of them may have been written then, and the rest is lost. Every
+   *   later commit fails too, because the owner believes that it has what was lost.
    */
   commit(): void {
+    if (this.#failure !== undefined) throw this.#failure.error;
+    this.#flush();
+    this.#state.commit();
+  }
+
+  /** Writes the terms and the records. */
+  #flush(): void {
+    try {
+      this.#writePending();
+    } catch (error) {
+      this.#failure ??= { error };
+      this.#state.distrust();
+      throw error;
+    }
+  }
+
+  #writePending(): void {
     if (this.#pending.size === 0 && this.#pendingTerms.size === 0) return;
     const [terms, records] = [[...this.#pendingTerms], [...this.#pending]];
     this.#pendingTerms.clear();
@@ -177,7 +204,7 @@ export class RecordFile implements RecordStore {
   }
 
   *list({ partition, after }: Place): Iterable<Entry> {
-    this.commit();
+    this.#flush();
     const start = after === undefined ? partitionBytes(partition) : justAfter(placeOf(after));
     for (const entry of this.#records.getRange({ start, end: partitionBytes(partition + 1) })) {
       const record = recordOf(entry.value);
@@ -186,7 +213,7 @@ export class RecordFile implements RecordStore {
   }
 
   *tagged(tag: string, partitions: ReadonlySet<number>, after?: string): Iterable<Entry> {
-    this.commit();
+    this.#flush();
     const start = Buffer.from(tag, "latin1");
     const behind = after === undefined ? nothing : justAfter(placeOf(after));
     let seen = after === undefined ? -1 : partitionOf(after) - 1;
@@ -217,6 +244,8 @@ export class RecordFile implements RecordStore {
   }
 
   drop(partition: number, count: number): number {
+    // The saved state must not call the partition in sync any more.
+    this.commit();
     const some: Forgotten[] = [];
     for (const [key, record] of this.list({ partition })) {
       some.push([key, indexedTagsOf(record)]);
@@ -263,7 +292,7 @@ export class RecordFile implements RecordStore {
    * @returns how many were over.
    */
   forgetEnded(count: number, nowEpochMs: number): number {
-    this.commit();
+    this.#flush();
     this.#forgottenBeforeMs = nowEpochMs;
     this.#measure();
     const ended: Forgotten[] = [];

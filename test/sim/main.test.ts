@@ -9,6 +9,7 @@ import { brokenSource } from "./breaks/install-break.ts";
 import { leasesBreaks } from "./breaks/leases-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
+import { ringBreaks } from "./breaks/ring-breaks.ts";
 import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
 
@@ -32,14 +33,17 @@ describe.concurrent("a damaged engine is noticed", () => {
     ...workBreaks.map((it) => ({ ...it, simulation: "work" })),
     ...queuesBreaks.map((it) => ({ ...it, simulation: "queues" })),
     ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
-    ...leasesBreaks.map((it) => ({ ...it, simulation: "sessions" })),
+    ...[...leasesBreaks, ...ringBreaks].map((it) => ({ ...it, simulation: "sessions" })),
     ...valkeyBreaks.map((it) => ({ ...it, simulation: "valkey" })),
   ];
   test.each(breaks)("$simulation: $name by $checker", async (damage) => {
     const { simulation, name, checker, firstSeed = 1 } = damage;
     // It ends with the first violation; the rarest break is met once in some fifty seeds.
+    // The next seeds of sessions tell the same story, so a change of the engine seldom costs much.
+    const step = simulation === "sessions" || simulation === "valkey" ? "1000" : "1";
     const run = await runCommand(
-      ...[simulation, "--seeds", "200", "--seed", String(firstSeed), "--break", name],
+      ...[simulation, "--seeds", "200", "--seed", String(firstSeed), "--step", step],
+      ...["--break", name],
     );
     expect(run.status, run.stderr).toBe(1);
     expect(run.stdout).toMatch(new RegExp(`^seed \\d+: ${checker}: `, "m"));

@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- NAME --seeds N [--seed FIRST] [--break SWITCH]`: runs a simulation over many
+ * `npm run sim -- NAME --seeds N [--seed FIRST] [--step N] [--break SWITCH]`: runs a simulation over many
  * seeds. Last line: `N seeds, V violations, E events, S s`. A violation prints its seed, checker
  * and the last 50 events; exit 1. `--break` damages the engine on purpose, to show that a checker
  * sees it.
@@ -10,6 +10,7 @@ import { installBreak } from "./breaks/install-break.ts";
 import { leasesBreaks } from "./breaks/leases-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
+import { ringBreaks } from "./breaks/ring-breaks.ts";
 import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
 import type { SimResult } from "./result.ts";
@@ -24,9 +25,14 @@ const simulations = {
     breaks: repeatsBreaks,
     load: async () => (await import("./queues/repeats-scenario.ts")).runRepeatsSimulation,
   },
+  // One seed in seven is a run of `valkey`.
   sessions: {
-    breaks: leasesBreaks,
-    load: async () => (await import("./leases/scenario.ts")).runLeasesSimulation,
+    breaks: [...leasesBreaks, ...ringBreaks],
+    load: async () => {
+      const { runLeasesSimulation, runValkeySimulation } = await import("./leases/scenario.ts");
+      return (seed: number) =>
+        ((seed % 1_000) % 7 === 0 ? runValkeySimulation : runLeasesSimulation)(seed);
+    },
   },
   valkey: {
     breaks: valkeyBreaks,
@@ -44,6 +50,7 @@ async function main(): Promise<number> {
     options: {
       seeds: { type: "string", default: "100" },
       seed: { type: "string", default: "1" },
+      step: { type: "string", default: "1" },
       break: { type: "string" },
     },
   });
@@ -53,8 +60,9 @@ async function main(): Promise<number> {
   }
   const count = Number(values.seeds);
   const first = Number(values.seed);
-  if (!Number.isInteger(count) || count < 1 || !Number.isInteger(first) || first < 0) {
-    return usage("--seeds must be 1 or more, --seed 0 or more");
+  const step = Number(values.step);
+  if (![count, first, step].every(Number.isInteger) || count < 1 || first < 0 || step < 1) {
+    return usage("--seeds and --step must be 1 or more, --seed 0 or more");
   }
   const { breaks, load } = simulations[name];
   if (values.break !== undefined) {
@@ -65,22 +73,27 @@ async function main(): Promise<number> {
       );
     }
     installBreak(found);
-    return runSeeds(await load(), { first, count, until: found.checker });
+    return runSeeds(await load(), { first, count, step, until: found.checker });
   }
-  return runSeeds(await load(), { first, count, until: undefined });
+  return runSeeds(await load(), { first, count, step, until: undefined });
 }
 
 /** @param plan.until a damaged engine is shown: stop when this checker has seen it. */
 function runSeeds(
   run: (seed: number) => SimResult,
-  plan: { readonly first: number; readonly count: number; readonly until: string | undefined },
+  plan: {
+    readonly first: number;
+    readonly count: number;
+    readonly step: number;
+    readonly until: string | undefined;
+  },
 ): number {
-  const { first, count } = plan;
+  const { first, count, step } = plan;
   const startedMs = performance.now();
   let violations = 0;
   let events = 0;
   let done = 0;
-  for (let seed = first; seed < first + count; seed++) {
+  for (let seed = first; done < count; seed += step) {
     done += 1;
     const result = run(seed);
     events += result.events;
@@ -106,7 +119,7 @@ function isSimulation(name: string): name is keyof typeof simulations {
 
 function usage(problem: string): number {
   process.stderr.write(
-    `${problem}\nnpm run sim -- NAME --seeds N [--seed FIRST] [--break SWITCH]\n`,
+    `${problem}\nnpm run sim -- NAME --seeds N [--seed FIRST] [--step N] [--break SWITCH]\n`,
   );
   return 2;
 }

@@ -40,7 +40,6 @@ export class SharedSessionsRig {
   readonly #sharing: Sharing;
   readonly #aheadMs: Readonly<Record<string, number>>;
   readonly #maxStalenessMs: number;
-  #starts = 0;
 
   private constructor(reliefs: number, folder: string, options: RigOptions) {
     const { aheadMs = {}, fronts = 2, maxStalenessMs = 0 } = options;
@@ -91,10 +90,8 @@ export class SharedSessionsRig {
     const { members } = this.#sharing.epoch;
     const peers = [...members.map((it) => it.nodeId), ...this.#sharing.fronts];
     const node = await this.cluster.start(nodeId, { peers: peers.filter((it) => it !== nodeId) });
-    this.#starts += 1;
     const network = {
       nodeId,
-      incarnation: this.#starts,
       stateFolder: join(this.#folder, state),
       neighbourhood: node.node.neighbourhood,
       ...{ clock: time, random },

@@ -9,8 +9,8 @@ import { newerRecord, type SessionRecord } from "./record.ts";
 
 /** Everything a coordinator may be told. */
 export type CoordinatorInput =
-  /** By whoever knows it. */
-  | { readonly type: "epoch"; readonly epoch: Epoch }
+  /** The newest knowledge of its pod. */
+  | { readonly type: "view"; readonly view: View }
   /** `call`: the caller's number, which the outcome has too. `term`: of the primary. */
   | { readonly type: "write"; readonly call: number; readonly entry: Entry; readonly term: number }
   | { readonly type: "read"; readonly call: number; readonly key: string; readonly term: number }
@@ -72,8 +72,9 @@ export class Coordinator {
   readonly #hints = new Hints();
   #requests = 0;
 
-  constructor(epoch: Epoch) {
-    this.#knowledge = new Knowledge(epoch);
+  constructor(view: View) {
+    this.#knowledge = new Knowledge(view.epoch);
+    this.#knowledge.learn(view);
   }
 
   /** The newest epoch that it knows. */
@@ -99,8 +100,8 @@ export class Coordinator {
 
   handle(input: CoordinatorInput, nowMs: number): readonly CoordinatorEffect[] {
     switch (input.type) {
-      case "epoch":
-        this.#knowledge.learn({ epoch: input.epoch, starts: new Map() });
+      case "view":
+        this.#knowledge.learn(input.view);
         return [];
       case "write":
       case "read":

@@ -1,8 +1,10 @@
 /**
- * What a node lacks after its start, or when it is to keep keys of others, and from whom it has
- * copied. A node that started anew copies from all other owners, also from those that did the same:
- * together they have whatever still exists. One that joins copies from two that lack nothing.
- * Every few minutes it copies from each again, for what it may have missed meanwhile.
+ * Anti-entropy: which partitions an owner lacks, and from whom it has copied them.
+ *
+ * A new store copies from all other owners, also from those that are not in sync themselves:
+ * together they have whatever still exists. An owner that joins copies from a majority that is in
+ * sync. Right after a start, and then every few minutes, it copies from each of them in any case,
+ * for the writes that it has missed.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Knowledge } from "./knowledge.ts";
@@ -19,8 +21,8 @@ interface Source {
   dueMs: number;
   /** How long its answer is waited for, ms. */
   waitMs: number;
-  /** Its start number; when that changes, it is another node with less in it. */
-  start: number | undefined;
+  /** Of its store. A copy from a store that has been replaced does not count. */
+  readonly generation: number;
   /** Whether it has lacked nothing since its first key was copied. */
   inSync: boolean;
   /** What was copied from it: nothing yet, all that it had, or all that there is. */
@@ -44,21 +46,48 @@ const repairMs = 5 * 60_000;
 const calmMs = 50;
 const begin: Place = { partition: 0 };
 
+/** The partitions in which a store was in sync, in an epoch. */
+export interface SyncMarks {
+  readonly epochNumber: number;
+  readonly partitions: readonly number[];
+}
+
 /** Copies until nothing is lacking. */
 export class Copying {
   readonly #self: NodeId;
   readonly #knowledge: Knowledge;
   /** Partitions that this node keeps, and those of them of which it may lack something. */
-  readonly #kept = new Set<number>();
+  readonly #kept: Set<number>;
   readonly #lacking = new Set<number>();
   readonly #sources = new Map<NodeId, Source>();
   #calls = 0;
   /** Number of the epoch that was reviewed last. */
-  #reviewed = 0;
+  #reviewed: number;
+  #hasHeardAll = false;
 
-  constructor(self: NodeId, knowledge: Knowledge) {
+  /** Call `review` next. @param marks of a store that has lost nothing since. */
+  constructor(self: NodeId, knowledge: Knowledge, marks?: SyncMarks) {
     this.#self = self;
     this.#knowledge = knowledge;
+    this.#kept = new Set(marks?.partitions);
+    this.#reviewed = marks?.epochNumber ?? 0;
+  }
+
+  /** The partitions that lack nothing. */
+  get wholePartitions(): readonly number[] {
+    return [...this.#kept].filter((partition) => !this.#lacking.has(partition));
+  }
+
+  /** Whether it has copied from all other owners once, so they all accept its generation. */
+  get hasHeardAll(): boolean {
+    return this.#hasHeardAll;
+  }
+
+  /** Forgets that it was in sync, and all that it has copied. */
+  startOver(nowMs: number): void {
+    for (const partition of this.#kept) this.#lacking.add(partition);
+    this.#hasHeardAll = false;
+    this.#findSources(nowMs);
   }
 
   /** Whether a partition is to be here, now or soon. */
@@ -84,8 +113,21 @@ export class Copying {
     return !this.#lacks((now) => now.includes(this.#self));
   }
 
-  /** To be called when the epoch is another one. @returns partitions that are others' now. */
+  /** Call it when the knowledge has changed. @returns the partitions that it no longer owns. */
   review(nowMs: number): readonly number[] {
+    if (this.#sources.size === 0 || this.#knowledge.epoch.number > this.#reviewed) {
+      return this.#reviewEpoch(nowMs);
+    }
+    for (const [nodeId, source] of this.#sources) {
+      const isReplaced = source.generation !== this.#knowledge.generationOf(nodeId);
+      if (isReplaced) this.#addSource(nodeId, !this.isDone, nowMs);
+      // Its request was based on an older view, and is refused.
+      else if (source.call !== 0) Object.assign(source, { call: 0, dueMs: nowMs });
+    }
+    return [];
+  }
+
+  #reviewEpoch(nowMs: number): readonly number[] {
     const left: number[] = [];
     const { number } = this.#knowledge.epoch;
     // In an epoch that it never heard of, others may have kept what it kept before.
@@ -101,17 +143,33 @@ export class Copying {
         left.push(partition);
       }
     }
-    this.#sources.clear();
+    this.#findSources(nowMs);
+    return left;
+  }
+
+  #findSources(nowMs: number): void {
+    const isNeeded = new Map<NodeId, boolean>();
     for (const partition of this.#kept) {
-      const dueMs = this.#lacking.has(partition) ? nowMs : nowMs + repairMs;
       for (const nodeId of this.#knowledge.ownersOf(partition).now) {
-        if (nodeId === this.#self || (this.#sources.get(nodeId)?.dueMs ?? Infinity) <= dueMs)
-          continue;
-        this.#sources.set(nodeId, newSource(dueMs));
+        isNeeded.set(nodeId, isNeeded.get(nodeId) === true || this.#lacking.has(partition));
       }
     }
+    isNeeded.delete(this.#self);
+    this.#sources.clear();
+    for (const [nodeId, it] of isNeeded) this.#addSource(nodeId, it, nowMs);
     this.#settle();
-    return left;
+  }
+
+  #addSource(nodeId: NodeId, isNeeded: boolean, nowMs: number): void {
+    this.#sources.set(nodeId, {
+      place: begin,
+      call: 0,
+      dueMs: isNeeded || !this.#hasHeardAll ? nowMs : nowMs + repairMs,
+      waitMs: askAgainMs,
+      generation: this.#knowledge.generationOf(nodeId),
+      inSync: true,
+      copied: "nothing",
+    });
   }
 
   nextDeadlineMs(): number {
@@ -134,12 +192,6 @@ export class Copying {
   ): readonly CopyRequest[] {
     const source = this.#sources.get(from);
     if (source === undefined || source.call !== answer.call) return [];
-    const start = answer.view.starts.get(from);
-    if (source.start !== undefined && source.start !== start) {
-      this.#sources.set(from, newSource(nowMs));
-      return this.advance(nowMs);
-    }
-    source.start = start;
     source.inSync &&= answer.inSync;
     Object.assign(source, { call: 0, waitMs: askAgainMs });
     if (answer.next !== undefined) {
@@ -149,6 +201,7 @@ export class Copying {
       return [];
     }
     source.copied = source.inSync ? "all" : "its";
+    this.#hasHeardAll ||= [...this.#sources.values()].every(({ copied }) => copied !== "nothing");
     this.#settle();
     // One that lacked something itself is copied again, if that matters.
     const again = !source.inSync && this.#lacks((now) => !now.includes(this.#self));
@@ -188,9 +241,4 @@ export class Copying {
   #lacks(ofThose: (now: readonly NodeId[]) => boolean): boolean {
     return [...this.#lacking].some((it) => ofThose(this.#knowledge.ownersOf(it).now));
   }
-}
-
-function newSource(dueMs: number): Source {
-  const asked = { place: begin, call: 0, dueMs, waitMs: askAgainMs };
-  return { ...asked, start: undefined, inSync: true, copied: "nothing" };
 }

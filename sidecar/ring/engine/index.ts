@@ -18,7 +18,9 @@ export {
   type OwnerComponents,
   type OwnerEffect,
   type OwnerInput,
+  type OwnerState,
   type RecordStore,
+  type StateStore,
   type TermStore,
 } from "./owner.ts";
 export {
@@ -35,6 +37,7 @@ export {
   compareRecords,
   keptUntilMs,
   latestExpiryMs,
+  maxFormerTags,
   type SessionRecord,
 } from "./record.ts";
 export { sumBytes, type Sums } from "./sums.ts";

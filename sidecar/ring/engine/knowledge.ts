@@ -1,26 +1,27 @@
-/** What a node knows of the ring. It never goes back to something older. */
+/** A pod's knowledge of the ring. It never goes back to something older. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { type Epoch, type Owners, type Ring, ringOf } from "./owners.ts";
+import { type Epoch, membersOf, type Owners, type Ring, ringOf } from "./owners.ts";
 
 /**
- * What a message is based on. Who knows something newer refuses it and says so: the sender would
- * miss a node that has to know.
+ * The knowledge on which a message is based. A pod that knows something newer refuses the message,
+ * because its sender would miss an owner, or count a store that has been replaced.
  */
 export interface View {
   readonly epoch: Epoch;
-  /** The start number of each owner as far as it is known; a node that started anew is empty. */
-  readonly starts: ReadonlyMap<NodeId, number>;
+  /** The generation of each owner's store (see owner.ts). 0: not known yet. */
+  readonly generations: ReadonlyMap<NodeId, number>;
 }
 
-/** Nodes whose starts are known: those of many epochs. A peer can name any number of others. */
-const maxStarts = 1_024;
+/** Enough for the members of many epochs. A peer can name any number of others. */
+const maxGenerations = 1_024;
 
-/** The newest epoch and starts that a node has heard of. */
+/** The newest epoch and generations that a pod has heard of. */
 export class Knowledge {
   #ring: Ring;
-  /** What was sent of partitions since something changed. */
+  /** By partition. Cleared when something changes. */
   readonly #views = new Map<number, View>();
-  readonly #starts = new Map<NodeId, number>();
+  #whole: View | undefined;
+  readonly #generations = new Map<NodeId, number>();
 
   constructor(epoch: Epoch) {
     this.#ring = ringOf(epoch);
@@ -44,43 +45,53 @@ export class Knowledge {
     return this.#ring.groups;
   }
 
-  /** What to send with a message about a partition. */
+  /** @returns 0 if it is not known. */
+  generationOf(nodeId: NodeId): number {
+    return this.#generations.get(nodeId) ?? 0;
+  }
+
+  /** The view for a message about one partition. */
   viewOf(partition: number): View {
     const known = this.#views.get(partition);
     if (known !== undefined) return known;
     const { now, next } = this.ownersOf(partition);
-    const starts = [...now, ...next].map((nodeId) => [nodeId, this.#startOf(nodeId)] as const);
-    const view = { epoch: this.epoch, starts: new Map(starts) };
+    const view = this.#viewWith([...now, ...next]);
     this.#views.set(partition, view);
     return view;
   }
 
-  /** What to send where all keys are meant. */
+  /** The view for a message about all partitions. It names every member. */
   whole(): View {
-    return { epoch: this.epoch, starts: new Map(this.#starts) };
+    return (this.#whole ??= this.#viewWith([
+      ...this.#generations.keys(),
+      ...membersOf(this.epoch),
+    ]));
   }
 
   /** Whether a message is based on something that is out of date. */
-  isNewerThan({ epoch, starts }: View): boolean {
-    for (const [nodeId, start] of starts) if (start < this.#startOf(nodeId)) return true;
+  isNewerThan({ epoch, generations }: View): boolean {
+    for (const [nodeId, it] of generations) if (it < this.generationOf(nodeId)) return true;
     return epoch.number < this.epoch.number;
   }
 
-  /** @returns whether the epoch is another one now. */
-  learn({ epoch, starts }: View): boolean {
-    for (const [nodeId, start] of starts) {
-      if (start <= this.#startOf(nodeId)) continue;
-      if (this.#starts.size >= maxStarts && !this.#starts.has(nodeId)) continue;
-      this.#starts.set(nodeId, start);
-      this.#views.clear();
+  /** @returns whether anything was new. */
+  learn({ epoch, generations }: View): boolean {
+    let isNew = epoch.number > this.epoch.number;
+    if (isNew) this.#ring = ringOf(epoch);
+    for (const [nodeId, generation] of generations) {
+      if (generation <= this.generationOf(nodeId)) continue;
+      if (this.#generations.size >= maxGenerations && !this.#generations.has(nodeId)) continue;
+      this.#generations.set(nodeId, generation);
+      isNew = true;
     }
-    if (epoch.number <= this.epoch.number) return false;
-    this.#ring = ringOf(epoch);
+    if (!isNew) return false;
     this.#views.clear();
+    this.#whole = undefined;
     return true;
   }
 
-  #startOf(nodeId: NodeId): number {
-    return this.#starts.get(nodeId) ?? 0;
+  #viewWith(nodeIds: readonly NodeId[]): View {
+    const generations = new Map(nodeIds.map((nodeId) => [nodeId, this.generationOf(nodeId)]));
+    return { epoch: this.epoch, generations };
   }
 }

@@ -1,4 +1,29 @@
-/** A node that keeps sessions: answers writes and reads, and copies what it lacks. */
+/**
+ * An owner: it stores records, responds to reads and writes, and copies the records that it lacks.
+ *
+ * **The problem.** A majority is only worth something if its members remember what they have
+ * acknowledged. But a relief pod may restart with all of its store, with a part of it, or with none.
+ * And a pod that was thought dead, and has been replaced, may still run beside its successor.
+ *
+ * **Generations.** Each store has a generation: a number that is higher than that of the member's
+ * earlier stores. Every request names the generations of all owners that it is about, its sender
+ * included, and an owner refuses a request that names a lower one than it knows. A new store counts
+ * for a partition only when it has copied from all other owners, each of which has first committed
+ * the new generation. From then on no majority can include the former store. Generations are ordered
+ * so that two new stores of one member cannot each be accepted by another owner.
+ *
+ * **A restart with a kept store** is like a pause. The owner's state is committed with its records:
+ * its generation, its view, and the partitions in which it is in sync. It counts for these again
+ * without hearing anybody, unless it has missed an epoch. So a restart does not stop the tier while
+ * another owner is dead. A store that may have lost a commit has no state, and is a new store.
+ *
+ * **A higher generation of the own member** means one of two things.
+ * - All other owners have accepted this pod before. Then it has been *replaced*. It deletes its
+ *   records and takes no further part, also after a restart. If it came back with a new generation,
+ *   it would put out its successor, and so lose a store at a moment that nobody has chosen.
+ * - Otherwise this pod is the successor, and its clock is behind or its volume is an old one. It
+ *   takes a generation above the other, and starts as a new store.
+ */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { Copying, type CopyRequest } from "./copying.ts";
 import { Knowledge, type View } from "./knowledge.ts";
@@ -12,8 +37,6 @@ export interface RecordStore {
   get(key: string): SessionRecord | undefined;
   /** @param before what `get` tells of its key. */
   put(entry: Entry, before: SessionRecord | undefined): void;
-  /** Calls `act` once. What it puts takes less time than alone; all of it is there, or nothing. */
-  together(act: () => void): void;
   /** The next entries of a partition in the order of their keys, each read when it is asked for. */
   list(from: Place): Iterable<Entry>;
   /**
@@ -33,6 +56,23 @@ export interface TermStore {
   set(partition: number, term: number): void;
 }
 
+/** An owner's memory between two starts. */
+export interface OwnerState {
+  readonly generation: number;
+  readonly view: View;
+  /** The partitions in which it is in sync, in the epoch of `view`. */
+  readonly inSync: readonly number[];
+  /** The last pod that all other owners have accepted with this generation. */
+  readonly acceptedPod: string | undefined;
+}
+
+/** Stores an owner's state. It must not be committed before the records that were put earlier. */
+export interface StateStore {
+  /** Undefined if the store is new, or may have lost a commit. */
+  readonly saved: OwnerState | undefined;
+  save(state: OwnerState): void;
+}
+
 /** Everything an owner may be told. */
 export type OwnerInput =
   /** By the place that decides on epochs. */
@@ -48,18 +88,21 @@ export type OwnerEffect =
 /** Who it is and what it begins with. */
 export interface OwnerComponents {
   readonly self: NodeId;
-  /** Greater than that of every start before. */
-  readonly start: number;
-  /** The newest one, read where it is decided on. */
+  /** The same after a restart of the container, and different in a pod that replaces this one. */
+  readonly pod: string;
+  /** For a new store: it grows with the date, and its lowest bits are random. */
+  readonly newGeneration: number;
+  /** The newest one that its host knows. */
   readonly epoch: Epoch;
   readonly store: RecordStore;
   readonly terms: TermStore;
+  readonly state: StateStore;
 }
 
 /** Bounds of a page of a copy: entries, and bytes of their values. */
 const page = { entries: 1_000, bytes: 4 * 1_048_576 } as const;
-/** Records of a copy that are put together: the file needs room for as many pages. */
-const putTogether = 32;
+/** This part of `newGeneration` keeps two pods from choosing the same higher generation. */
+const generationSpread = 2 ** 20;
 const nothing = new Uint8Array(0);
 /** Records are forgotten at times that differ by less than this. */
 const toleratedMs = 5_000;
@@ -92,23 +135,39 @@ export class Owner {
   readonly #self: NodeId;
   readonly #store: RecordStore;
   readonly #terms: TermStore;
+  readonly #components: OwnerComponents;
   readonly #knowledge: Knowledge;
   readonly #copying: Copying;
   /** Partitions that are others' now, and may have records here still. */
   readonly #left = new Set<number>();
+  #generation: number;
+  #acceptedPod: string | undefined;
+  #isReplaced = false;
 
-  constructor({ self, start, epoch, store, terms }: OwnerComponents, nowMs: number) {
+  constructor(components: OwnerComponents, nowMs: number) {
+    const { self, epoch, store, terms, newGeneration } = components;
+    const { saved } = components.state;
     this.#self = self;
     this.#store = store;
     this.#terms = terms;
+    this.#components = components;
+    this.#generation = saved?.generation ?? newGeneration;
+    this.#acceptedPod = saved?.acceptedPod;
     this.#knowledge = new Knowledge(epoch);
-    this.#knowledge.learn({ epoch, starts: new Map([[self, start]]) });
-    this.#copying = new Copying(self, this.#knowledge);
-    this.#copying.review(nowMs);
+    this.#knowledge.learn({ epoch, generations: new Map([[self, this.#generation]]) });
+    if (saved !== undefined) this.#knowledge.learn(saved.view);
+    const marks = saved && { epochNumber: saved.view.epoch.number, partitions: saved.inSync };
+    this.#copying = new Copying(self, this.#knowledge, marks);
+    this.#review(nowMs);
     // It may have ended before it had forgotten them.
     for (let partition = 0; partition < partitionCount; partition += 1) {
-      if (!this.#copying.keeps(partition)) this.#left.add(partition);
+      if (!this.#keeps(partition)) this.#left.add(partition);
     }
+  }
+
+  /** Whether another pod has taken this one's place. Nothing may be sent in its name any more. */
+  get isReplaced(): boolean {
+    return this.#isReplaced;
   }
 
   /** Whether it lacks nothing, also of what it is going to keep. */
@@ -134,7 +193,7 @@ export class Owner {
     let rest = count;
     for (const partition of this.#left) {
       if (rest <= 0) return;
-      const found = this.#copying.keeps(partition) ? 0 : this.#store.drop(partition, rest);
+      const found = this.#keeps(partition) ? 0 : this.#store.drop(partition, rest);
       if (found === 0) this.#left.delete(partition);
       rest -= found;
     }
@@ -145,7 +204,7 @@ export class Owner {
     return this.#knowledge.epoch;
   }
 
-  /** The epoch and all start numbers, for a message to another owner. */
+  /** The epoch and all generations, for a message to another owner. */
   get view(): View {
     return this.#knowledge.whole();
   }
@@ -158,7 +217,7 @@ export class Owner {
 
   /** Whether it is an owner of the partition, now or next, and has caught up with the others. */
   isInSync(partition: number): boolean {
-    return this.#copying.isWhole(partition);
+    return !this.#isReplaced && this.#copying.isWhole(partition);
   }
 
   /** The highest term of a partition that it has voted for or seen. 0: none. */
@@ -172,17 +231,17 @@ export class Owner {
   }
 
   nextDeadlineMs(): number {
-    return this.#copying.nextDeadlineMs();
+    return this.#isReplaced ? Infinity : this.#copying.nextDeadlineMs();
   }
 
   advance(nowMs: number): readonly OwnerEffect[] {
-    return this.#asked(this.#copying.advance(nowMs));
+    return this.#isReplaced ? [] : this.#asked(this.#copying.advance(nowMs));
   }
 
   handle(input: OwnerInput, nowMs: number): readonly OwnerEffect[] {
     switch (input.type) {
       case "epoch":
-        this.#learn({ epoch: input.epoch, starts: new Map() }, nowMs);
+        this.#learn({ epoch: input.epoch, generations: new Map() }, nowMs);
         return [];
       case "request":
         return this.#answer(input, nowMs);
@@ -196,12 +255,13 @@ export class Owner {
     nowMs: number,
   ): readonly OwnerEffect[] {
     const { call, view } = request;
+    this.#learn(view, nowMs);
+    if (this.#isReplaced) return [];
     if (this.#knowledge.isNewerThan(view)) {
       const answer: Answer = { type: "outdated", call, view: this.#knowledge.whole() };
       return [{ type: "answer", to: from, answer }];
     }
     if (!this.#passesFence(request)) return [];
-    this.#learn(view, nowMs);
     return [{ type: "answer", to: from, answer: this.#carryOut(from, request) }];
   }
 
@@ -256,24 +316,23 @@ export class Owner {
   }
 
   #answered(from: NodeId, answer: Answer, nowMs: number): readonly CopyRequest[] {
-    if (answer.type === "outdated") {
-      this.#learn(answer.view, nowMs);
-      return this.#copying.advance(nowMs);
-    }
+    if ("view" in answer) this.#learn(answer.view, nowMs);
+    if (this.#isReplaced) return [];
+    if (answer.type === "outdated") return this.#copying.advance(nowMs);
     if (answer.type !== "copied") return [];
-    this.#learn(answer.view, nowMs);
     for (const [partition, term] of answer.terms) {
       // The term of a candidate that has lost must not depose a primary at the next repair.
       if (!this.isInSync(partition)) this.raiseTerm(partition, term);
     }
-    // Others may keep some of it by now, and it would never be forgotten here.
-    const entries = answer.entries.filter(([key]) => this.#copying.keeps(partitionOf(key)));
-    for (let first = 0; first < entries.length; first += putTogether) {
-      this.#store.together(() => {
-        for (const entry of entries.slice(first, first + putTogether)) this.#take(entry);
-      });
+    for (const entry of answer.entries) {
+      // Others may keep some of it by now, and it would never be forgotten here.
+      if (this.#keeps(partitionOf(entry[0]))) this.#take(entry);
     }
-    return this.#copying.copied(from, answer, nowMs);
+    const requests = this.#copying.copied(from, answer, nowMs);
+    if (answer.next !== undefined) return requests;
+    if (this.#copying.hasHeardAll) this.#acceptedPod = this.#components.pod;
+    this.#save();
+    return requests;
   }
 
   /** Stores a record, unless the same or a newer one is there. */
@@ -282,9 +341,42 @@ export class Owner {
     if (found === undefined || compareRecords(entry[1], found) > 0) this.#store.put(entry, found);
   }
 
+  #keeps(partition: number): boolean {
+    return !this.#isReplaced && this.#copying.keeps(partition);
+  }
+
   #learn(view: View, nowMs: number): void {
-    if (!this.#knowledge.learn(view)) return;
+    if (!this.#isReplaced && this.#knowledge.learn(view)) this.#review(nowMs);
+  }
+
+  #review(nowMs: number): void {
     for (const partition of this.#copying.review(nowMs)) this.#left.add(partition);
+    const highest = this.#knowledge.generationOf(this.#self);
+    if (highest > this.#generation) this.#meetGeneration(highest, nowMs);
+    this.#save();
+  }
+
+  /** Another store of this member has a higher generation. */
+  #meetGeneration(other: number, nowMs: number): void {
+    const { pod, newGeneration } = this.#components;
+    this.#isReplaced = this.#acceptedPod === pod;
+    if (this.#isReplaced) {
+      for (let partition = 0; partition < partitionCount; partition += 1) this.#left.add(partition);
+    } else {
+      this.#generation = other + 1 + (newGeneration % generationSpread);
+      const generations = new Map([[this.#self, this.#generation]]);
+      this.#knowledge.learn({ epoch: this.epoch, generations });
+    }
+    this.#copying.startOver(nowMs);
+  }
+
+  #save(): void {
+    this.#components.state.save({
+      generation: this.#generation,
+      view: this.#knowledge.whole(),
+      inSync: this.#copying.wholePartitions,
+      acceptedPod: this.#acceptedPod,
+    });
   }
 
   #asked(requests: readonly CopyRequest[]): readonly OwnerEffect[] {

@@ -33,6 +33,9 @@ export interface SessionRecord {
   readonly isRevoked?: boolean | undefined;
 }
 
+/** The limit of `formerTags`. It is at least that of `tags`, because one write may remove them all. */
+export const maxFormerTags = 8;
+
 /**
  * A record is kept this long beyond its end, ms: clocks differ, and writes may be on their way. The
  * mark of an end is kept twice as long as it counts at most: anybody may end what never was.

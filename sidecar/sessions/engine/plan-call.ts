@@ -1,6 +1,6 @@
 /** Decides what one call does to the record of its key. */
 import { compareStamps, stampMs } from "../../../runtime/pure/stamp.ts";
-import { latestExpiryMs, type SessionRecord } from "../../ring/engine/index.ts";
+import { latestExpiryMs, maxFormerTags, type SessionRecord } from "../../ring/engine/index.ts";
 import { ended, isAlive, isRevoked, type RecordContext, used, written } from "./next-record.ts";
 import type { CallResult, KeyCall } from "./messages.ts";
 
@@ -33,6 +33,10 @@ export function planCall(call: KeyCall, term: number, context: RecordContext): P
   const isSameVersion = found !== undefined && compareStamps(found.stamp, record.stamp) === 0;
   const earlierTags = [...(found?.tags ?? []), ...((isCommitted ? [] : found?.formerTags) ?? [])];
   const formerTags = [...new Set(earlierTags)].filter((tag) => record.tags?.includes(tag) !== true);
+  if (found !== undefined && formerTags.length > maxFormerTags) {
+    // Once `found` is committed, its former tags are gone for good. The front sends the call again.
+    return { result: { type: "moved" }, record: { ...found, term }, changes: "none" };
+  }
   const formerExpiryMs = found && latestExpiryMs(found);
   return {
     result,

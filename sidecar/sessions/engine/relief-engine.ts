@@ -34,7 +34,9 @@
  *   over when the votes have expired, within 4 s. Calls wait meanwhile.
  * - A primary stops in order: it recalls its entries and releases its votes, which takes a few
  *   round trips.
- * - An owner restarts: it copies records and terms from the others, and votes one vote time later.
+ * - An owner restarts: with a kept store it votes again one vote time later. A new store first copies
+ *   records and terms from all other owners. ring/engine/owner.ts explains both, and how a pod that
+ *   has been replaced is kept out.
  * - No majority is left: calls fail, and never say "not found".
  *
  * **Backends.** This describes a tier whose relief pods store the records (ring-backend.ts).
@@ -120,15 +122,15 @@ export class ReliefEngine {
   readonly #primary: Primary;
   /** Pending effects of the parts. They are queued, so that no part is reentered. */
   #steps: Step[] = [];
-  #epoch: Epoch;
+  #view: View;
   #isStopping = false;
 
   constructor(options: ReliefOptions, nowMs: number) {
-    const { self, epoch, partitions } = options;
+    const { self, partitions } = options;
     const emit = (step: Step): void => void this.#steps.push(step);
     this.#self = self;
-    this.#epoch = epoch;
     this.#owner = new Owner(options, nowMs);
+    this.#view = this.#owner.view;
     const termFloor = (atMs: number): number => this.#backend.termFloor(atMs);
     this.#election = new Election({ self, owner: this.#owner, partitions, termFloor, emit });
     this.#leases = new Leases(emit);
@@ -151,12 +153,17 @@ export class ReliefEngine {
 
   /** The newest epoch that this pod knows. */
   get epoch(): Epoch {
-    return this.#epoch;
+    return this.#owner.epoch;
+  }
+
+  /** Whether another pod has taken this one's place for good. It then serves nothing. */
+  get isReplaced(): boolean {
+    return this.#owner.isReplaced;
   }
 
   /** Whether the pod counts for majorities in its epoch, so that another one may be stopped. */
   isReady(nowMs: number): boolean {
-    return this.#owner.inSync && this.#election.isReady(nowMs);
+    return !this.isReplaced && this.#owner.inSync && this.#election.isReady(nowMs);
   }
 
   /** The same, but without the partitions that it is only going to own. */
@@ -255,10 +262,11 @@ export class ReliefEngine {
           view: this.#owner.view,
           message: step.message,
         } as const;
-        effects.push({ type: "peer", to: step.to, message });
-      } else if (step.type === "peer" && step.to === this.#self) {
-        this.#fromPeer(step.to, step.message, nowMs);
-      } else effects.push(step);
+        this.#steps.push({ type: "peer", to: step.to, message });
+      } else if (step.type !== "peer") effects.push(step);
+      else if (step.to === this.#self) this.#fromPeer(step.to, step.message, nowMs);
+      // Its view names its successor's generation, so others would take it for that pod.
+      else if (!this.isReplaced) effects.push(step);
     }
     this.#steps = [];
     return effects;
@@ -279,21 +287,22 @@ export class ReliefEngine {
   #fromPeer(from: NodeId, message: PeerMessage, nowMs: number): void {
     if (message.type === "election") {
       const isCurrent = this.#owner.observe(message.view, nowMs);
-      this.#followEpoch(nowMs);
+      this.#followView(nowMs);
       this.#election.receive(from, message.message, isCurrent, nowMs);
     } else if (message.type === "request") {
       const input = { type: "request", from, request: message.request } as const;
       this.#fromOwner(this.#owner.handle(input, nowMs), message.by, nowMs);
     } else {
       const input = { type: "answer", from, answer: message.answer } as const;
-      if (message.by === "owner") this.#fromOwner(this.#owner.handle(input, nowMs), "owner", nowMs);
-      else this.#backend.handle(input, nowMs);
+      // The owner learns from every view, because it may say that this pod has been replaced.
+      this.#fromOwner(this.#owner.handle(input, nowMs), "owner", nowMs);
+      if (message.by === "coordinator") this.#backend.handle(input, nowMs);
     }
   }
 
   /** @param by the part to which its responses go. */
   #fromOwner(effects: readonly OwnerEffect[], by: RingPart, nowMs: number): void {
-    this.#followEpoch(nowMs);
+    this.#followView(nowMs);
     for (const effect of effects) {
       if (effect.type === "ask") {
         const message = { type: "request", by: "owner", request: effect.request } as const;
@@ -305,11 +314,11 @@ export class ReliefEngine {
     }
   }
 
-  #followEpoch(nowMs: number): void {
-    const { epoch } = this.#owner;
-    if (epoch === this.#epoch) return;
-    this.#epoch = epoch;
-    this.#backend.handle({ type: "epoch", epoch }, nowMs);
+  #followView(nowMs: number): void {
+    const { view } = this.#owner;
+    if (view === this.#view) return;
+    this.#view = view;
+    this.#backend.handle({ type: "view", view }, nowMs);
     this.#election.review(nowMs);
   }
 

@@ -24,7 +24,7 @@ import type { CallResult, SearchCall } from "./messages.ts";
 
 /** The dependencies of the ring's backend. */
 export interface RingBackendOptions {
-  readonly owner: Pick<Owner, "epoch" | "termOf">;
+  readonly owner: Pick<Owner, "view" | "termOf">;
   /** This pod's own store. */
   readonly store: RecordStore;
   readonly client: BackendClient;
@@ -47,7 +47,7 @@ export class RingBackend implements Backend {
 
   constructor(options: RingBackendOptions) {
     this.#options = options;
-    this.#coordinator = new Coordinator(options.owner.epoch);
+    this.#coordinator = new Coordinator(options.owner.view);
   }
 
   load({ key, term }: LoadRequest, nowMs: number): void {
@@ -120,7 +120,7 @@ export class RingBackend implements Backend {
   }
 
   handle(input: BackendInput, nowMs: number): void {
-    if (input.type !== "epoch" && input.type !== "answer") return;
+    if (input.type !== "view" && input.type !== "answer") return;
     this.#carryOut(this.#coordinator.handle(input, nowMs), nowMs);
   }
 

@@ -16,7 +16,7 @@
  *
  *     entry   key record              place   partition [after]
  *     claim   partition term isWon    status  highestTerm flags
- *     view    a value: epoch member… next… (name start)…, where a member is two names
+ *     view    a value: epoch member… next… (name generation)…, where a member is two names
  */
 import {
   type Answer,
@@ -308,7 +308,7 @@ function bytesOfView(view: View): Uint8Array {
   if (known !== undefined) return known;
   const { number, members, next = [] } = view.epoch;
   const names = [...members, ...next].flatMap(({ nodeId, zone = "" }) => [nodeId, zone]);
-  const allNames = [...names, ...view.starts.keys()];
+  const allNames = [...names, ...view.generations.keys()];
   const writer = new Writer(allNames.reduce((sum, { length }) => sum + 12 + 3 * length, 20));
   writer.double(number);
   for (const list of [members, next]) {
@@ -318,10 +318,10 @@ function bytesOfView(view: View): Uint8Array {
       writer.value(Buffer.from(zone));
     }
   }
-  writer.word(view.starts.size);
-  for (const [nodeId, start] of view.starts) {
+  writer.word(view.generations.size);
+  for (const [nodeId, generation] of view.generations) {
     writer.value(Buffer.from(nodeId));
-    writer.double(start);
+    writer.double(generation);
   }
   // Not a part of Node's pool, which it would keep alive.
   const bytes = new Uint8Array(writer.written);
@@ -349,6 +349,9 @@ function decodeView(reader: Reader): View {
   const number = reader.integer();
   const [members, next] = [reader.list(readMember), reader.list(readMember)];
   if (members.length === 0 || Math.max(members.length, next.length) > maxMembers) malformed();
-  const starts = new Map(reader.list(() => [readName(), reader.integer()] as const));
-  return { epoch: next.length === 0 ? { number, members } : { number, members, next }, starts };
+  const generations = new Map(reader.list(() => [readName(), reader.integer()] as const));
+  return {
+    epoch: next.length === 0 ? { number, members } : { number, members, next },
+    generations,
+  };
 }

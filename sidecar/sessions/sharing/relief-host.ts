@@ -6,7 +6,7 @@
  * engine or the file fails, the engine's state can no longer be trusted, and the host stops as if
  * its process had been killed.
  */
-import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
+import type { Clock, NodeId, Random } from "../../../runtime/pure/ports.ts";
 import type { WallClock } from "../../../runtime/index.ts";
 import { TurnPump } from "../../../runtime/turn-pump.ts";
 import type { LinkId, LinkOwner, Links } from "../../peers/links.ts";
@@ -59,8 +59,8 @@ export interface ReliefHostOptions {
   readonly tier: SharedTierResource;
   /** The member's name in the ring. */
   readonly self: NodeId;
-  /** Greater than that of every run before. */
-  readonly start: number;
+  /** The node id of this pod. */
+  readonly pod: string;
   readonly file: RecordFile;
   /** Called once. The host has closed its links by then, but not the file. */
   readonly onFailure: (error: unknown) => void;
@@ -70,6 +70,7 @@ export interface ReliefHostOptions {
 export interface ReliefHostComponents extends KeptLinkComponents {
   readonly links: KeptLinkComponents["links"] & Pick<Links, "flush">;
   readonly clock: Clock;
+  readonly random: Random;
   /** Of this machine. */
   readonly wallClock: WallClock;
   /** Undefined: the relief pods store the records. */
@@ -82,6 +83,8 @@ type Input = ReliefInput & { readonly link?: PeerLink };
 
 const partitions = Array.from({ length: partitionCount }, (_, partition) => partition);
 
+/** So that two stores that are created in the same millisecond have different generations. */
+const generationsPerMs = 1_024;
 /** About 30 MB. */
 const maxHeldKeys = 200_000;
 /** The calls at the backend, and the bytes of their values. More would not end within a second. */
@@ -113,15 +116,16 @@ export class ReliefHost {
   #isClosed = false;
 
   constructor(options: ReliefHostOptions, components: ReliefHostComponents) {
-    const { tier, self, start, file } = options;
-    const { clock, links, wallClock } = components;
+    const { tier, self, pod, file } = options;
+    const { clock, links, wallClock, random } = components;
     this.#options = options;
     this.#components = components;
     this.#agreedClock = new AgreedClock(wallClock, clock);
     this.#engine = new ReliefEngine(
       {
-        ...{ self, start, partitions, maxHeldKeys, ...settingsOf(tier) },
-        ...{ epoch: tier.sharing.epoch, store: file, terms: file.terms },
+        ...{ self, pod, partitions, maxHeldKeys, ...settingsOf(tier) },
+        ...{ epoch: tier.sharing.epoch, store: file, terms: file.terms, state: file.state },
+        newGeneration: Math.floor((wallClock.nowEpochMs() + random.next()) * generationsPerMs),
         hasServer: components.openServer !== undefined,
         epochMsOf: () => (this.#server?.clock ?? this.#agreedClock).nowEpochMs(),
         knowsTime: () => this.#knowsTime,
@@ -163,6 +167,11 @@ export class ReliefHost {
   /** Why the tier's external server cannot be used, as one clause. */
   get serverProblem(): string | undefined {
     return this.#server && this.#serverProblem;
+  }
+
+  /** Whether another pod has taken this one's place for good. */
+  get isReplaced(): boolean {
+    return this.#engine.isReplaced;
   }
 
   /** The epoch in which it has all that it is to have, and no more. Undefined: in none yet. */

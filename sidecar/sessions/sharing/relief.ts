@@ -9,8 +9,6 @@ import { ReliefHost, type ReliefHostComponents } from "./relief-host.ts";
 /** The node, and its folders. */
 export interface ReliefPlace {
   readonly nodeId: string;
-  /** Greater than that of every start before. */
-  readonly incarnation: number;
   /** For the store. It outlives the process. */
   readonly folder: string;
 }
@@ -22,7 +20,7 @@ export interface ReliefComponents extends ReliefHostComponents {
 
 /** Between two checks of the health. */
 const checkMs = 250;
-/** After a failure. Start numbers are times, so this keeps them below that of the next process. */
+/** After a failure. */
 const restartMs = 1_000;
 
 /** Keeps a host running for a tier, and starts another after a failure. */
@@ -35,7 +33,6 @@ export class Relief {
   /** When the next start is due. Infinity: none is. */
   #restartAtMs = Infinity;
   #closingFile: Promise<void> = Promise.resolve();
-  #starts = 0;
   #isLeaving = false;
   #cancelCheck: () => void = () => undefined;
 
@@ -82,15 +79,13 @@ export class Relief {
   }
 
   #start(): void {
-    const { nodeId, incarnation, folder } = this.#place;
+    const { nodeId, folder } = this.#place;
     const tier = this.#tier;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const file = new RecordFile(join(folder, `${tier.name}.mdb`));
-    const start = incarnation + this.#starts;
-    this.#starts += 1;
     // Later, because it may come before the constructor has returned.
     const onFailure = (error: unknown): void => queueMicrotask(() => this.#fail(error));
-    const options = { tier, self: memberAt(nodeId, tier.sharing), start, file, onFailure };
+    const options = { tier, self: memberAt(nodeId, tier.sharing), pod: nodeId, file, onFailure };
     this.#running = { host: new ReliefHost(options, this.#components), file };
   }
 
@@ -131,6 +126,7 @@ export class Relief {
   get #problem(): string | undefined {
     const host = this.#running?.host;
     if (host === undefined) return "the file with its sessions cannot be used. The log says why";
+    if (host.isReplaced) return "another pod has taken the place of this one. Delete this pod";
     if (host.serverProblem !== undefined) return host.serverProblem;
     if (!host.isVoting) return "this pod is still catching up with the others";
     // The conditions of the tier rely on this, and so do budgets and rollouts.

@@ -13,8 +13,6 @@ import type { Relief, ReliefComponents } from "./relief.ts";
 /** This node among others. */
 export interface SharingNetwork {
   readonly nodeId: string;
-  /** Greater than that of every start before. */
-  readonly incarnation: number;
   /** For what outlives the process. */
   readonly stateFolder: string;
   readonly neighbourhood: Pick<Neighbourhood, "links" | "want">;
@@ -113,7 +111,7 @@ export class Reliefs {
     // Most sidecars store no sessions, and never load LMDB.
     const { Relief } = await import("./relief.ts");
     const { network, timers, logger, health } = this.#components;
-    const { nodeId, incarnation, stateFolder, neighbourhood, clock, wallClock } = network;
+    const { nodeId, stateFolder, neighbourhood, clock, wallClock, random } = network;
     const folder = join(stateFolder, "sessions");
     const valkey = tier.settings.relief?.valkey;
     // Most tiers have no server, and never load its client.
@@ -126,9 +124,9 @@ export class Reliefs {
       });
     return new Relief(
       tier,
-      { nodeId, incarnation, folder },
+      { nodeId, folder },
       {
-        ...{ clock, wallClock, timers, logger, health },
+        ...{ clock, wallClock, random, timers, logger, health },
         links: neighbourhood.links,
         served: this.#served,
         openServer,

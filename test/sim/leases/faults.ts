@@ -50,7 +50,8 @@ export class Faults {
   /** Tells a story about some partition, unless the calm has begun. */
   aim(story: Story): void {
     const { world, random, partitions } = this.#simulation;
-    const [primary, one, other] = this.#tier.ownersOf(random.pick(partitions));
+    // A single relief process plays all three parts.
+    const [primary, one = primary, other = one] = this.#tier.ownersOf(random.pick(partitions));
     if (world.nowMs >= this.#calmFromMs || !primary || !one || !other) return;
     const [second, third] = random.chance(0.5) ? [one, other] : [other, one];
     story(primary, second, third, random.pick(this.#fronts));
@@ -187,6 +188,107 @@ export class Faults {
     },
   ];
 
+  /** Restarts with a kept store, dead nodes, and pods that are replaced while they still run. */
+  readonly restarts: readonly Story[] = [
+    // A node is dead for good, and other containers restart.
+    (p, q, r) => {
+      const { random } = this.#simulation;
+      const dead = random.pick([p, q]);
+      if (this.#tier.mayLoseDisk(dead)) {
+        dead.kill({ losesDisk: false });
+        dead.isDead = true;
+      }
+      for (const pod of [random.pick([p, q, r]), r])
+        this.#later(0, 4_000, () => this.#restart(pod, { losesDisk: false }));
+    },
+    // All containers restart at once, or all machines are rebooted in order.
+    () => {
+      const { random } = this.#simulation;
+      const isReboot = random.chance(0.5) && this.#tier.all.every(({ isDead }) => !isDead);
+      for (const pod of this.#tier.members) {
+        this.#restart(pod, { losesDisk: false });
+        if (isReboot) pod.disk = pod.disk.snapshot();
+      }
+    },
+    // A machine fails, and loses the last writes. The third owner has missed them.
+    (p, q, r) => {
+      const flushed = r.disk.snapshot();
+      this.#separate(p, [q], 9_000);
+      this.#later(300, 1_500, () => {
+        if (!this.#tier.mayLoseDisk(r)) return;
+        this.#restart(r, { downMs: 20, losesDisk: false });
+        r.disk = flushed;
+        this.#separate(p, [r], 6_000);
+      });
+    },
+    // A new store is killed while it copies.
+    (p, q, r) => {
+      this.#separate(p, [q], 9_000);
+      this.#later(300, 1_500, () => {
+        this.#restart(r, { downMs: 20, losesDisk: true });
+        this.#separate(p, [r], 6_000);
+        this.#later(30, 800, () => this.#restart(r, { downMs: 20, losesDisk: false }));
+      });
+    },
+    // An owner restarts with its last configuration, after others have copied from it.
+    (p, q, r, front) => {
+      this.single.membersChanged(p, q, r, front);
+      for (const pod of [q, r])
+        this.#later(0, 4_000, () => this.#restart(pod, { downMs: 20, losesDisk: false }));
+    },
+    // A pod leaves, misses the epochs in which others have its keys, and joins again.
+    (p, q, r) => {
+      const before = this.#tier.members;
+      const others = this.#tier.all.filter((pod) => pod !== q && pod !== r);
+      this.#tier.changeMembers(others, () => {
+        for (const pod of [q, r]) this.#restart(pod, { downMs: 1_200, losesDisk: false });
+        this.#later(1_100, 1_100, () => {
+          for (const pod of [q, r]) this.#separate(pod, [p], 3_000);
+          this.#tier.changeMembers(before);
+        });
+      });
+    },
+    // A pod is replaced. One owner still talks to the old one, which restarts.
+    (p, q, r, front) => {
+      const { random } = this.#simulation;
+      const [old, other] = random.chance(0.5) ? [p, r] : [r, p];
+      this.#separate(old, [q, other], 600);
+      if (this.#replace(old, [q, front]) === undefined) return;
+      this.#later(100, 500, () => {
+        this.#separate(q, [other, this.#tier.named(old.process.name)], 9_000);
+        this.#separate(old, [other], 9_000);
+        for (const pod of [old, q])
+          if (random.chance(0.4))
+            this.#later(0, 900, () => this.#restart(pod, { downMs: 20, losesDisk: false }));
+      });
+    },
+    // A new store copies from a pod that has been replaced, and has missed writes since.
+    (p, q, r) => {
+      this.#separate(r, [p, q], 4_000);
+      const successor = this.#replace(r, []);
+      if (successor === undefined) return;
+      this.#later(300, 600, () => this.#separate(p, [q], 3_000));
+      successor.onReady = () =>
+        this.#later(600, 900, () => {
+          this.#separate(r, [p, q], 0);
+          this.#restart(q, { downMs: 20, losesDisk: true });
+          this.#tier.mislead(q, r, this.#untilMs(300));
+          this.#separate(q, [p, successor], 300);
+        });
+    },
+    // A pod is replaced while it copies. Each of the two reaches another owner first.
+    (p, q, r) => {
+      if (!this.#tier.mayLoseDisk(r) || r.engine === undefined) return;
+      this.#restart(r, { downMs: 20, losesDisk: true });
+      this.#separate(r, [p], 400);
+      this.#later(30, 60, () => {
+        const successor = this.#replace(r, [this.#simulation.random.pick([p, q])]);
+        if (successor !== undefined) this.#separate(successor, [q], 400);
+        this.#separate(p, [q], 6_000);
+      });
+    },
+  ];
+
   /** These break the assumption about clocks, on which only reads depend. */
   readonly wrongClocks: readonly Story[] = [
     (p) => {
@@ -254,6 +356,28 @@ export class Faults {
     if (pod.engine === undefined) return;
     pod.kill({ losesDisk: losesDisk && this.#tier.mayLoseDisk(pod) });
     world.at(this.#untilMs(downMs), () => pod.start());
+  }
+
+  /** @param knownTo these look for the member at the old pod for a while. @returns the new pod. */
+  #replace(pod: ReliefPod, knownTo: readonly Party[]): ReliefPod | undefined {
+    const { world } = this.#simulation;
+    const tier = this.#tier;
+    if (!tier.mayLoseDisk(pod)) return undefined;
+    const successor = tier.replace(pod);
+    for (const party of knownTo) tier.mislead(party, pod, this.#untilMs(10_000));
+    if (pod.disk.saved?.acceptedPod === pod.podName) return successor;
+    // The old pod cannot know that it is the old one. If it wins, a person deletes the other.
+    tier.hasRivals = true;
+    world.at(this.#calmFromMs, () => {
+      pod.kill({ losesDisk: false });
+      pod.isDead = true;
+    });
+    world.at(this.#calmFromMs + 1_000, () => {
+      if (successor.engine?.isReplaced !== true) return;
+      successor.kill({ losesDisk: true });
+      successor.start();
+    });
+    return successor;
   }
 
   #restartFront(front: Front, how: "stop" | "kill"): void {

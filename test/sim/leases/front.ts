@@ -1,5 +1,5 @@
 /** A simulated pod that uses the tier: its sidecar, and the shared memory that outlives it. */
-import { partitionOf } from "../../../sidecar/ring/engine/index.ts";
+import { membersOf, partitionOf } from "../../../sidecar/ring/engine/index.ts";
 import type { Call, FrontMessage } from "../../../sidecar/sessions/engine/messages.ts";
 import {
   type CacheEntry,
@@ -12,6 +12,7 @@ import { Pipe, SimProcess } from "./network.ts";
 import type { ReliefPod, ReliefPods, Simulation } from "./relief-pods.ts";
 
 interface FrontChannel {
+  readonly relief: ReliefPod;
   send(message: FrontMessage): void;
   break(): void;
 }
@@ -130,7 +131,10 @@ export class Front {
 
   #connect(): void {
     const { world, network } = this.#simulation;
-    for (const pod of this.#tier.members) {
+    for (const member of membersOf(this.#tier.epoch)) {
+      const pod = this.#tier.foundBy(this.process, member);
+      const channel = this.channels.get(member);
+      if (channel?.relief !== pod) channel?.break();
       const isCut =
         network.isCut(this.process, pod.process) || network.isCut(pod.process, this.process);
       if (pod.engine !== undefined && !isCut && !this.channels.has(pod.process.name))
@@ -148,6 +152,7 @@ export class Front {
     const noticedAtMs = (): number =>
       world.nowMs + 1 + (network.roughness > 0 ? 1_500 * random.next() : 0);
     const end: FrontChannel = {
+      relief,
       send(message) {
         if (isBroken) return;
         toPod.send(() => {

@@ -9,14 +9,9 @@ import {
   type SessionRecord,
 } from "../../../sidecar/ring/engine/index.ts";
 
-/** There is no room for a record. */
-export class DiskFull extends Error {}
-
 /** Tells when an older record takes the place of a newer one. */
 export class MemoryStore implements RecordStore {
   forgottenBeforeMs = 0;
-  /** Nothing can be put. */
-  isFull = false;
   readonly #partitions = new Map<number, Map<string, SessionRecord>>();
   readonly #onOlder: (key: string) => void;
 
@@ -33,21 +28,11 @@ export class MemoryStore implements RecordStore {
     return copy;
   }
 
-  /** Partitions of which it has records. */
-  get partitions(): readonly number[] {
-    return [...this.#partitions].flatMap(([it, records]) => (records.size > 0 ? [it] : []));
-  }
-
-  together(act: () => void): void {
-    act();
-  }
-
   get(key: string): SessionRecord | undefined {
     return this.#partitions.get(partitionOf(key))?.get(key);
   }
 
   put([key, record]: Entry): void {
-    if (this.isFull) throw new DiskFull();
     const before = this.get(key);
     if (before !== undefined && compareRecords(before, record) > 0) this.#onOlder(key);
     const partition = partitionOf(key);

@@ -9,6 +9,7 @@ import {
 } from "../../../sidecar/sessions/engine/relief-engine.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
+import { Disk } from "./disk.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { type Network, SimProcess } from "./network.ts";
 import type { SimServer } from "./server.ts";
@@ -49,15 +50,24 @@ export class ReliefPod {
   skewMs = 0;
   /** Until then, its messages about elections are lost in both directions. */
   silentUntilMs = 0;
+  disk: Disk;
+  /** Counts the pods that this member has had. A restart of the container keeps it. */
+  podNumber = 0;
+  /** Its node is dead, so it does not start again. */
+  isDead = false;
   readonly #terms = new Map<number, number>();
   readonly #simulation: Simulation;
   readonly #tier: ReliefPods;
-  #disk: { readonly store: MemoryStore; readonly terms: Map<number, number> } | undefined;
 
   constructor(name: string, tier: ReliefPods, simulation: Simulation) {
     this.process = new SimProcess(name, simulation.world, simulation.random);
     this.#tier = tier;
     this.#simulation = simulation;
+    this.disk = this.#emptyDisk();
+  }
+
+  get podName(): string {
+    return `${this.process.name}.${this.podNumber}`;
   }
 
   get isReady(): boolean {
@@ -66,50 +76,61 @@ export class ReliefPod {
   }
 
   start(): void {
-    if (this.engine !== undefined) return;
-    const { world, partitions, maxHeldKeys, fail } = this.#simulation;
-    const { name: self, clockMs } = this.process;
-    const onOlder = (key: string): void =>
-      fail("newest-record", `${self} replaced ${key} by an older record`);
-    this.#disk ??= { store: new MemoryStore(onOlder), terms: new Map() };
-    const { store, terms } = this.#disk;
+    if (this.engine !== undefined || this.isDead) return;
+    const { world, random, partitions, maxHeldKeys } = this.#simulation;
+    const { disk, podName } = this;
+    // The date of a new machine may be an hour behind.
+    const dateMs = epochMsOf(world) - (random.chance(0.2) ? 3_600_000 : 0);
     const options = {
-      self,
-      start: this.process.life + 1,
-      epoch: this.#tier.epoch,
-      store,
-      terms: {
-        all: terms,
-        set: (partition: number, term: number) => void terms.set(partition, term),
-      },
+      self: this.process.name,
+      pod: podName,
+      newGeneration: dateMs * 1_024 + random.integer(0, 1_023),
+      epoch: (disk.epoch ??= this.#tier.epoch),
+      store: disk.records,
+      terms: disk,
+      state: disk,
       hasServer: this.#simulation.server !== undefined,
       epochMsOf: () => epochMsOf(world) + this.skewMs,
     };
+    const { clockMs } = this.process;
     this.engine = new ReliefEngine({ ...options, partitions, maxHeldKeys, life }, clockMs);
-    world.note(() => `${self} starts`);
+    world.note(() => `${podName} starts`);
     this.#carryOut(this.engine, []);
     this.#simulation.server?.connect(this);
+    if (disk.epoch !== this.#tier.epoch) this.#tier.configure(this);
   }
 
+  /** With its disk it loses its name too: another pod takes its place. */
   kill({ losesDisk }: { readonly losesDisk: boolean }): void {
+    const { podName } = this;
     this.engine = undefined;
     this.process.kill();
-    if (losesDisk) this.#disk = undefined;
+    if (losesDisk) {
+      this.disk = this.#emptyDisk();
+      this.podNumber += 1;
+    }
     for (const channel of this.channels.values()) channel.break();
     this.channels.clear();
-    this.#simulation.world.note(
-      () => `${this.process.name} dies${losesDisk ? " with its disk" : ""}`,
-    );
+    this.#simulation.world.note(() => `${podName} dies${losesDisk ? " with its disk" : ""}`);
   }
 
-  handle(input: ReliefInput): void {
-    const { engine } = this;
+  /** @param sender of a message from another relief pod. */
+  handle(input: ReliefInput, sender?: ReliefPod): void {
+    const { engine, disk } = this;
     if (engine === undefined) return;
-    this.#disk?.store.forgetEnded(epochMsOf(this.#simulation.world));
-    this.#carryOut(engine, engine.handle(input, this.process.clockMs));
+    if (input.type === "epoch" && input.epoch.number > (disk.epoch?.number ?? 0))
+      disk.epoch = input.epoch;
+    disk.records.forgetEnded(epochMsOf(this.#simulation.world));
+    this.#carryOut(engine, engine.handle(input, this.process.clockMs), sender);
   }
 
-  #carryOut(engine: ReliefEngine, effects: readonly ReliefEffect[]): void {
+  #emptyDisk(): Disk {
+    const onOlder = (key: string): void =>
+      this.#simulation.fail("newest-record", `${this.podName} replaced ${key} by an older record`);
+    return new Disk(new MemoryStore(onOlder));
+  }
+
+  #carryOut(engine: ReliefEngine, effects: readonly ReliefEffect[], sender?: ReliefPod): void {
     for (const partition of this.#simulation.partitions) {
       const term = engine.termOf(partition);
       const isNew = term > 0 && term !== this.#terms.get(partition);
@@ -117,7 +138,7 @@ export class ReliefPod {
       this.#terms.set(partition, term);
     }
     for (const effect of effects) {
-      if (effect.type === "peer") this.#post(effect.to, effect.message);
+      if (effect.type === "peer") this.#post(effect.to, effect.message, sender);
       else if (effect.type === "send") this.channels.get(effect.channel)?.send(effect.message);
       else if (effect.type === "serverRequest") this.#simulation.server?.request(this, effect);
       else this.channels.get(effect.channel)?.break();
@@ -131,31 +152,46 @@ export class ReliefPod {
     this.#simulation.world.after(0, onReady);
   }
 
-  #post(to: string, message: PeerMessage): void {
-    const target = this.#tier.named(to);
+  /** A response goes back on the connection of its request. */
+  #post(to: string, message: PeerMessage, sender: ReliefPod | undefined): void {
+    const isResponse =
+      message.type === "response" ||
+      (message.type === "election" && message.message.type === "votes");
+    const target = (isResponse ? sender : undefined) ?? this.#tier.foundBy(this.process, to);
     const isSilent =
       Math.max(this.silentUntilMs, target.silentUntilMs) > this.#simulation.world.nowMs;
     if (target.engine === undefined || (isSilent && message.type === "election")) return;
     const { name: from, life: senderLife } = this.process;
     this.#simulation.network.post(this.process, target.process, () => {
       // A new process has new connections, so nothing responds to a message of the old one.
-      if (this.process.life === senderLife) target.handle({ type: "peer", from, message });
+      if (this.process.life === senderLife) target.handle({ type: "peer", from, message }, this);
     });
   }
 }
 
-/** Five pods, of which three or more are members. */
+/** A process that looks for a member at a pod that has been replaced. */
+interface OldAddress {
+  readonly process: SimProcess;
+  readonly pod: ReliefPod;
+  readonly untilMs: number;
+}
+
+/** Five pods, of which some are members. */
 export class ReliefPods {
-  readonly all: readonly ReliefPod[];
+  readonly all: ReliefPod[];
+  /** Two pods of one member may put each other out. The operator could not pace that. */
+  hasRivals = false;
   /** As the API server has it. */
   epoch: Epoch;
   onEpoch: (epoch: Epoch) => void = () => undefined;
+  readonly #oldAddresses: OldAddress[] = [];
   readonly #simulation: Simulation;
 
   constructor(simulation: Simulation, memberCount: number) {
     this.#simulation = simulation;
-    this.all = [0, 1, 2, 3, 4].map((it) => new ReliefPod(`relief-${it}`, this, simulation));
-    this.epoch = { number: 1, members: this.all.slice(0, memberCount).map(memberOf) };
+    const names = [0, 1, 2, 3, 4].map((it) => `relief-${it}`);
+    this.epoch = { number: 1, members: names.slice(0, memberCount).map((nodeId) => ({ nodeId })) };
+    this.all = names.map((name) => new ReliefPod(name, this, simulation));
     for (const pod of this.members)
       simulation.world.after(250 * simulation.random.next(), () => pod.start());
   }
@@ -171,6 +207,29 @@ export class ReliefPods {
     return pod;
   }
 
+  /** The pod at which a process looks for a member. */
+  foundBy(process: SimProcess, member: string): ReliefPod {
+    const { nowMs } = this.#simulation.world;
+    const old = this.#oldAddresses.find(
+      (it) => nowMs < it.untilMs && it.process === process && it.pod.process.name === member,
+    );
+    return old?.pod ?? this.named(member);
+  }
+
+  /** Has a process look for a member at its former pod. That pod reaches everybody in any case. */
+  mislead({ process }: { readonly process: SimProcess }, pod: ReliefPod, untilMs: number): void {
+    this.#oldAddresses.push({ process, pod, untilMs });
+  }
+
+  /** Deletes a pod by force, although it may still run. @returns its successor, which has started. */
+  replace(pod: ReliefPod): ReliefPod {
+    const successor = new ReliefPod(pod.process.name, this, this.#simulation);
+    successor.podNumber = pod.podNumber + 1;
+    this.all[this.all.indexOf(pod)] = successor;
+    successor.start();
+    return successor;
+  }
+
   /** The owners of a partition, its primary first. */
   ownersOf(partition: number): readonly ReliefPod[] {
     const owners = ringOf(this.epoch)
@@ -182,9 +241,17 @@ export class ReliefPods {
 
   /** Three replicas survive the loss of one disk at a time. */
   mayLoseDisk(pod: ReliefPod): boolean {
-    return this.epoch.members.every(
-      ({ nodeId }) => this.named(nodeId) === pod || this.named(nodeId).isReady,
-    );
+    const others = this.epoch.members.map(({ nodeId }) => this.named(nodeId));
+    const areReady = others.every((it) => it === pod || it.isReady);
+    return areReady && this.all.includes(pod) && others.length > 1 && !this.hasRivals;
+  }
+
+  /** Sends a pod the newest epoch. The operator no longer knows a pod that it has deleted. */
+  configure(pod: ReliefPod): void {
+    const { world, random } = this.#simulation;
+    const { epoch } = this;
+    if (!this.all.includes(pod)) return;
+    pod.process.at(world.nowMs + 1_000 * random.next(), () => pod.handle({ type: "epoch", epoch }));
   }
 
   /** Publishes both lists of members, and the next alone when all of it are ready. */
@@ -194,7 +261,8 @@ export class ReliefPods {
     if (this.epoch.next !== undefined) return;
     this.#publish({ number: number + 1, members, next: next.map(memberOf) });
     for (const pod of next)
-      if (!members.some(({ nodeId }) => nodeId === pod.process.name)) pod.start();
+      if (!members.some(({ nodeId }) => nodeId === pod.process.name))
+        this.named(pod.process.name).start();
     const poll = (): void => {
       if (!this.members.every(({ isReady }) => isReady)) {
         world.after(500 * random.next(), poll);
@@ -207,14 +275,9 @@ export class ReliefPods {
   }
 
   #publish(epoch: Epoch): void {
-    const { world, random } = this.#simulation;
     this.epoch = epoch;
-    world.note(() => `epoch ${JSON.stringify(epoch)}`);
-    for (const pod of this.all) {
-      pod.process.at(world.nowMs + 1_000 * random.next(), () =>
-        pod.handle({ type: "epoch", epoch }),
-      );
-    }
+    this.#simulation.world.note(() => `epoch ${JSON.stringify(epoch)}`);
+    for (const pod of this.all) this.configure(pod);
     this.onEpoch(epoch);
   }
 }
@@ -223,7 +286,7 @@ function memberOf({ process }: ReliefPod) {
   return { nodeId: process.name };
 }
 
-/** The relief pods agree on the date. How they do it is tested in the ring's simulation. */
+/** The relief pods agree on the date. `AgreedClock` has its own tests. */
 export function epochMsOf({ nowMs }: World): number {
   return 1e12 + Math.floor(nowMs);
 }

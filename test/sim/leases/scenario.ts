@@ -1,16 +1,18 @@
 /**
- * The protocol of shared sessions under faults: the real `ReliefEngine` and `Router`, 3 to 5 relief
+ * The protocol of shared sessions under faults: the real `ReliefEngine` and `Router`, 1 to 5 relief
  * pods, 3 fronts and 9 programs, on clocks that differ by 2 %.
  *
  * Of five seeds, two have a storm of faults. One has an undisturbed sequence of faults that is
  * aimed at a rule. One has clocks that stop or jump, and only its writes are checked. One has a
- * single fault on a calm network.
+ * single fault on a calm network. Seeds that differ by 1,000 have the same sequence or single fault.
  *
  * Checkers:
  * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
  * - `one-primary`: no cache entry is usable after another pod has become its key's primary.
  * - `terms-grow`: each primary of a partition has a higher term than the one before.
- * - `recovery`: after the faults, every program is served again.
+ * - `replicas`: no majority of owners claims to be in sync while it lacks an acknowledged write.
+ * - `recovery`: after the faults, every program is served again, also while a node stays dead.
+ *   Without a dead node, every member is ready again.
  * - `wait`: a single fault delays calls no longer than is promised, and a planned one fails none.
  * - `newest-record`: no store replaces a record by an older one.
  * - `lost-value`: 5 s after a Valkey has lost a value, no front serves it.
@@ -28,6 +30,7 @@ import { Front } from "./front.ts";
 import { Network } from "./network.ts";
 import { Primaries } from "./primaries.ts";
 import { type Key, Observations, Program } from "./program.ts";
+import { Replicas } from "./replicas.ts";
 import { ReliefPods, type Simulation } from "./relief-pods.ts";
 import { type ServerFault, ServerFaults, serverWaitsMs } from "./server-faults.ts";
 import { SimServer } from "./server.ts";
@@ -73,6 +76,8 @@ export function runValkeySimulation(seed: number): SimResult<LeasesFacts> {
 
 class Run {
   readonly #seed: number;
+  /** The last three digits of the seed. */
+  readonly #kind: number;
   readonly #simulation: Simulation;
   readonly #tier: ReliefPods;
   readonly #fronts: readonly Front[];
@@ -81,7 +86,9 @@ class Run {
   readonly #single: Fault | ServerFault | undefined;
   readonly #hasWrongClocks: boolean;
   readonly #registers: readonly string[];
+  readonly #expiring: readonly string[];
   readonly #primaries = new Primaries((checker, message) => this.#fail(checker, message));
+  readonly #replicas: Replicas;
   readonly #keys: readonly Key[];
   #serverFaults: ServerFaults | undefined;
   #violation: SimResult["violation"];
@@ -89,9 +96,10 @@ class Run {
   constructor(seed: number, { hasServer }: { readonly hasServer: boolean }) {
     const [world, random] = [new World(), new SeededRandom(seed)];
     this.#seed = seed;
+    this.#kind = seed % 1_000;
     const network = new Network(world, random);
     const singles = hasServer ? [...serverFaultNames, ...faultNames] : faultNames;
-    this.#single = seed % 5 === 0 ? singles[(seed / 5) % singles.length] : undefined;
+    this.#single = seed % 5 === 0 ? singles[(this.#kind / 5) % singles.length] : undefined;
     this.#hasWrongClocks = seed % 5 === 4;
     const uses = ["compare-and-set", "compare-and-set", "expiry", "tags"] as const;
     const keys = uses.map((use, index) => ({ name: `key-${seed}-${index}`, use }));
@@ -108,7 +116,10 @@ class Run {
       probe: (key) => world.after(0.001, () => this.#readCaches(key)),
     };
     this.#keys = keys;
-    this.#tier = new ReliefPods(this.#simulation, random.pick([3, 3, 3, 5]));
+    this.#expiring = keys.filter(({ use }) => use === "expiry").map(({ name }) => name);
+    this.#tier = new ReliefPods(this.#simulation, seed % 20 === 2 ? 1 : random.pick([3, 3, 3, 5]));
+    this.#replicas = new Replicas(this.#tier);
+    if (!hasServer) this.#checkReplicas();
     if (this.#hasWrongClocks)
       for (const pod of this.#tier.all) pod.skewMs = random.integer(0, 20_000);
     this.#fronts = [0, 1, 2].map((index) => new Front(index, this.#tier, this.#simulation));
@@ -136,6 +147,11 @@ class Run {
     this.#checkHistory(this.#hasWrongClocks ? history.filter(isWrite) : history);
     if (this.#programs.some(({ servedAtMs }) => servedAtMs < world.nowMs - 3_000)) {
       this.#fail("recovery", "a program is not served, long after the last fault");
+    }
+    const { members } = this.#tier;
+    const late = members.find(({ isReady }) => !isReady);
+    if (late !== undefined && members.every(({ isDead }) => !isDead)) {
+      this.#fail("recovery", `${late.podName} is not ready, long after the last fault`);
     }
     const { longestWaitMs, failures } = seen;
     if (
@@ -188,9 +204,17 @@ class Run {
       const entry = front.readCache(key);
       if (entry === undefined) continue;
       this.#primaries.checkUsable(entry);
+      // An expired record is not copied.
+      if (!this.#expiring.includes(key)) this.#replicas.shown(key, entry.version);
       const [client, value] = [front.process.name, Buffer.from(entry.value).toString()];
       this.#seen.history.add({ kind: "get", value, key, client, startMs: nowMs, endMs: nowMs });
     }
+  }
+
+  #checkReplicas(): void {
+    const lost = this.#replicas.findLost();
+    if (lost !== undefined) this.#fail("replicas", `a majority in sync lacks a write of ${lost}`);
+    this.#simulation.world.after(100, () => this.#checkReplicas());
   }
 
   #planFaults(calmFromMs: number): void {
@@ -211,13 +235,14 @@ class Run {
       world.at(atMs, () => faults.aim(singles[single] ?? singles.nothing));
       return;
     }
-    const aimed = this.#hasWrongClocks ? faults.wrongClocks : (ofServer ?? faults).sequences;
+    const sequences = [...faults.sequences, ...faults.restarts];
+    const aimed = this.#hasWrongClocks ? faults.wrongClocks : (ofServer?.sequences ?? sequences);
     if (this.#seed % 5 === 3 || this.#seed % 10 === 4) {
-      const story = random.pick(aimed);
+      const story = aimed[Math.floor(this.#kind / 5) % aimed.length] ?? singles.nothing;
       for (const atMs of [firstMs, firstMs + 6_000]) world.at(atMs, () => faults.aim(story));
       return;
     }
-    const stories = [...Object.values(singles), ...faults.sequences];
+    const stories = [...Object.values(singles), ...sequences];
 
     const menu = [random.pick(stories), random.pick(stories), random.pick(aimed)];
     const gapMs = random.pick([800, 3_000, 12_000]);

@@ -169,7 +169,8 @@ test.skipIf(process.getuid?.() !== 0)(
       const times = { endsAtMs: 1_000, hardEndsAtMs: 1_000 };
       const record = { ...{ began: stamp, stamp }, ...times, value: Buffer.alloc(sizeBytes) };
       file.put([`key ${index}`, record], undefined);
-      file.commit();
+      // Unlike `commit`, this still writes after a failure.
+      file.forgetEnded(0, 0);
     };
     let count = 0;
     for (const sizeBytes of [10_000, 1_000, 500, 100]) {

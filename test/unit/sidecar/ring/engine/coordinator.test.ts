@@ -4,12 +4,15 @@ import {
   type CoordinatorEffect,
 } from "../../../../../sidecar/ring/engine/coordinator.ts";
 import type { Answer, Entry, Request } from "../../../../../sidecar/ring/engine/messages.ts";
+import type { Epoch } from "../../../../../sidecar/ring/engine/owners.ts";
 
 const members = ["a", "b", "c"].map((nodeId) => ({ nodeId }));
 const next = ["d", "e", "f"].map((nodeId) => ({ nodeId }));
 const stamp = { high: 1, low: 1 };
 const record = { began: stamp, stamp, endsAtMs: 1, hardEndsAtMs: 1, value: Uint8Array.of(1) };
 const entry: Entry = ["session", record];
+
+const coordinatorOf = (epoch: Epoch) => new Coordinator({ epoch, generations: new Map() });
 
 const asked = (effects: readonly CoordinatorEffect[]): (readonly [string, Request])[] =>
   effects.flatMap((it) => (it.type === "ask" ? [[it.to, it.request]] : []));
@@ -18,7 +21,7 @@ const outcomes = (effects: readonly CoordinatorEffect[]): unknown[] =>
   effects.flatMap((it) => (it.type === "done" ? [[it.call, it.outcome.type]] : []));
 
 test("a write is answered when two of three owners have it", () => {
-  const coordinator = new Coordinator({ number: 1, members });
+  const coordinator = coordinatorOf({ number: 1, members });
   const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   expect(sent.map(([to]) => to).toSorted()).toEqual(["a", "b", "c"]);
   const call = sent[0]?.[1].call ?? 0;
@@ -35,21 +38,21 @@ test("a write is answered when two of three owners have it", () => {
 });
 
 test("who knows something newer is believed, and all are asked anew", () => {
-  const coordinator = new Coordinator({ number: 1, members });
+  const coordinator = coordinatorOf({ number: 1, members });
   const [first] = asked(coordinator.handle({ type: "write", call: 1, entry, term: 1 }, 0));
   const call = first?.[1].call ?? 0;
-  const view = { epoch: { number: 2, members: next }, starts: new Map([["d", 3]]) };
+  const view = { epoch: { number: 2, members: next }, generations: new Map([["d", 3]]) };
   const again = asked(
     coordinator.handle({ type: "answer", from: "a", answer: { type: "outdated", call, view } }, 1),
   );
   expect(again.map(([to]) => to).toSorted()).toEqual(["d", "e", "f"]);
-  expect(again[0]?.[1].view.starts.get("d")).toBe(3);
+  expect(again[0]?.[1].view.generations.get("d")).toBe(3);
   const late: Answer = { type: "written", call, inSync: true };
   expect(coordinator.handle({ type: "answer", from: "b", answer: late }, 2)).toEqual([]);
 });
 
 test("while owners change, two of those to come are read as well", () => {
-  const coordinator = new Coordinator({ number: 1, members, next });
+  const coordinator = coordinatorOf({ number: 1, members, next });
   const sent = asked(coordinator.handle({ type: "read", call: 1, key: "session", term: 1 }, 0));
   expect(sent).toHaveLength(6);
   const call = sent[0]?.[1].call ?? 0;
@@ -70,7 +73,7 @@ test("while owners change, two of those to come are read as well", () => {
 });
 
 test("owners that are silent are asked again, and after 1 s the outcome is unknown", () => {
-  const coordinator = new Coordinator({ number: 1, members });
+  const coordinator = coordinatorOf({ number: 1, members });
   const [first] = asked(coordinator.handle({ type: "write", call: 1, entry, term: 1 }, 0));
   const answer: Answer = { type: "written", call: first?.[1].call ?? 0, inSync: true };
   coordinator.handle({ type: "answer", from: "a", answer }, 1);
@@ -85,14 +88,14 @@ test("owners that are silent are asked again, and after 1 s the outcome is unkno
 });
 
 test("an owner that always knows something newer holds up a call for a second at most", () => {
-  const coordinator = new Coordinator({ number: 1, members });
-  const view = { epoch: { number: 1, members }, starts: new Map<string, number>() };
+  const coordinator = coordinatorOf({ number: 1, members });
+  const view = { epoch: { number: 1, members }, generations: new Map<string, number>() };
   let effects = coordinator.handle({ type: "read", call: 7, key: "session", term: 1 }, 0);
   let nowMs = 0;
   while (outcomes(effects).length === 0 && nowMs < 10_000) {
     const call = asked(effects)[0]?.[1].call ?? 0;
     nowMs += 1;
-    view.starts.set("a", nowMs);
+    view.generations.set("a", nowMs);
     const answer = { type: "outdated", call, view } as const;
     effects = coordinator.handle({ type: "answer", from: "a", answer }, nowMs);
   }
@@ -101,42 +104,59 @@ test("an owner that always knows something newer holds up a call for a second at
 });
 
 test("an owner that says so of what is newest has not answered: two others are enough", () => {
-  const coordinator = new Coordinator({ number: 1, members });
+  const coordinator = coordinatorOf({ number: 1, members });
   const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   const call = sent[0]?.[1].call ?? 0;
   const hear = (from: string, answer: Answer) =>
     coordinator.handle({ type: "answer", from, answer }, 1);
-  const view = { epoch: { number: 1, members }, starts: new Map<string, number>() };
+  const view = { epoch: { number: 1, members }, generations: new Map<string, number>() };
   expect(hear("a", { type: "outdated", call, view })).toEqual([]);
   expect(hear("b", { type: "written", call, inSync: true })).toEqual([]);
   expect(outcomes(hear("c", { type: "written", call, inSync: true }))).toEqual([[7, "written"]]);
 });
 
 test("a key has no room only when most of its owners have none", () => {
-  const coordinator = new Coordinator({ number: 1, members });
+  const coordinator = coordinatorOf({ number: 1, members });
   const full = ["a", "b", "c"].map((_, index) => new Set(["a", "b", "c"].slice(0, index)));
   expect(full.map((it) => coordinator.areMostOwners(it, "session"))).toEqual([false, false, true]);
 });
 
 test("an owner that says so of a write that counts already does not have it written again", () => {
-  const coordinator = new Coordinator({ number: 1, members });
+  const coordinator = coordinatorOf({ number: 1, members });
   const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   const call = sent[0]?.[1].call ?? 0;
   const hear = (from: string, answer: Answer) =>
     coordinator.handle({ type: "answer", from, answer }, 1);
   for (const from of ["a", "b"]) hear(from, { type: "written", call, inSync: true });
-  const view = { epoch: { number: 1, members }, starts: new Map<string, number>() };
+  const view = { epoch: { number: 1, members }, generations: new Map<string, number>() };
   expect(hear("c", { type: "outdated", call, view })).toEqual([]);
-  view.starts.set("c", 5);
+  view.generations.set("c", 5);
   expect(asked(hear("c", { type: "outdated", call, view }))).toHaveLength(3);
 });
 
 test("a primary's write counts only at owners that are in sync", () => {
-  const coordinator = new Coordinator({ number: 1, members });
+  const coordinator = coordinatorOf({ number: 1, members });
   const [first] = asked(coordinator.handle({ type: "write", call: 7, entry, term: 3 }, 0));
   const call = first?.[1].call ?? 0;
   const written = (from: string, inSync: boolean): readonly CoordinatorEffect[] =>
     coordinator.handle({ type: "answer", from, answer: { type: "written", call, inSync } }, 1);
   expect([...written("a", true), ...written("b", false)]).toEqual([]);
   expect(outcomes(written("c", true))).toEqual([[7, "written"]]);
+});
+
+test("an owner that missed a write gets it again, until it responds or a minute has passed", () => {
+  const resentUntil = (respondsAtMs: number): number[] => {
+    const coordinator = coordinatorOf({ number: 1, members });
+    const [first] = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
+    const answer: Answer = { type: "written", call: first?.[1].call ?? 0, inSync: true };
+    for (const from of ["a", "b"]) coordinator.handle({ type: "answer", from, answer }, 0);
+    const times: number[] = [];
+    for (let nowMs = 0; nowMs < 600_000; nowMs = coordinator.nextDeadlineMs()) {
+      for (const [to] of asked(coordinator.advance(nowMs))) if (to === "c") times.push(nowMs);
+      if (nowMs >= respondsAtMs) coordinator.handle({ type: "answer", from: "c", answer }, nowMs);
+    }
+    return times;
+  };
+  expect(resentUntil(4_000)).toEqual([2_000, 4_000]);
+  expect(resentUntil(Infinity).at(-1)).toBe(58_000);
 });

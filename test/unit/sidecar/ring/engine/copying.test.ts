@@ -11,7 +11,7 @@ function joining(number: number) {
   const copying = new Copying("joins", knowledge);
   copying.review(0);
   const answer = ({ to, call }: CopyRequest, inSync: boolean, nowMs: number): void => {
-    const view = { epoch: knowledge.epoch, starts: new Map([[to, 1]]) };
+    const view = { epoch: knowledge.epoch, generations: new Map([[to, 1]]) };
     const answered = { type: "copied", call, entries: [], terms: new Map(), view, inSync } as const;
     copying.copied(to, answered, nowMs);
   };
@@ -49,7 +49,7 @@ test.each([
 ])("after epoch 2 comes $number: lacks nothing $isDone", ({ number, isDone }) => {
   const { knowledge, copying, copy } = joining(2);
   copy(0, () => true);
-  knowledge.learn({ epoch: { number, members, next }, starts: new Map() });
+  knowledge.learn({ epoch: { number, members, next }, generations: new Map() });
   copying.review(0);
   expect(copying.isDone).toBe(isDone);
 });

@@ -5,7 +5,7 @@ test("a small write that waits for an owner does not keep the large buffer that 
   const stamp = { high: 1, low: 1 };
   const value = Buffer.alloc(65_536, 7).subarray(100, 110);
   const record = { began: stamp, stamp, endsAtMs: 1, hardEndsAtMs: 1, value };
-  const view = { epoch: { number: 1, members: [] }, starts: new Map() };
+  const view = { epoch: { number: 1, members: [] }, generations: new Map() };
   const hints = new Hints();
   hints.add(1, { entry: ["session", record], view, silent: new Set(["c"]) }, 0);
   const request = hints.advance(2_000)[0]?.request;

@@ -10,7 +10,11 @@ import {
 const members = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ nodeId: `relief-${String(index)}` }));
 
-const noTerms = () => ({ all: new Map<number, number>(), set: () => undefined });
+function ownerOf(self: string, epoch: Epoch, store: RecordStore): Owner {
+  const terms = { all: new Map<number, number>(), set: () => undefined };
+  const state = { saved: undefined, save: () => undefined };
+  return new Owner({ self, pod: self, newGeneration: 1, epoch, store, terms, state }, 0);
+}
 
 /** So many records in memory, of which every second one ends late. */
 function fullStore(count: number, forgottenBeforeMs = 0) {
@@ -28,9 +32,6 @@ function fullStore(count: number, forgottenBeforeMs = 0) {
     get: (key) => records.get(key),
     put: ([key, it]) => records.set(key, it),
     tagged: () => [],
-    together: (act) => {
-      act();
-    },
     list: ({ partition }) => inPartition(partition),
     drop: (partition, most) => {
       const some = inPartition(partition).slice(0, most);
@@ -44,7 +45,7 @@ function fullStore(count: number, forgottenBeforeMs = 0) {
 test("who gives keys to others forgets a few of them at a time, and none that come back", () => {
   const { store, records } = fullStore(3_000);
   const first: Epoch = { number: 1, members: members(3) };
-  const owner = new Owner({ self: "relief-0", start: 1, epoch: first, store, terms: noTerms() }, 0);
+  const owner = ownerOf("relief-0", first, store);
   const tell = (number: number, count: number): void => {
     owner.handle({ type: "epoch", epoch: { number, members: members(count) } }, 0);
   };
@@ -66,7 +67,7 @@ test("who gives keys to others forgets a few of them at a time, and none that co
 test("who ended before it had forgotten the keys of others forgets them after its start", () => {
   const { store, records } = fullStore(3_000);
   const epoch: Epoch = { number: 2, members: members(9) };
-  const owner = new Owner({ self: "relief-0", start: 2, epoch, store, terms: noTerms() }, 0);
+  const owner = ownerOf("relief-0", epoch, store);
   for (let turn = 0; owner.hasOthers && turn < 100; turn += 1) owner.forgetOthers(100);
   expect(records.size).toBeLessThan(1_300);
 });
@@ -76,10 +77,7 @@ function pairLacking(lacking: readonly string[], forgottenBeforeMs = 0) {
   const epoch: Epoch = { number: 1, members: members(2) };
   const stores = [fullStore(3_000), fullStore(3_000, forgottenBeforeMs)];
   for (const key of lacking) stores[1]?.records.delete(key);
-  const owners = stores.map(
-    ({ store }, index) =>
-      new Owner({ self: `relief-${index}`, start: 1, epoch, store, terms: noTerms() }, 0),
-  );
+  const owners = stores.map(({ store }, index) => ownerOf(`relief-${index}`, epoch, store));
   let sent = 0;
   /** Lets both do what is due, and tells each what the other one says. */
   const run = (nowMs: number): void => {
@@ -132,11 +130,11 @@ test("what a node missed for longer than others remember it comes within five mi
 test("who starts with the newest epoch refuses a write from before it, and keeps nothing", () => {
   const { store, records } = fullStore(0);
   const epoch: Epoch = { number: 3, members: members(3) };
-  const owner = new Owner({ self: "relief-0", start: 2, epoch, store, terms: noTerms() }, 0);
+  const owner = ownerOf("relief-0", epoch, store);
   const stamp = { low: 1, high: 1 };
   const entry: Entry = ["key", { began: stamp, stamp, endsAtMs: 1e9, hardEndsAtMs: 1e9 }];
   const told = (number: number) => {
-    const view = { epoch: { number, members: members(3) }, starts: new Map() };
+    const view = { epoch: { number, members: members(3) }, generations: new Map() };
     const request = { type: "write", call: 1, entry, view } as const;
     const from = "relief-1";
     const effects = owner.handle({ type: "request", from, request }, 0);
@@ -145,4 +143,15 @@ test("who starts with the newest epoch refuses a write from before it, and keeps
   expect(told(1)).toEqual(["outdated"]);
   expect(records.size).toBe(0);
   expect(told(3)).toEqual(["written"]);
+});
+
+test("a late page of a copy brings no records of partitions that others own by now", () => {
+  const { store, records } = fullStore(0);
+  const epoch: Epoch = { number: 2, members: members(9) };
+  const owner = ownerOf("relief-0", epoch, store);
+  const entries = [...fullStore(300).records];
+  const page = { call: 1, entries, terms: new Map(), inSync: true, view: owner.view };
+  owner.handle({ type: "answer", from: "relief-1", answer: { type: "copied", ...page } }, 0);
+  expect(records.size).toBeGreaterThan(50);
+  expect(records.size).toBeLessThan(150);
 });

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { keptUntilMs, type SessionRecord } from "../../../../../sidecar/ring/engine/index.ts";
+import {
+  keptUntilMs,
+  maxFormerTags,
+  type SessionRecord,
+} from "../../../../../sidecar/ring/engine/index.ts";
 import type { KeyCall } from "../../../../../sidecar/sessions/engine/messages.ts";
 import { planCall } from "../../../../../sidecar/sessions/engine/plan-call.ts";
 
@@ -48,4 +52,22 @@ test("revoking a tag spares a session that no longer has it", () => {
   expect(plan(revoke, plan(write({ tags: [] }), session).record).record).toBeUndefined();
   const tombstone = plan(revoke, session).record;
   expect(plan(write(), tombstone).result).toEqual({ type: "refused", reason: "revoked" });
+});
+
+test("former tags stay within their limit, and none is dropped before a record is committed", () => {
+  let found = session;
+  const unconfirmed = ["ann"];
+  for (let term = 2; term < 3 * maxFormerTags; term += 1) {
+    const call = write({ tags: [`tag ${term}`] });
+    const first = plan(call, found, { term });
+    const isRetried = first.result.type === "moved";
+    if (isRetried) {
+      expect(first.record).toEqual({ ...found, term });
+      unconfirmed.splice(0, unconfirmed.length - 1);
+    }
+    found = isRetried ? plan(call, first.record, { term }).record : first.record;
+    expect(found?.formerTags?.toSorted()).toEqual(unconfirmed.toSorted());
+    expect(unconfirmed.length).toBeLessThanOrEqual(maxFormerTags);
+    unconfirmed.push(`tag ${term}`);
+  }
 });

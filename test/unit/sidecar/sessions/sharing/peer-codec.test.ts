@@ -21,7 +21,7 @@ const name = fc.string({ unit: "grapheme", minLength: 1 });
 const members = fc.array(record({ nodeId: name, zone: optional(name) }), { minLength: 1 });
 const view = record({
   epoch: record({ number, members, next: optional(members) }),
-  starts: fc.array(fc.tuple(name, number)).map((it) => new Map(it)),
+  generations: fc.array(fc.tuple(name, number)).map((it) => new Map(it)),
 });
 const stamp = record({ low: fc.integer(), high: fc.nat({ max: 110_000_000 }) });
 const session = record({
@@ -86,7 +86,7 @@ test("a message that is cut off is refused, and no changed byte throws", () => {
 test("an epoch with so many members that its ring would stall the pod is refused", () => {
   const isRead = (length: number): boolean => {
     const epoch = { number: 2, members: Array.from({ length }, (_, it) => ({ nodeId: `${it}` })) };
-    const answer = { type: "outdated", call: 1, view: { epoch, starts: new Map() } } as const;
+    const answer = { type: "outdated", call: 1, view: { epoch, generations: new Map() } } as const;
     const encoded = encodeLinkMessages([{ type: "response", by: "owner", answer }]);
     return decodeLinkMessages(encoded) !== undefined;
   };

@@ -1,0 +1,167 @@
+import type { SourceBreak } from "./install-break.ts";
+
+const ring = "sidecar/ring/engine/";
+
+/**
+ * Each rule of replication, restarts and fencing taken away, with the checker that must notice.
+ * Hints, the periodic repair, zones and the deletion of others' records take minutes or concern no
+ * history, and have tests of their own in `test/unit/sidecar/ring/engine`.
+ */
+export const ringBreaks: readonly SourceBreak[] = [
+  {
+    name: "older-epoch-accepted",
+    checker: "replicas",
+    file: `${ring}knowledge.ts`,
+    from: "epoch.number < this.epoch.number",
+    to: "false",
+  },
+  {
+    name: "older-generation-accepted",
+    checker: "terms-grow",
+    file: `${ring}knowledge.ts`,
+    from: "it < this.generationOf(nodeId)",
+    to: "it < 0",
+  },
+  {
+    name: "new-store-copies-from-one",
+    checker: "replicas",
+    file: `${ring}copying.ts`,
+    from: 'now.every((nodeId) => nodeId === this.#self || copiedOf(nodeId) !== "nothing")',
+    to: 'now.length === 1 || now.some((nodeId) => copiedOf(nodeId) !== "nothing")',
+  },
+  {
+    name: "joined-from-anyone",
+    checker: "replicas",
+    file: `${ring}copying.ts`,
+    from: 'isMajority(now, (nodeId) => copiedOf(nodeId) === "all")',
+    to: 'now.some((nodeId) => copiedOf(nodeId) !== "nothing")',
+  },
+  {
+    name: "missed-epoch-ignored",
+    checker: "replicas",
+    file: `${ring}copying.ts`,
+    from: "hasMissedOne || ",
+    to: "",
+  },
+  {
+    name: "copy-of-a-replaced-store-counts",
+    checker: "replicas",
+    file: `${ring}copying.ts`,
+    from: "if (isReplaced) this",
+    to: "if (false) this",
+  },
+  {
+    name: "one-owner-is-a-majority",
+    checker: "one-primary",
+    file: `${ring}owners.ts`,
+    from: "> owners.length / 2",
+    to: ">= 1",
+  },
+  {
+    name: "digests-always-equal",
+    checker: "replicas",
+    file: `${ring}sums.ts`,
+    from: "own[at] !== theirs[at]",
+    to: "false",
+  },
+  {
+    name: "older-record-stored",
+    checker: "newest-record",
+    file: `${ring}owner.ts`,
+    from: "compareRecords(entry[1], found) > 0",
+    to: "true",
+  },
+  {
+    name: "later-expiry-is-not-newer",
+    checker: "linearizable",
+    file: `${ring}record.ts`,
+    from: "one.endsAtMs - other.endsAtMs",
+    to: "0",
+  },
+  {
+    name: "no-record-wins",
+    checker: "linearizable",
+    file: `${ring}record.ts`,
+    from: "return one ?? other;",
+    to: "return one && other;",
+  },
+  {
+    name: "kept-store-hears-all",
+    checker: "recovery",
+    file: `${ring}owner.ts`,
+    from: "partitions: saved.inSync",
+    to: "partitions: []",
+  },
+  {
+    name: "kept-store-is-a-new-generation",
+    checker: "recovery",
+    file: `${ring}owner.ts`,
+    from: "saved?.generation ?? newGeneration",
+    to: "newGeneration",
+  },
+  {
+    name: "in-sync-marked-before-the-copy",
+    checker: "replicas",
+    file: `${ring}copying.ts`,
+    from: "[...this.#kept].filter((partition) => !this.#lacking.has(partition))",
+    to: "[...this.#kept]",
+  },
+  {
+    name: "marks-taken-for-the-newest-epoch",
+    checker: "replicas",
+    file: `${ring}owner.ts`,
+    from: "epochNumber: saved.view.epoch.number",
+    to: "epochNumber: this.epoch.number",
+  },
+  {
+    name: "saved-generations-forgotten",
+    checker: "terms-grow",
+    file: `${ring}owner.ts`,
+    from: "this.#knowledge.learn(saved.view)",
+    to: "this.#knowledge.learn({ ...saved.view, generations: new Map() })",
+  },
+  {
+    name: "saved-epoch-forgotten",
+    checker: "replicas",
+    file: `${ring}owner.ts`,
+    from: "this.#knowledge.learn(saved.view)",
+    to: "this.#knowledge.learn({ ...saved.view, epoch })",
+  },
+  {
+    name: "state-believed-after-a-reboot",
+    checker: "replicas",
+    file: "test/sim/leases/disk.ts",
+    from: "return new Disk(this.records.copy(), this.epoch, new Map(this.all));",
+    to:
+      "const disk = new Disk(this.records.copy(), this.epoch, new Map(this.all));\n" +
+      "return Object.assign(disk, { saved: this.saved });",
+  },
+  {
+    name: "higher-generation-ignored",
+    checker: "terms-grow",
+    file: `${ring}owner.ts`,
+    from: "highest > this.#generation",
+    to: "false",
+  },
+  {
+    name: "replaced-pod-comes-back",
+    checker: "recovery",
+    file: `${ring}owner.ts`,
+    from: "this.#acceptedPod === pod",
+    to: "false",
+  },
+  {
+    name: "successor-gives-up",
+    checker: "recovery",
+    file: `${ring}owner.ts`,
+    from: "this.#acceptedPod === pod",
+    to: "true",
+  },
+  {
+    name: "replaced-pod-still-sends",
+    checker: "terms-grow",
+    file: "sidecar/sessions/engine/relief-engine.ts",
+    from: "else if (!this.isReplaced) effects",
+    to: "else effects",
+  },
+];

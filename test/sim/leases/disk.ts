@@ -1,0 +1,36 @@
+/** The volume of a simulated relief pod. */
+import type {
+  Epoch,
+  OwnerState,
+  StateStore,
+  TermStore,
+} from "../../../sidecar/ring/engine/index.ts";
+import type { MemoryStore } from "./memory-store.ts";
+
+/** Everything is committed at once: a kill between two commits is the same as a lost input. */
+export class Disk implements TermStore, StateStore {
+  readonly records: MemoryStore;
+  readonly all: Map<number, number>;
+  saved: OwnerState | undefined;
+  /** Of the last configuration. A process starts with it, before it reaches the operator. */
+  epoch: Epoch | undefined;
+
+  constructor(records: MemoryStore, epoch?: Epoch, terms = new Map<number, number>()) {
+    this.records = records;
+    this.epoch = epoch;
+    this.all = terms;
+  }
+
+  set(partition: number, term: number): void {
+    this.all.set(partition, term);
+  }
+
+  save(state: OwnerState): void {
+    this.saved = state;
+  }
+
+  /** The disk as a later boot would find it, if nothing that is written from now on reached it. */
+  snapshot(): Disk {
+    return new Disk(this.records.copy(), this.epoch, new Map(this.all));
+  }
+}
