@@ -36,7 +36,7 @@ export function doesSelect({ metadata, kept }: Selecting, pod: CachedPod): boole
   return selects(kept.facts.selector, pod.metadata.labels ?? {});
 }
 
-/** A pod as the control stream sees it. Roles are those of relay and relief pods: none here. */
+/** A pod as the control stream sees it. Only relief pods have roles. */
 export function assignedPod({ metadata, status }: CachedPod): AssignedPod {
   return {
     uid: metadata.uid ?? "",

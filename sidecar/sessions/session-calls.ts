@@ -71,7 +71,7 @@ export function writeSession(
   };
 }
 
-/** What a write expects, as tables and relays have it. */
+/** What a write expects, as tables and primaries have it. */
 export function expectedStamp(expected: SessionToWrite["expected"]): Stamp | undefined {
   if (expected === undefined) return undefined;
   if (expected === "none") return noStamp;

@@ -40,7 +40,7 @@ export interface TierState {
 export interface Sharing {
   /** Nodes whose programs use the tier; only those that keep its sessions are told. */
   readonly fronts: readonly string[];
-  /** Who keeps its sessions, and relays. Names of members outlive their nodes. */
+  /** The relief pods. Names of members outlive their nodes. */
   readonly epoch: Epoch;
   /** Where its members run now. */
   readonly nodes: MemberNodes;
@@ -61,7 +61,7 @@ export interface SharedTierResource extends TierResource {
   readonly sharing: Sharing;
 }
 
-/** Nodes that keep a tier's sessions, or are about to: they relay already. */
+/** The nodes of a tier's relief pods, with those that are joining. */
 export function ownersOf({ epoch: { members, next = [] }, nodes }: Sharing): ReadonlySet<string> {
   return new Set([...members, ...next].flatMap(({ nodeId }) => nodes.get(nodeId) ?? []));
 }

@@ -238,7 +238,7 @@ export type Sharing = Message<"spillway.control.v1.Sharing"> & {
   fronts: string[];
 
   /**
-   * Who keeps its sessions, and relays.
+   * The relief pods.
    *
    * @generated from field: repeated spillway.control.v1.Owner owners = 2;
    */
