@@ -7,7 +7,14 @@ export type KeyCall = { readonly key: string } & (
   | { readonly type: "read" }
   /** A read for a list. It finds only a session with the tag, and the front may not cache it. */
   | { readonly type: "peek"; readonly tag: string; readonly withValue: boolean }
-  | { readonly type: "write"; readonly session: RecordToWrite }
+  /** With `ifReserved` it conflicts unless the key is reserved for the session's tags. */
+  | { readonly type: "write"; readonly session: RecordToWrite; readonly ifReserved?: boolean }
+  /**
+   * Reserves a key that has neither a session nor a tombstone, for 30 s. Reads do not see that. A
+   * search for one of the tags, 1 … 4, finds the key, and `end` cancels the reservation. The result
+   * is `ended` if the key is reserved now, and otherwise a conflict.
+   */
+  | { readonly type: "reserve"; readonly tags: readonly string[] }
   /** Without `ttlMs`, the session's own time to live is used. */
   | { readonly type: "touch"; readonly ttlMs?: number | undefined }
   /** With `ifTagged`, a session that does not have this tag is left as it is. */

@@ -20,6 +20,8 @@ export interface Plan {
 /** A touch that would add less than this share of the time to live is not replicated. */
 const minTouchShare = 0.1;
 
+const conflict: CallResult = { type: "refused", reason: "conflict" };
+
 /** @param context `found` is the newest record of a majority, or one of the current term. */
 export function planCall(call: KeyCall, term: number, context: RecordContext): Plan {
   const { found } = context;
@@ -56,7 +58,15 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
       const value = call.withValue ? found.value : undefined;
       return { result: { ...sessionOf(found, nowMs), value } };
     }
+    case "reserve": {
+      const isFree = found === undefined || found.endsAtMs <= nowMs;
+      if (!isFree && !isReserved(found, call.tags, nowMs)) return { result: conflict };
+      const record = { ...ended(false, context), tags: isFree ? call.tags : found.tags };
+      return { result: { type: "ended", wasAlive: false }, record };
+    }
     case "write": {
+      const { tags = [] } = call.session;
+      if (call.ifReserved === true && !isReserved(found, tags, nowMs)) return { result: conflict };
       const next = written(call.session, context);
       if (!next.ok) return { result: { type: "refused", reason: next.refusal } };
       const { record, isNew } = next;
@@ -82,11 +92,21 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
   }
 }
 
+/** A reservation is a tombstone with tags. No other tombstone has any. */
+function isReserved(record: SessionRecord | undefined, tags: readonly string[], nowMs: number) {
+  if (record === undefined || record.value !== undefined || record.endsAtMs <= nowMs) return false;
+  const { tags: reserved = [] } = record;
+  return reserved.length > 0 && tags.every((tag) => reserved.includes(tag));
+}
+
 function resultOf(record: SessionRecord | undefined, nowMs: number): CallResult {
   if (isRevoked(record, nowMs)) return { type: "refused", reason: "revoked" };
   const isTombstone = record !== undefined && record.value === undefined && record.endsAtMs > nowMs;
   if (isAlive(record, nowMs)) return sessionOf(record, nowMs);
-  return { type: "refused", reason: isTombstone ? "ended" : "none" };
+  return {
+    type: "refused",
+    reason: isTombstone && !isReserved(record, [], nowMs) ? "ended" : "none",
+  };
 }
 
 function sessionOf(record: SessionRecord, nowMs: number) {

@@ -261,7 +261,7 @@ export class Router {
   #send(channel: Channel, pending: PendingCall, nowMs: number): void {
     const { call } = pending;
     channel.callCount += 1;
-    if (call.type === "write" || call.type === "end")
+    if (call.type === "write" || call.type === "end" || call.type === "reserve")
       this.#effects.push({ type: "drop", keys: [call.key] });
     const request = this.#request(channel, pending, nowMs);
     if (call.type !== "search") this.#lastRequests.set(call.key, request);

@@ -8,18 +8,19 @@
  * key has 24 bytes, a tag 8, a version 8. A flag is one byte, 0 or 1, and `[x]` is a flag that says
  * whether x follows. A value is a 32-bit length and the bytes. Each message begins with its code.
  *
- *     from a front                              from a relief pod
- *     0 confirm                                 0 leaving
- *     1 goodbye                                 1 invalidate  count(32) key…
- *     2 renew   id                              2 recall      count(32) partition(16)…
- *     3 read    id key                          3 renewed     id
- *     4 peek    id key tag withValue            4 session     id mayCache maxCache isNew version
- *     5 write   id key ttl maxAge [expected]                  expiresIn hardExpiresIn ownTtl age [value]
- *               [count(8) tag…] value           5 ended       id wasAlive
- *     6 touch   id key ttl                      6 refused     id reason(8)
- *     7 end     id key revokes [tag]            7 keys        id [next] count(32) key…
- *     8 search  id tag [after]                  8 moved       id
- *                                               9 unknown     id
+ *     from a front                             from a relief pod
+ *     0 confirm                                0 leaving
+ *     1 goodbye                                1 invalidate  count(32) key…
+ *     2 renew    id                            2 recall      count(32) partition(16)…
+ *     3 read     id key                        3 renewed     id
+ *     4 peek     id key tag withValue          4 session     id mayCache maxCache isNew version
+ *     5 write    id key ifReserved ttl maxAge                expiresIn hardExpiresIn ownTtl age
+ *                [expected] [count(8) tag…]                  [value]
+ *                value                         5 ended       id wasAlive
+ *     6 touch    id key ttl                    6 refused     id reason(8)
+ *     7 end      id key revokes [tag]          7 keys        id [next] count(32) key…
+ *     8 search   id tag [after]                8 moved       id
+ *     9 reserve  id key count(8) tag…          9 unknown     id
  */
 import { keyBytes } from "../../store/record-bytes.ts";
 import type { Call, CallResult, FrontMessage, ReliefMessage } from "../engine/messages.ts";
@@ -41,6 +42,7 @@ const frontCodes = {
   touch: 6,
   end: 7,
   search: 8,
+  reserve: 9,
 } as const;
 
 const reliefCodes = {
@@ -131,6 +133,7 @@ function writeCall(writer: Writer, call: Call): void {
     writer.flag(call.withValue);
   } else if (call.type === "write") {
     const { value, ttlMs, maxAgeMs, expected, tags } = call.session;
+    writer.flag(call.ifReserved === true);
     writer.double(ttlMs ?? -1);
     writer.double(maxAgeMs ?? -1);
     writer.flag(expected !== undefined);
@@ -139,6 +142,7 @@ function writeCall(writer: Writer, call: Call): void {
     if (tags !== undefined) writer.tags(tags);
     writer.value(value);
   } else if (call.type === "touch") writer.double(call.ttlMs ?? -1);
+  else if (call.type === "reserve") writer.tags(call.tags);
   else if (call.type === "end") {
     writer.flag(call.revokes);
     writer.optionalText(call.ifTagged, tagBytes);
@@ -164,7 +168,10 @@ function readCall(reader: Reader, code: number): Call {
       return { type: "read", key };
     case frontCodes.peek:
       return { type: "peek", key, tag: reader.text(tagBytes), withValue: reader.flag() };
+    case frontCodes.reserve:
+      return { type: "reserve", key, tags: reader.tags() };
     case frontCodes.write: {
+      const ifReserved = reader.flag();
       const session = {
         ttlMs: reader.optionalDuration(),
         maxAgeMs: reader.optionalDuration(),
@@ -172,7 +179,7 @@ function readCall(reader: Reader, code: number): Call {
         tags: reader.flag() ? reader.tags() : undefined,
         value: reader.value(),
       };
-      return { type: "write", key, session };
+      return { type: "write", key, session, ifReserved };
     }
     case frontCodes.touch:
       return { type: "touch", key, ttlMs: reader.optionalDuration() };

@@ -3,12 +3,18 @@
  * served from the table while its lease lasts. Every other call goes to the primary of its key.
  */
 import { stampMs } from "../../../runtime/pure/stamp.ts";
-import type { Result } from "../../http/refusal.ts";
+import { refusal, type Result } from "../../http/refusal.ts";
 import type { RouterResult } from "../engine/router.ts";
 import { expectedStamp } from "../session-calls.ts";
 import { handlePattern, keyOfHandle } from "../session-handles.ts";
 import { SessionKeys, textOfBytes } from "../session-keys.ts";
-import { revokedId, revokedSession, unknownSession, wrongCursor } from "../session-refusals.ts";
+import {
+  otherVersion,
+  revokedId,
+  revokedSession,
+  unknownSession,
+  wrongCursor,
+} from "../session-refusals.ts";
 import type {
   RevokedSessions,
   SessionsPage,
@@ -24,6 +30,7 @@ import { type FrontComponents, FrontHost, type FrontOptions } from "./front-host
 import { Gateway, type GatewaySession } from "./gateway.ts";
 import { refusalOf, storageFull } from "./result-refusals.ts";
 import { endTagged, listTagged } from "./tagged-sessions.ts";
+import { tagBytes } from "./wire.ts";
 
 /** The settings of a shared tier that its front needs. */
 export interface SharedTierOptions extends FrontOptions {
@@ -40,6 +47,11 @@ const isHandle = new RegExp(handlePattern);
 const missCodes: ReadonlySet<string> = new Set(["UNKNOWN_SESSION", "SESSION_REVOKED"]);
 
 const done = { ok: true, value: undefined } as const;
+
+const notAdmitted = refusal(
+  "SESSIONS_AWAY",
+  "The gateway's session could not be stored just now. Try again in a second.",
+);
 
 /** The front of a shared tier. */
 export class SharedTier implements TierSessions {
@@ -88,9 +100,11 @@ export class SharedTier implements TierSessions {
     return stale.ok && stale.value !== undefined ? { ok: true, value: stale.value } : found;
   }
 
+  /** @param ifReserved as in a `write` call. */
   async write(
     id: string,
     session: SessionToWrite,
+    ifReserved = false,
   ): Promise<Result<{ readonly version: string; readonly created: boolean }>> {
     const { value, tags, expected, ttlMs, maxAgeMs } = session;
     const checked = await this.#host.ask((table, life) => {
@@ -108,7 +122,7 @@ export class SharedTier implements TierSessions {
       expected: expectedStamp(expected),
     };
     const key = this.#keyOf(id);
-    const result = await this.#front.call({ type: "write", key, session: toWrite }, id);
+    const result = await this.#front.call({ type: "write", key, session: toWrite, ifReserved }, id);
     if (result.type !== "session") return refusalOf(result, revokedId);
     this.#host.table?.count("write");
     return { ok: true, value: { version: hexOf(result.version), created: result.isNew } };
@@ -186,22 +200,30 @@ export class SharedTier implements TierSessions {
   }
 
   /**
-   * Stores a session of the gateway, unless one of its tags was revoked after it began. A
-   * revocation records its time and then searches. This stores and then looks for that record
-   * again. So when the two overlap, one of them sees the other.
+   * Stores a session of the gateway, unless it was ended, or one of its tags was revoked after it
+   * began. A revocation records its time and then ends the keys of the tag. This reserves the key
+   * under its tags and then looks for that record again. So when the two overlap, either the record
+   * is found here, or the revocation cancels the reservation or ends the session. The session is
+   * written last, so no failure leaves one behind that was not checked.
    */
   async #admit(id: string, session: GatewaySession): Promise<Result<SessionView>> {
-    // The user may have come and signed out at another pod meanwhile.
-    const known = await this.#readStored(id);
-    if (known !== unknownSession) return known;
+    // This first check keeps revoked sessions from costing a write with each read.
     const before = await this.#refusalByTags(session);
     if (before !== undefined) return before;
-    const written = await this.write(id, { ...session, expected: "none" });
-    if (!written.ok)
-      return written.refusal.code === "VERSION_CONFLICT" ? this.#readStored(id) : written;
-    const after = await this.#refusalByTags(session);
-    if (after === revokedSession) await this.#end(this.#keyOf(id), true);
-    return after ?? this.#readStored(id);
+    const key = this.#keyOf(id);
+    const tags = session.tags?.map((tag) => this.#tagOf(tag)) ?? [];
+    // A reservation needs a tag. Nobody searches for the end of a key.
+    if (tags.length === 0) tags.push(key.slice(-tagBytes));
+    const reserved = await this.#front.call({ type: "reserve", key, tags });
+    const refused =
+      reserved.type === "ended"
+        ? await this.#refusalByTags(session)
+        : refusalOf(reserved, revokedId);
+    const written = refused ?? (await this.write(id, session, true));
+    if (!written.ok && written !== otherVersion) return written;
+    // After a conflict, another pod has stored or ended the session meanwhile.
+    const found = await this.#readStored(id);
+    return found === unknownSession && !written.ok ? notAdmitted : found;
   }
 
   /** @returns undefined if no tag of the session was revoked since it began. */

@@ -32,9 +32,11 @@ const call: fc.Arbitrary<Call> = fc.oneof(
   fc.record({ type: is("peek"), key, tag, withValue: fc.boolean() }),
   fc.record({ type: is("touch"), key, ttlMs: optional(duration) }),
   fc.record({ type: is("end"), key, revokes: fc.boolean(), ifTagged: optional(tag) }),
+  fc.record({ type: is("reserve"), key, tags: fc.array(tag, { maxLength: tableLimits.maxTags }) }),
   fc.record({ type: is("search"), tag, after: optional(key) }),
   fc.record({
     type: is("write"),
+    ifReserved: fc.boolean(),
     key,
     session: fc.record({
       value,

@@ -1,5 +1,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import type { Call } from "../../../../../sidecar/sessions/engine/messages.ts";
+import { FrontHost } from "../../../../../sidecar/sessions/sharing/front-host.ts";
 import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { valueOf } from "../../../../support/tier-rig.ts";
 
 /** A tier whose gateway has every session. Its tag is the id's first word. */
 async function tierWithGateway(createdAt: Readonly<Record<string, string>> = {}) {
@@ -10,7 +13,7 @@ async function tierWithGateway(createdAt: Readonly<Record<string, string>> = {})
     return new Response("signed in", { headers });
   });
   onTestFinished(() => void vi.unstubAllGlobals());
-  const rig = await SharedSessionsRig.start(3);
+  const rig = await SharedSessionsRig.start();
   await rig.tellAll({}, "http://sign-in/session");
   const revoke = async (tag: string) => {
     expect(await rig.after(rig.sessionsOf("web-0").revoke({ tag }))).toMatchObject({ ok: true });
@@ -42,16 +45,52 @@ test("a sign-in after the revocation is accepted, until the next one", async () 
   expect(await rig.read("web-1", "ann phone")).toBe("SESSION_REVOKED");
 });
 
-test("a revocation between the check of a session and its write still ends it", async () => {
-  const { rig } = await tierWithGateway();
-  const sessions = rig.sessionsOf("web-1");
-  const write = sessions.write.bind(sessions);
-  vi.spyOn(sessions, "write").mockImplementationOnce(async (...args) => {
-    await rig.sessionsOf("web-0").revoke({ tag: "ann" });
-    return write(...args);
+/** Runs something before the first call of a type that any front makes. */
+function beforeFirst(type: Call["type"], act: (front: FrontHost) => Promise<unknown>): void {
+  const { call } = FrontHost.prototype;
+  const spy = vi.spyOn(FrontHost.prototype, "call");
+  spy.mockImplementation(async function (this: FrontHost, ...args) {
+    if (args[0].type === type) {
+      spy.mockRestore();
+      await act(this);
+    }
+    return call.apply(this, args);
   });
-  expect(await rig.read("web-1", "ann phone")).toBe("SESSION_REVOKED");
+  onTestFinished(() => spy.mockRestore());
+}
+
+test.each(["reserve", "write"] as const)(
+  "a revocation just before the %s of an admission keeps the session from being stored",
+  async (type) => {
+    const { rig } = await tierWithGateway();
+    beforeFirst(type, () => rig.sessionsOf("web-0").revoke({ tag: "ann" }));
+    for (const nodeId of ["web-1", "web-0"]) {
+      expect(await rig.read(nodeId, "ann phone")).toMatch(/^(SESSION_REVOKED|UNKNOWN_SESSION)$/);
+    }
+  },
+);
+
+test("an admission that overlaps a revocation and then loses its pod leaves no session", async () => {
+  const { rig } = await tierWithGateway();
+  beforeFirst("reserve", async () => {
+    await rig.sessionsOf("web-0").revoke({ tag: "ann" });
+    beforeFirst("read", async (front) => front.close());
+  });
+  expect(await rig.read("web-1", "ann phone")).toBe("SESSIONS_AWAY");
   expect(await rig.read("web-0", "ann phone")).toBe("SESSION_REVOKED");
+});
+
+test("a sign-out just before the write of an admission is not undone", async () => {
+  const { rig } = await tierWithGateway();
+  beforeFirst("write", () => rig.sessionsOf("web-0").delete("ann phone"));
+  expect(await rig.read("web-1", "ann phone")).toBe("UNKNOWN_SESSION");
+});
+
+test("two pods that admit one session at once both return it", async () => {
+  const { rig } = await tierWithGateway();
+  const reads = ["web-0", "web-1"].map((nodeId) => rig.sessionsOf(nodeId).read("ann phone"));
+  const [first, second] = (await rig.after(Promise.all(reads))).map(valueOf);
+  expect(first?.version).toBe(second?.version);
 });
 
 test("a time without a zone is an error of the gateway", async () => {
