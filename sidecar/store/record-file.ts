@@ -120,7 +120,10 @@ export class RecordFile implements RecordStore {
     this.#pending.set(key, { record, indexed });
     const sizeBytes = roomBytesOf(record.value?.length ?? 0);
     this.#pendingBytes += sizeBytes;
+    const hadRoom = this.#unmeasuredBytes > 0;
     this.#unmeasuredBytes -= sizeBytes;
+    // A burst of the primary's own writes must lower `growthBytes` before the next sweep does.
+    if (hadRoom && this.#unmeasuredBytes <= 0) this.#measure();
   }
 
   /**
@@ -195,12 +198,13 @@ export class RecordFile implements RecordStore {
   }
 
   #measure(): void {
-    const { bytes, freeBytes } = this.#room();
+    const { bytes, freeBytes: committedFreeBytes } = this.#room();
+    const freeBytes = committedFreeBytes - this.#pendingBytes;
     const spareBytes = Math.max(spare.share * bytes, spare.bytes);
     // Half of it is for what takes no more room than before.
     if (freeBytes >= spareBytes) this.#growthBytes = Infinity;
     else this.#growthBytes = freeBytes < spareBytes / 2 ? 0 : spare.growthBytes;
-    this.#unmeasuredBytes = freeBytes - this.#pendingBytes - lastShare * spareBytes;
+    this.#unmeasuredBytes = freeBytes - lastShare * spareBytes;
   }
 
   *list({ partition, after }: Place): Iterable<Entry> {

@@ -67,6 +67,11 @@ export class Leases {
     return this.#figures;
   }
 
+  /** Whether every front has confirmed or lost its channel, also those without a lease. */
+  get isConfirmed(): boolean {
+    return this.#withUnconfirmed.size === 0;
+  }
+
   open(id: number, nowMs: number): void {
     for (const channel of this.#channels.values()) {
       if (!channel.isOpen && channel.leaseEndMs <= nowMs) this.#channels.delete(channel.id);
@@ -85,6 +90,7 @@ export class Leases {
     if (channel === undefined) return;
     channel.isOpen = false;
     channel.leaseEndMs = -Infinity;
+    this.#withUnconfirmed.delete(channel);
     for (const invalidation of channel.unconfirmed.splice(0)) complete(invalidation, nowMs);
   }
 

@@ -173,7 +173,7 @@ export class ReliefEngine {
 
   /** Whether it has been told to stop, and nobody depends on it as a primary any more. */
   get isStopped(): boolean {
-    return this.#isStopping && this.#primary.isIdle;
+    return this.#isStopping && this.#primary.isIdle && this.#leases.isConfirmed;
   }
 
   /** For the deletion of records that other pods own now. */

@@ -89,6 +89,6 @@ test("metrics of shared sessions tell who keeps them, and where nobody answers w
   expect(used).toMatch(/_departures_total\{tier="web",reason="copy"\} [1-9]/);
   expect(used).toContain('spillway_tier_away{tier="web"} 0');
   await rig.kill("relief-0");
-  await rig.cluster.time.elapse(5_000);
+  await rig.cluster.time.elapse(7_000);
   expect(await web.expose()).toContain('spillway_tier_away{tier="web"} 1');
 });

@@ -296,6 +296,8 @@ describe("a session that pods share", () => {
       const writes = Array.from({ length: 50 }, write);
       await rig.after(left);
       writes.push(...Array.from({ length: 50 }, write));
+      // A process that ends in order sends what it has written.
+      await rig.cluster.time.elapse(5);
       await rig.kill(nodeId);
       await rig.after(Promise.all(writes));
       await rig.startPod(nodeId);

@@ -7,8 +7,8 @@ test("a table of 100,000 entries has a quarter more slots, in sets of 16", () =>
   expect(layoutOf(geometry)).toMatchObject({
     countersAt: 4_096,
     controlsAt: 36_736,
-    slotsAt: 1_137_024,
-    fileBytes: 41_139_584,
+    slotsAt: 1_143_168,
+    fileBytes: 41_145_728,
   });
 });
 

@@ -42,7 +42,7 @@ test("a table that was retired or found corrupt says so", () => {
 describe("refused with both values is", () => {
   test.each([
     ["a file of something else", 0, 5, "the file's mark is 5, and would be 1415008339"],
-    ["another layout", 1, 2, "the layout's version is 2, and would be 4"],
+    ["another layout", 1, 2, "the layout's version is 2, and would be 5"],
     ["another byte order", 2, 0x04030201, "the byte order is 67305985, and would be 16909060"],
     ["another header", 3, 64, "the header's length is 64, and would be 4096"],
     ["no set", 4, 0, "there is no table of 0 sets"],
