@@ -43,7 +43,7 @@ async function startedExample(relief = "{}") {
 const browser = chromiumPath();
 
 skipUnless(browser !== undefined, "needs Chromium (Debian: chromium)")("in a browser", () => {
-  test("a user stays signed in while each program, sidecar and keeper of sessions is killed", async () => {
+  test("a user stays signed in while each program, sidecar and relief process is killed", async () => {
     const { programOf, call, ports } = await startedExample();
     const chrome = await chromium.launch({
       executablePath: browser ?? "",
@@ -110,7 +110,7 @@ test("who signs in at one is signed in at both, and stays so while each process 
   // A process that is away is told as that, and never as "nobody is signed in".
   expect(answered).not.toContain(null);
   await call(1, "/sign-out-everywhere", cookie, "");
-  await eventually(async () => (await call(0, "/user", cookie))?.user === null);
+  expect(await call(0, "/user", cookie)).toMatchObject({ user: null });
 });
 
 skipUnless(hasValkey(), "needs redis-server")("a Redis that keeps the sessions", () => {
@@ -126,9 +126,9 @@ skipUnless(hasValkey(), "needs redis-server")("a Redis that keeps the sessions",
     const [ann, bea] = [await signIn("Ann"), await signIn("Bea")];
     expect(await call(1, "/user", ann)).toMatchObject({ user: "Ann" });
     await server.kill();
-    // The one program has a copy of Ann's session, and none of Bea's.
-    expect(await call(1, "/user", ann)).toMatchObject({ user: "Ann" });
+    // This program has not cached Bea's session. Ann's cache entry has ended when that call fails.
     expect(await call(1, "/user", bea)).toMatchObject({ status: 503 });
+    expect(await call(1, "/user", ann)).toMatchObject({ status: 503 });
   });
 });
 
@@ -165,7 +165,7 @@ test("a session that another system knows is taken over once, and not after its 
   );
   expect(await userAt(1, cora)).toBe("Cora");
   await call(0, "/sign-out", `session=${cora}`, "");
-  await eventually(async () => (await userAt(1, cora)) === null);
+  expect(await userAt(1, cora)).toBeNull();
   expect(asked).toEqual([`session ${cora}`]);
   await end();
   // Nobody can say that there is no such session.
