@@ -1,6 +1,6 @@
 /** These need Go: `npm run test:porcupine`. */
 import { expect, test } from "vitest";
-import { runLeasesSimulation } from "../sim/leases/scenario.ts";
+import { runSessionsSimulation } from "../sim/sessions/scenario.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
 import { findViolation } from "./checker.ts";
 import type { Action, Operation } from "./history.ts";
@@ -12,7 +12,7 @@ test("Porcupine rejects the history of sessions without primaries", async () => 
 });
 
 test("Porcupine accepts the histories of the simulation", async () => {
-  const histories = [1, 2, 3, 5, 6, 7].map((seed) => runLeasesSimulation(seed).facts.registers);
+  const histories = [1, 2, 3, 5, 6, 7].map((seed) => runSessionsSimulation(seed).facts.registers);
   expect(histories.flat().length).toBeGreaterThan(3_000);
   expect(await checkWithPorcupine(histories)).toEqual(histories.map(() => "Ok"));
 });

@@ -6,7 +6,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { brokenSource } from "./breaks/install-break.ts";
-import { leasesBreaks } from "./breaks/leases-breaks.ts";
+import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
@@ -33,7 +33,7 @@ describe.concurrent("a damaged engine is noticed", () => {
     ...workBreaks.map((it) => ({ ...it, simulation: "work" })),
     ...queuesBreaks.map((it) => ({ ...it, simulation: "queues" })),
     ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
-    ...[...leasesBreaks, ...ringBreaks].map((it) => ({ ...it, simulation: "sessions" })),
+    ...[...sessionsBreaks, ...ringBreaks].map((it) => ({ ...it, simulation: "sessions" })),
     ...valkeyBreaks.map((it) => ({ ...it, simulation: "valkey" })),
   ];
   test.each(breaks)("$simulation: $name by $checker", async (damage) => {

@@ -7,7 +7,7 @@
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { installBreak } from "./breaks/install-break.ts";
-import { leasesBreaks } from "./breaks/leases-breaks.ts";
+import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
@@ -27,16 +27,16 @@ const simulations = {
   },
   // One seed in seven is a run of `valkey`.
   sessions: {
-    breaks: [...leasesBreaks, ...ringBreaks],
+    breaks: [...sessionsBreaks, ...ringBreaks],
     load: async () => {
-      const { runLeasesSimulation, runValkeySimulation } = await import("./leases/scenario.ts");
+      const { runSessionsSimulation, runValkeySimulation } = await import("./sessions/scenario.ts");
       return (seed: number) =>
-        ((seed % 1_000) % 7 === 0 ? runValkeySimulation : runLeasesSimulation)(seed);
+        ((seed % 1_000) % 7 === 0 ? runValkeySimulation : runSessionsSimulation)(seed);
     },
   },
   valkey: {
     breaks: valkeyBreaks,
-    load: async () => (await import("./leases/scenario.ts")).runValkeySimulation,
+    load: async () => (await import("./sessions/scenario.ts")).runValkeySimulation,
   },
   work: {
     breaks: workBreaks,

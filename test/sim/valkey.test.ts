@@ -1,6 +1,6 @@
 /** The small size of `npm run sim -- valkey --seeds 10000`. */
 import { expect, test } from "vitest";
-import { runValkeySimulation } from "./leases/scenario.ts";
+import { runValkeySimulation } from "./sessions/scenario.ts";
 
 test("with a Valkey, sessions are linearizable except for 5 s after it has lost data", () => {
   for (const seed of [1, 2, 3, 4, 6, 8, 13]) {

@@ -4,8 +4,9 @@ const ring = "sidecar/ring/engine/";
 
 /**
  * Each rule of replication, restarts and fencing taken away, with the checker that must notice.
- * Hints, the periodic repair, zones and the deletion of others' records take minutes or concern no
- * history, and have tests of their own in `test/unit/sidecar/ring/engine`.
+ * Rules whose harm needs minutes or a very rare schedule have tests of their own in
+ * `test/unit/sidecar`: hints, the periodic repair, the deletion of others' records, the saved epoch,
+ * and the silence of a replaced pod.
  */
 export const ringBreaks: readonly SourceBreak[] = [
   {
@@ -17,7 +18,7 @@ export const ringBreaks: readonly SourceBreak[] = [
   },
   {
     name: "older-generation-accepted",
-    checker: "terms-grow",
+    checker: "replicas",
     file: `${ring}knowledge.ts`,
     from: "it < this.generationOf(nodeId)",
     to: "it < 0",
@@ -52,7 +53,7 @@ export const ringBreaks: readonly SourceBreak[] = [
   },
   {
     name: "one-owner-is-a-majority",
-    checker: "one-primary",
+    checker: "replicas",
     file: `${ring}owners.ts`,
     from: "> owners.length / 2",
     to: ">= 1",
@@ -121,16 +122,9 @@ export const ringBreaks: readonly SourceBreak[] = [
     to: "this.#knowledge.learn({ ...saved.view, generations: new Map() })",
   },
   {
-    name: "saved-epoch-forgotten",
-    checker: "replicas",
-    file: `${ring}owner.ts`,
-    from: "this.#knowledge.learn(saved.view)",
-    to: "this.#knowledge.learn({ ...saved.view, epoch })",
-  },
-  {
     name: "state-believed-after-a-reboot",
     checker: "replicas",
-    file: "test/sim/leases/disk.ts",
+    file: "test/sim/sessions/disk.ts",
     from: "return new Disk(this.records.copy(), this.epoch, new Map(this.all));",
     to:
       "const disk = new Disk(this.records.copy(), this.epoch, new Map(this.all));\n" +
@@ -156,12 +150,5 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "this.#acceptedPod === pod",
     to: "true",
-  },
-  {
-    name: "replaced-pod-still-sends",
-    checker: "terms-grow",
-    file: "sidecar/sessions/engine/relief-engine.ts",
-    from: "else if (!this.isReplaced) effects",
-    to: "else effects",
   },
 ];

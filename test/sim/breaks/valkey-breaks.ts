@@ -10,7 +10,7 @@ export const valkeyBreaks: readonly SourceBreak[] = [
   {
     name: "server-does-not-compare",
     checker: "linearizable",
-    file: "test/sim/leases/server.ts",
+    file: "test/sim/sessions/server.ts",
     from: "!isSame(found, over)",
     to: "false",
   },

@@ -1,4 +1,4 @@
-/** The safety of elections is shown by `test/sim/leases`. These are the promises to operators. */
+/** The safety of elections is shown by `test/sim/sessions`. These are the promises to operators. */
 import { expect, test } from "vitest";
 import type { Epoch } from "../../../../../sidecar/ring/engine/index.ts";
 import { Election, type ElectionEffect } from "../../../../../sidecar/sessions/engine/election.ts";

@@ -1,13 +1,13 @@
 /** The small size of `npm run sim -- sessions --seeds 10000`. */
 import { expect, test } from "vitest";
-import { promisedWaitsMs } from "./leases/faults.ts";
-import { runLeasesSimulation } from "./leases/scenario.ts";
+import { promisedWaitsMs } from "./sessions/faults.ts";
+import { runSessionsSimulation } from "./sessions/scenario.ts";
 
 test("sessions stay linearizable through 16 storms of faults", () => {
   const sums = { hits: 0, unknown: 0, epochs: 0 };
   for (let seed = 1; seed < 20; seed += 1) {
     if (seed % 5 === 0) continue;
-    const { violation, facts } = runLeasesSimulation(seed);
+    const { violation, facts } = runSessionsSimulation(seed);
     expect(violation, `seed ${seed}`).toBeUndefined();
     for (const name of ["hits", "unknown", "epochs"] as const) sums[name] += facts[name];
   }
@@ -21,11 +21,11 @@ test.each(
     (fault, index, all) => [fault, 5 * (all.length + index)] as const,
   ),
 )("calls wait no longer than is promised after the fault %s", (fault, seed) => {
-  const { violation, facts } = runLeasesSimulation(seed);
+  const { violation, facts } = runSessionsSimulation(seed);
   expect(facts.single?.fault).toBe(fault);
   expect(violation).toBeUndefined();
 });
 
 test("the same seed gives the same run", () => {
-  expect(runLeasesSimulation(7)).toEqual(runLeasesSimulation(7));
+  expect(runSessionsSimulation(7)).toEqual(runSessionsSimulation(7));
 });

@@ -262,18 +262,18 @@ export class Faults {
             this.#later(0, 900, () => this.#restart(pod, { downMs: 20, losesDisk: false }));
       });
     },
-    // A new store copies from a pod that has been replaced, and has missed writes since.
+    // A new store copies from a pod that has been replaced. Only its successor has the last writes.
     (p, q, r) => {
-      this.#separate(r, [p, q], 4_000);
+      this.#separate(r, [p, q], 9_000);
       const successor = this.#replace(r, []);
       if (successor === undefined) return;
-      this.#later(300, 600, () => this.#separate(p, [q], 3_000));
+      this.#later(2_000, 2_500, () => this.#separate(p, [q], 3_000));
       successor.onReady = () =>
         this.#later(600, 900, () => {
-          this.#separate(r, [p, q], 0);
-          this.#restart(q, { downMs: 20, losesDisk: true });
-          this.#tier.mislead(q, r, this.#untilMs(300));
-          this.#separate(q, [p, successor], 300);
+          this.#restart(p, { downMs: 20, losesDisk: true });
+          this.#tier.mislead(p, r, this.#untilMs(300));
+          this.#separate(p, [r], 0);
+          this.#separate(p, [q, successor], 300);
         });
     },
     // A pod is replaced while it copies. Each of the two reaches another owner first.
@@ -285,6 +285,23 @@ export class Faults {
         const successor = this.#replace(r, [this.#simulation.random.pick([p, q])]);
         if (successor !== undefined) this.#separate(successor, [q], 400);
         this.#separate(p, [q], 6_000);
+      });
+    },
+    // A primary is replaced, and goes on writing to one owner.
+    (p, _q, r) => {
+      this.#separate(p, [r], 3_000);
+      p.silentUntilMs = this.#untilMs(3_000);
+      this.#replace(p, this.#fronts);
+    },
+    // Pods join, and reach only an owner that is behind, or a primary has not heard of them.
+    (p, q, r) => {
+      const joining = this.#tier.all.filter((pod) => ![p, q, r].includes(pod));
+      this.#separate(p, [q], 6_000);
+      this.#later(500, 1_500, () => {
+        const isUnaware = this.#simulation.random.chance(0.5);
+        if (isUnaware) p.silentUntilMs = this.#untilMs(1_500);
+        for (const pod of joining) this.#separate(pod, isUnaware ? [p] : [p, r], 2_000);
+        this.#tier.changeMembers([...joining, q]);
       });
     },
   ];

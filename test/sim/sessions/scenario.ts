@@ -36,7 +36,7 @@ import { type ServerFault, ServerFaults, serverWaitsMs } from "./server-faults.t
 import { SimServer } from "./server.ts";
 
 /** The statistics of a run. */
-export interface LeasesFacts {
+export interface SessionsFacts {
   /** The history of the keys that neither expire nor have tags. */
   readonly registers: readonly Operation[];
   readonly hits: number;
@@ -65,12 +65,12 @@ const planned: ReadonlySet<Fault | ServerFault> = new Set([
 ]);
 
 /** Runs one seed. */
-export function runLeasesSimulation(seed: number): SimResult<LeasesFacts> {
+export function runSessionsSimulation(seed: number): SimResult<SessionsFacts> {
   return new Run(seed, { hasServer: false }).result();
 }
 
 /** Runs one seed of a tier whose records are in a Valkey. */
-export function runValkeySimulation(seed: number): SimResult<LeasesFacts> {
+export function runValkeySimulation(seed: number): SimResult<SessionsFacts> {
   return new Run(seed, { hasServer: true }).result();
 }
 
@@ -137,7 +137,7 @@ class Run {
     world.at(times.programsMs, () => this.#startPrograms(this.#hasWrongClocks ? registers : keys));
   }
 
-  result(): SimResult<LeasesFacts> {
+  result(): SimResult<SessionsFacts> {
     const { world } = this.#simulation;
     const [single, seen] = [this.#single, this.#seen];
     const calmFromMs = times.faultsMs + (single === undefined ? times.stormMs : times.singleMs);

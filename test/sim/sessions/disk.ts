@@ -12,7 +12,7 @@ export class Disk implements TermStore, StateStore {
   readonly records: MemoryStore;
   readonly all: Map<number, number>;
   saved: OwnerState | undefined;
-  /** Of the last configuration. A process starts with it, before it reaches the operator. */
+  /** Of the last configuration. A process may start with it, before it reaches the operator. */
   epoch: Epoch | undefined;
 
   constructor(records: MemoryStore, epoch?: Epoch, terms = new Map<number, number>()) {

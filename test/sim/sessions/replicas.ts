@@ -25,7 +25,8 @@ export class Replicas {
         const { stamp = noStamp } = this.#tier.named(member).disk.records.get(key) ?? {};
         return compareStamps(stamp, version) < 0 && this.#claims(member, partition);
       };
-      if (isMajority(ring.ownersOf(partition).now, lacks)) return key;
+      const { now, next } = ring.ownersOf(partition);
+      if (isMajority(now, lacks) || (next.length > 0 && isMajority(next, lacks))) return key;
     }
     return undefined;
   }

@@ -81,11 +81,12 @@ export class ReliefPod {
     const { disk, podName } = this;
     // The date of a new machine may be an hour behind.
     const dateMs = epochMsOf(world) - (random.chance(0.2) ? 3_600_000 : 0);
+    if (disk.epoch === undefined || random.chance(0.5)) disk.epoch = this.#tier.epoch;
     const options = {
       self: this.process.name,
       pod: podName,
       newGeneration: dateMs * 1_024 + random.integer(0, 1_023),
-      epoch: (disk.epoch ??= this.#tier.epoch),
+      epoch: disk.epoch,
       store: disk.records,
       terms: disk,
       state: disk,

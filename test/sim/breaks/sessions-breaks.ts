@@ -8,7 +8,7 @@ const ring = "sidecar/ring/engine/";
  * whose harm needs a very rare schedule have tests of their own in `test/unit/sidecar`: only owners
  * in sync count for a write; a digest covers terms and expired records; a search lists former tags.
  */
-export const leasesBreaks: readonly SourceBreak[] = [
+export const sessionsBreaks: readonly SourceBreak[] = [
   {
     name: "goodbye-ends-no-wait",
     checker: "wait",
