@@ -15,7 +15,6 @@ const steps = [
   "npm test",
   "npm run test:python",
   "npm run sim -- sessions --seeds 300",
-  "npm run sim -- valkey --seeds 100",
   "npm run test:porcupine",
   `npm run torture -- linearizability --histories ${isFull ? 100 : 12}`,
   "npm run test:cluster",

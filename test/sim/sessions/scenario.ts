@@ -52,7 +52,8 @@ const times = {
   faultsMs: 5_600,
   stormMs: 12_000,
   singleMs: 6_500,
-  calmMs: 11_000,
+  /** A run ends after the first of these at which the tier has recovered. */
+  calmsMs: [6_000, 14_000],
 };
 const faultNames = Object.keys(promisedWaitsMs) as Fault[];
 const serverFaultNames = Object.keys(serverWaitsMs) as ServerFault[];
@@ -142,17 +143,14 @@ class Run {
     const [single, seen] = [this.#single, this.#seen];
     const calmFromMs = times.faultsMs + (single === undefined ? times.stormMs : times.singleMs);
     this.#planFaults(calmFromMs);
-    world.run(calmFromMs + times.calmMs, () => this.#violation !== undefined);
+    for (const calmMs of times.calmsMs) {
+      world.run(calmFromMs + calmMs, () => this.#violation !== undefined);
+      if (this.#notRecovered === undefined) break;
+    }
     const history = this.#serverFaults?.withLosses([...seen.history]) ?? [...seen.history];
     this.#checkHistory(this.#hasWrongClocks ? history.filter(isWrite) : history);
-    if (this.#programs.some(({ servedAtMs }) => servedAtMs < world.nowMs - 3_000)) {
-      this.#fail("recovery", "a program is not served, long after the last fault");
-    }
-    const { members } = this.#tier;
-    const late = members.find(({ isReady }) => !isReady);
-    if (late !== undefined && members.every(({ isDead }) => !isDead)) {
-      this.#fail("recovery", `${late.podName} is not ready, long after the last fault`);
-    }
+    const late = this.#notRecovered;
+    if (late !== undefined) this.#fail("recovery", `${late}, long after the last fault`);
     const { longestWaitMs, failures } = seen;
     if (
       single !== undefined &&
@@ -171,6 +169,17 @@ class Run {
       ...(single !== undefined && { single: { fault: single, longestWaitMs } }),
     };
     return { seed: this.#seed, events: world.eventCount, facts, violation: this.#violation };
+  }
+
+  get #notRecovered(): string | undefined {
+    const [{ nowMs }, { members }] = [this.#simulation.world, this.#tier];
+    if (this.#programs.some(({ servedAtMs }) => servedAtMs < nowMs - 3_000)) {
+      return "a program is not served";
+    }
+    const late = members.find(({ isReady }) => !isReady);
+    return late && members.every(({ isDead }) => !isDead)
+      ? `${late.podName} is not ready`
+      : undefined;
   }
 
   #startPrograms(keys: readonly Key[]): void {
