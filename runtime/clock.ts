@@ -27,7 +27,7 @@ const maxDelayMs = 2 ** 31 - 1;
 /** Monotonic time of this process. */
 export const realClock: Clock = { nowMs: () => performance.now() };
 
-/** The monotonic clock that all processes of a machine share. `realClock` starts with the process. */
+/** The monotonic clock that all processes of a machine share. `realClock` begins in each. */
 export const realMachineClock: Clock = {
   nowMs() {
     const time = process.hrtime();

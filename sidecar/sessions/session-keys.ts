@@ -47,7 +47,7 @@ export class SessionKeys {
 }
 
 /** Two words, each from its lowest byte on. */
-export function bytesOfWords({
+function bytesOfWords({
   low,
   high,
 }: {

@@ -11,8 +11,8 @@ export type KeyCall = { readonly key: string } & (
   | { readonly type: "write"; readonly session: RecordToWrite; readonly ifReserved?: boolean }
   /**
    * Reserves a key that has neither a session nor a tombstone, for 30 s. Reads do not see that. A
-   * search for one of the tags, 1 … 4, finds the key, and `end` cancels the reservation. The result
-   * is `ended` if the key is reserved now, and otherwise a conflict.
+   * search for one of the tags, 1 … 4, finds the key, and `end` cancels the reservation. The
+   * result is `ended` if the key is reserved now, and otherwise a conflict.
    */
   | { readonly type: "reserve"; readonly tags: readonly string[] }
   /** Without `ttlMs`, the session's own time to live is used. */

@@ -58,8 +58,8 @@ interface Caller {
 }
 
 /**
- * The calls in flight on one channel, and the bytes that their sessions may have. Both are a quarter
- * of what a relief pod accepts. Further calls wait here.
+ * The calls in flight on one channel, and the bytes that their sessions may have. Both are far
+ * below the limits of a relief pod. Further calls wait here.
  */
 const window = { calls: 1_024, bytes: 4_194_304 } as const;
 /** A timer that is this late shows that the process did not run. */

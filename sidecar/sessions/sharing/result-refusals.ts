@@ -7,7 +7,7 @@ type Refused = { readonly ok: false; readonly refusal: Refusal };
 
 /** @param effect a sentence on whether the call has changed anything. */
 export function sessionsAway(effect: string): Refused {
-  const detail = `The relief pods of this SessionTier do not respond. ${effect} Try again in a second.`;
+  const detail = `The SessionTier's relief pods do not respond. ${effect} Try again in a second.`;
   return { ok: false, refusal: { code: "SESSIONS_AWAY", detail, retryAfterMs: 1_000 } };
 }
 

@@ -12,7 +12,7 @@ import type { ListedSession, SessionsPage, SessionsToList } from "../session-ser
 import type { FrontHost } from "./front-host.ts";
 import { sessionsAway } from "./result-refusals.ts";
 
-/** The calls of one list or revocation in flight, and their values. Other calls wait behind them. */
+/** The calls of one list or revocation in flight, and their values. Others wait behind them. */
 const inFlight = { calls: 32, bytes: 1_048_576 } as const;
 
 const listFailed = sessionsAway("The list may be incomplete, so none is returned.");
