@@ -3,7 +3,7 @@
 /**
  * Writes a record if the one that was read is still there (compare-and-set).
  * KEYS: the record's key. ARGV: the record; after how many ms it may be forgotten; the bytes before
- * the value of the record that was read, empty if there was none. Returns 1 if it has written, or 0.
+ * the value of the record that was read, empty if there was none. Returns 1 if it wrote, or 0.
  */
 export const writeScript = `
 local size = redis.call('STRLEN', KEYS[1])

@@ -81,7 +81,7 @@ withRedis("a write", () => {
     expect((await store.search(tag)).keys).toEqual(["ann", "bea"]);
   });
 
-  test("to a full server is refused if it needs memory, but touches and sign-outs work", async () => {
+  test("to a full server is refused, unless it is a touch or a sign-out", async () => {
     const { port, client } = await startValkey();
     const { store } = await openStore({ port });
     const session = recordOf(1, { tags: [tag] });
@@ -152,7 +152,10 @@ withRedis("a connection", () => {
     const master = await startValkey();
     await startReplica(master);
     const sentinel = await startSentinel(master, 1);
-    const { usable, runId, statuses } = await openStore({ port: sentinel.port, masterName: "shop" });
+    const { usable, runId, statuses } = await openStore({
+      port: sentinel.port,
+      masterName: "shop",
+    });
     // As in a partition, the sentinel cannot demote it.
     await master.client.call("ACL", "SETUSER", "default", "-slaveof", "-replicaof");
     await eventually(() => sentinel.client.call("SENTINEL", "FAILOVER", "shop"));

@@ -70,7 +70,7 @@ export async function startValkey(
   return { port: own, client, kill };
 }
 
-/** Starts a replica, and waits until it has caught up. @param port at which it reaches its master. */
+/** Starts a replica, and waits until it has caught up. @param port that it dials. */
 export async function startReplica(
   master: ValkeyServer,
   { port = master.port, more = [] as readonly string[] } = {},
