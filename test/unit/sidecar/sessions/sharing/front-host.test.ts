@@ -48,7 +48,7 @@ async function front(entrySizeBytes?: number) {
     send(_link: number, bytes: Uint8Array) {
       for (const message of decodeFrontMessages(bytes) ?? []) {
         if (message.type === "request") received.push(message);
-        else events.push(`${message.type} with ${table.getCached("ann") ?? "no"} hit`);
+        else events.push(`${message.type} with ${table.getCached("ann") ? "a" : "no"} hit`);
       }
     },
     refuse: () => void events.push("refuse"),

@@ -47,7 +47,7 @@ test("a sign-in after the revocation is accepted, until the next one", async () 
 
 /** Runs something before the first call of a type that any front makes. */
 function beforeFirst(type: Call["type"], act: (front: FrontHost) => Promise<unknown>): void {
-  const { call } = FrontHost.prototype;
+  const call = Reflect.get(FrontHost.prototype, "call");
   const spy = vi.spyOn(FrontHost.prototype, "call");
   spy.mockImplementation(async function (this: FrontHost, ...args) {
     if (args[0].type === type) {
