@@ -1,11 +1,11 @@
 /** A session store as express-session and @fastify/session call one, on a SessionCacheManager. */
-import { callbackify } from "node:util";
 import { SdkError, type SessionCacheManager, type SetOptions } from "../index.ts";
-import { type Origin, originOf } from "./origin.ts";
+import { markAsRead, type Origin, originOf } from "./origin.ts";
 import {
   type EndRead,
   expiresOf,
   lifeOf,
+  seenCookieOf,
   seenOf,
   type SessionCookie,
   type SessionData,
@@ -60,24 +60,25 @@ export class CallbackStore<Data extends SessionData> {
 
   /** Reads a session; undefined: there is none. */
   get(id: string, callback: (error: unknown, session?: Data | null) => void): void {
-    callbackify(() => this.#read(id))(callback);
+    callBack(this.#read(id), callback);
   }
 
   /** Writes a session. One that is gone since the request read it stays gone: that is no error. */
   set(id: string, session: Data, callback: Done = nobody): void {
-    callbackify(() => this.#save(id, session))(callback);
+    callBack(this.#save(id, session), callback);
   }
 
   /** Lets a session live on, if it is there still. */
   touch(id: string, session: Data, callback: Done = nobody): void {
-    callbackify(() => this.#touch(id, session))(callback);
+    callBack(this.#touch(id, session), callback);
   }
 
   /** Deletes a session. */
   destroy(id: string, callback: Done = nobody): void {
-    callbackify(async () => {
-      await this.#sessions.delete(id);
-    })(callback);
+    callBack(
+      this.#sessions.delete(id).then(() => undefined),
+      callback,
+    );
   }
 
   async #read(id: string): Promise<Data | undefined> {
@@ -85,7 +86,7 @@ export class CallbackStore<Data extends SessionData> {
     const session = entry && sessionOf<Data>(entry.value);
     if (entry === undefined || session === undefined) return undefined;
     session.cookie.expires = expiresOf(session.cookie, entry.ttlMs);
-    const origin = originOf(session, id);
+    const origin = markAsRead(session, id);
     origin.end = { readMs: Date.now(), endMs: session.cookie.expires?.getTime() };
     origin.version = entry.version;
     origin.seen = seenOf(session);
@@ -130,7 +131,7 @@ export class CallbackStore<Data extends SessionData> {
 
   async #touch(id: string, session: Data): Promise<void> {
     const origin = originOf(session, id);
-    const isSameCookie = origin.seen?.cookie === seenOf(session).cookie;
+    const isSameCookie = origin.seen?.cookie === seenCookieOf(session.cookie);
     await this.#prolong(origin, session.cookie, isSameCookie);
   }
 
@@ -148,6 +149,25 @@ export class CallbackStore<Data extends SessionData> {
     };
     await this.#sessions.update(id, withCookie, life);
   }
+}
+
+/**
+ * Unlike `util.callbackify`, this does not wait for `process.nextTick`. express-session holds back
+ * the last byte of a response until its touch is done. A touch that the table settles then ends
+ * before Node flushes the socket, so the response takes one system call instead of two.
+ */
+function callBack<T>(
+  call: Promise<T>,
+  callback: (error: unknown, value?: NoInfer<T>) => void,
+): void {
+  call
+    .then((value) => callback(null, value), callback)
+    .catch((error: unknown) => {
+      // The error of a callback is an uncaught exception, as with every other store.
+      process.nextTick(() => {
+        throw error;
+      });
+    });
 }
 
 function copiedId(): SdkError {

@@ -52,6 +52,13 @@ export class Origin {
   }
 }
 
+/** Gives an origin to a session that was just parsed, which the framework is going to copy. */
+export function markAsRead(session: object, id: string): Origin {
+  const origin = new Origin(id);
+  Reflect.set(session, member, origin);
+  return origin;
+}
+
 /**
  * The origin of a session, which gets one if it has none. One that was copied from a session of
  * another id, as programs do at a sign-in, says nothing of this one.

@@ -5,6 +5,8 @@ export interface SessionCookie {
   /** Ms from each request on; null: it says nothing. */
   originalMaxAge: number | null;
   expires?: Date | null | undefined;
+  /** The members that are stored, if the cookie is an object of the framework. */
+  toJSON?(): object;
 }
 
 /** The members that a program gave its session, and the cookie. */
@@ -87,14 +89,20 @@ export interface SeenSession {
 
 /** What a session is now. */
 export function seenOf(session: SessionData): SeenSession {
-  const hasOwnEnd = !isRolling(session.cookie.originalMaxAge);
-  const cookie = JSON.stringify(session.cookie, (name, value: unknown) => {
-    // No end has many forms: false, null, or no such member.
-    const isNoEnd = name === "expires" && (!hasOwnEnd || !value);
-    if (name === "originalExpires" || isNoEnd) return undefined;
+  const members = JSON.stringify({ ...session, cookie: undefined });
+  return { members, cookie: seenCookieOf(session.cookie) };
+}
+
+/** The `cookie` of a `SeenSession`. */
+export function seenCookieOf(cookie: SessionCookie): string {
+  const { originalMaxAge, expires } = cookie;
+  const hasOwnEnd = !isRolling(originalMaxAge);
+  return JSON.stringify({
+    ...(typeof cookie.toJSON === "function" ? cookie.toJSON() : cookie),
     // In whole seconds: express-session loses a millisecond of it now and then.
-    const isLife = name === "originalMaxAge" && typeof value === "number";
-    return isLife ? Math.round(value / 1_000) : value;
+    originalMaxAge: hasOwnEnd ? originalMaxAge : Math.round(originalMaxAge / 1_000),
+    // No end has many forms: false, null, or no such member.
+    expires: hasOwnEnd && expires ? expires : undefined,
+    originalExpires: undefined,
   });
-  return { members: JSON.stringify({ ...session, cookie: undefined }), cookie };
 }

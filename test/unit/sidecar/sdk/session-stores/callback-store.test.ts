@@ -100,3 +100,19 @@ test("a tag that is no text is refused: all numbers would be one user", async ()
   await set("one", session("7"));
   await expect(sessions.revoke({ tag: 7 as unknown as string })).rejects.toThrow("is a number");
 });
+
+test("a touch that the table settles calls back before Node flushes the response", async () => {
+  const { sessions, set } = opened();
+  const store = new CallbackStore<TestData>({ sessions });
+  const data = session("ann");
+  await set("a", data);
+  const order: string[] = [];
+  await new Promise<void>((resolve) => {
+    store.touch("a", data, () => order.push("touched"));
+    process.nextTick(() => {
+      order.push("flushed");
+      resolve();
+    });
+  });
+  expect(order).toEqual(["touched", "flushed"]);
+});
