@@ -3,6 +3,7 @@
  * made from the declarations, and registers them where the process is wired. Declaring has no
  * effect; there is no global registry. Source: https://github.com/siimon/prom-client (15).
  */
+import { monitorEventLoopDelay } from "node:perf_hooks";
 import {
   Counter as PromCounter,
   Gauge as PromGauge,
@@ -178,11 +179,38 @@ function createHandle(registry: Registry, declaration: MetricDeclaration): AnyHa
   }
 }
 
+/** Between two samples of the event loop's delay. */
+const lagSampleMs = 250;
+
+/**
+ * Adds the default metrics of prom-client, except its quantiles of the event loop's delay. For
+ * these it wakes the process 100 times a second, which was half of an idle sidecar's CPU time.
+ * With a longer interval it would report the interval as delay.
+ */
+export function addProcessMetrics(registry: Registry): void {
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: 3_600_000 });
+  for (const { name } of registry.getMetricsAsArray()) {
+    if (/^nodejs_eventloop_lag_\w+_seconds$/.test(name)) registry.removeSingleMetric(name);
+  }
+  const intervals = monitorEventLoopDelay({ resolution: lagSampleMs });
+  intervals.enable();
+  const lag = new PromGauge({
+    name: "nodejs_eventloop_lag_max_seconds",
+    help: "The longest delay of the event loop since the last scrape, of four samples a second.",
+    registers: [],
+    collect() {
+      this.set(Math.max(0, intervals.max / 1e9 - lagSampleMs / 1_000));
+      intervals.reset();
+    },
+  });
+  registry.registerMetric(lag);
+}
+
 /** Makes an empty set of metrics; once per process, or per embedded node. */
 export function createMetrics(options: MetricsOptions = {}): Metrics {
   const registry = new Registry();
   const collectors: (() => void)[] = [];
-  if (options.processFigures === true) collectDefaultMetrics({ register: registry });
+  if (options.processFigures === true) addProcessMetrics(registry);
 
   // The overload is the typed face: which verbs a handle has follows from its declared kind.
   function register<D extends Readonly<Record<string, MetricDeclaration>>>(

@@ -1,9 +1,10 @@
 /** What tests of alerts and dashboards know of Prometheus: promtool, and which metrics exist. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { collectDefaultMetrics, Registry } from "prom-client";
+import { Registry } from "prom-client";
 import { RuntimeMetrics } from "../../operator/kubernetes/index.ts";
 import type { MetricDeclaration } from "../../runtime/index.ts";
+import { addProcessMetrics } from "../../runtime/metrics.ts";
 import type { ToolRun } from "../tidy/run-tool.ts";
 import { paths, top } from "../tidy/tree.ts";
 
@@ -38,7 +39,7 @@ function namesOf({ name, isHistogram }: { readonly name: string; readonly isHist
  */
 export async function exposedMetrics(): Promise<Set<string>> {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry });
+  addProcessMetrics(registry);
   const ready = [
     ...registry.getMetricsAsArray(),
     ...new RuntimeMetrics().registry.getMetricsAsArray(),

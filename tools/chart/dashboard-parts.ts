@@ -128,10 +128,10 @@ export const sidecarsRow: RowSpec = {
     {
       title: "Event loop of a sidecar",
       about:
-        "How late its turns begin, p99 of the slowest; tens of milliseconds mean too little CPU.",
+        "The longest delay of any sidecar. Hundreds of milliseconds mean too little CPU.",
       kind: "lines",
       unit: "s",
-      queries: [{ expr: `max(nodejs_eventloop_lag_p99_seconds ${ofSidecars})`, legend: "slowest" }],
+      queries: [{ expr: `max(nodejs_eventloop_lag_max_seconds ${ofSidecars})`, legend: "slowest" }],
     },
   ],
 };

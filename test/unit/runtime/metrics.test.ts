@@ -1,5 +1,7 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { createMetrics, declareMetrics, maxSeriesPerMetric } from "../../../runtime/metrics.ts";
+import { eventually } from "../../support/eventually.ts";
 
 const set = declareMetrics("sidecar/test", {
   added: { kind: "counter", name: "spillway_test_added_total", help: "Added.", labels: ["demand"] },
@@ -100,6 +102,20 @@ describe("metrics", () => {
     size.set({ demand: "late" }, 2);
     const series = (await metrics.expose()).match(/^spillway_test_size\{.*/gm);
     expect(series).toEqual(['spillway_test_size{demand="late"} 2']);
+  });
+
+  test("report a blocked event loop, without the interval between the samples", async () => {
+    const metrics = createMetrics({ processFigures: true });
+    /** @returns the delay of a period with two samples before it blocks. */
+    const lagS = async (blockedMs: number): Promise<number> => {
+      await metrics.expose();
+      await delay(550);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blockedMs);
+      await delay(10);
+      return Number(/^nodejs_eventloop_lag_max_seconds (.+)$/m.exec(await metrics.expose())?.[1]);
+    };
+    await eventually(async () => (await lagS(0)) < 0.2);
+    expect(await lagS(600)).toBeGreaterThan(0.3);
   });
 
   test("have the process figures when asked", async () => {
