@@ -30,6 +30,10 @@ export interface TierPlan {
   readonly envOf?: (name: string) => NodeJS.ProcessEnv | undefined;
   /** The volume for a pod's state. @default one in shared memory */
   readonly volumeOf?: (name: string) => string | undefined;
+  /** Leaves the proxies out, so `cut` does nothing. @default false */
+  readonly isDirect?: boolean;
+  /** The name of a second tier with the same settings, which fronts do not share. @default none */
+  readonly unsharedTier?: string;
 }
 
 interface Pod {
@@ -46,6 +50,7 @@ interface Pod {
 
 const tier = "web";
 const host = "127.0.0.1";
+const startsAtOnce = 8;
 const sidecarMain = join(import.meta.dirname, "../../dist/sidecar/main.js");
 
 /** A running tier. `dist/` must have been built. */
@@ -81,7 +86,10 @@ export class TierProcesses {
   static async start(plan: TierPlan): Promise<TierProcesses> {
     const started = new TierProcesses(plan, await createTestCluster("test", 24 * 3_600_000));
     try {
-      await Promise.all([...started.reliefs, ...started.fronts].map((it) => started.start(it)));
+      const waiting = [...started.reliefs, ...started.fronts];
+      while (waiting.length > 0) {
+        await Promise.all(waiting.splice(0, startsAtOnce).map((it) => started.start(it)));
+      }
       await started.ready();
       return started;
     } catch (error) {
@@ -99,6 +107,12 @@ export class TierProcesses {
   /** The option `sidecar` of a `SessionCacheManager` at a front. */
   sidecarOf(name: string): { readonly socketPath: string; readonly tier: string } {
     return { socketPath: join(this.#pod(name).folder, "app.sock"), tier };
+  }
+
+  pidOf(name: string): number {
+    const pid = this.#pod(name).child?.pid;
+    if (pid === undefined) throw new Error(`${name} does not run`);
+    return pid;
   }
 
   /** Starts a sidecar, with the files that it had before, and waits until it listens. */
@@ -314,7 +328,7 @@ export class TierProcesses {
   /** Opens the proxies that are missing, and writes the configurations that have changed. */
   #publish(): Promise<void> {
     this.#publishing = this.#publishing.then(async () => {
-      for (const target of this.#pods.values()) {
+      for (const target of this.#plan.isDirect === true ? [] : this.#pods.values()) {
         for (const dialler of this.#pods.values()) {
           const address = this.fronts.includes(target.name) ? undefined : target.addresses?.peer;
           if (address === undefined || dialler === target || target.proxies.has(dialler)) continue;
@@ -339,10 +353,14 @@ export class TierProcesses {
     const { name, nodeId, folder } = pod;
     const staticPeers = this.reliefs.flatMap((relief) => {
       const target = this.#pods.get(relief);
-      const port = target?.proxies.get(pod)?.port;
+      const isDirect = this.#plan.isDirect === true && target !== pod;
+      const port = (isDirect ? target?.addresses?.peer : target?.proxies.get(pod))?.port;
       return port === undefined ? [] : [{ nodeId: target?.nodeId, host, port }];
     });
     const takesPart = this.fronts.includes(name) || this.reliefs.includes(name);
+    const shared = this.#resourceOf(name);
+    const unsharedName = this.fronts.includes(name) ? this.#plan.unsharedTier : undefined;
+    const unshared = { ...shared, name: unsharedName, sharing: undefined };
     return {
       clusterId: "test",
       namespace: "test",
@@ -361,7 +379,7 @@ export class TierProcesses {
         readyFile: join(folder, "ready.json"),
       },
       discovery: { staticPeers },
-      resources: takesPart ? [this.#resourceOf(name)] : [],
+      resources: takesPart ? [shared, ...(unsharedName === undefined ? [] : [unshared])] : [],
     };
   }
 

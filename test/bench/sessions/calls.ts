@@ -2,8 +2,10 @@
  * The other calls of a program, with the SDK and with plain HTTP, beside Redis as in writes.ts.
  * Reads are of sessions that the pod has cached, except for the miss.
  */
+import { setTimeout as delay } from "node:timers/promises";
 import { Pool } from "undici";
-import { Fleet, sharedTier } from "./fleet.ts";
+import { cpuTimeUs } from "../cpu-time.ts";
+import { Fleet } from "./fleet.ts";
 import { forEachIndex, measureLoad } from "./load.ts";
 import {
   activeId,
@@ -27,7 +29,7 @@ export const measureCalls: Part = async ({ rounds, durationMs, warmCalls }, figu
   using redis = await startRedisPair(64);
   const sdk = sdkClient(fleet, await fleet.connect(0));
   const other = sdkClient(fleet, await fleet.connect(1));
-  await using http = httpClient(fleet.front(0).socketPath, sdk.pids);
+  await using http = httpClient(fleet, sdk.pids);
   const clients = Object.entries({ [sdkSystem]: sdk, [httpSystem]: http, [redisSystem]: redis });
   for (const [, client] of clients) {
     await forEachIndex(Math.max(warmCalls / 2, activeSessions), 64, async (index) => {
@@ -45,6 +47,7 @@ export const measureCalls: Part = async ({ rounds, durationMs, warmCalls }, figu
       await measureClient(system, client, durationMs / 2, figures);
     }
     await measureTwoPods(sdk, other, `round-${String(round)}`, figures);
+    await measureSignIns(sdk, `new-${String(round)}`, durationMs, figures);
   }
   return [];
 };
@@ -99,10 +102,37 @@ async function measureTwoPods(
   }
 }
 
-function httpClient(socketPath: string, pids: Pids): SessionClient & AsyncDisposable {
+/** A light load, in which no two calls share a message or a transaction. */
+async function measureSignIns(
+  client: SessionClient,
+  prefix: string,
+  durationMs: number,
+  figures: Figures,
+): Promise<void> {
+  const [front = 0] = client.pids["fronts"] ?? [];
+  const reliefs = client.pids["relief pods"] ?? [];
+  const [frontUs, reliefsUs, startMs] = [cpuTimeUs([front]), cpuTimeUs(reliefs), performance.now()];
+  for (let atMs = 20; atMs <= 2 * durationMs; atMs += 20) {
+    await client.set(`${prefix}-${String(atMs)}`, sessionValue);
+    await delay(Math.max(0, startMs + atMs - performance.now()));
+  }
+  const tookMs = performance.now() - startMs;
+  const add = (role: string, usedUs: number): void =>
+    figures.add(
+      `50 new sessions a second, CPU of ${role}`,
+      sdkSystem,
+      "millicores",
+      usedUs / tookMs,
+    );
+  add("the front", cpuTimeUs([front]) - frontUs);
+  add("a relief pod", (cpuTimeUs(reliefs) - reliefsUs) / reliefs.length);
+}
+
+function httpClient(fleet: Fleet, pids: Pids): SessionClient & AsyncDisposable {
+  const { socketPath, tier } = fleet.sidecarOf(0);
   const pool = new Pool("http://localhost", { connect: { socketPath } });
   const call = async (method: "GET" | "PUT", id: string, value?: Buffer): Promise<Buffer> => {
-    const path = `/v1/tiers/${sharedTier}/sessions/${id}`;
+    const path = `/v1/tiers/${tier}/sessions/${id}`;
     const { statusCode, body } = await pool.request({ method, path, body: value ?? null });
     if (statusCode >= 300) throw new Error(`${String(statusCode)}: ${await body.text()}`);
     return Buffer.from(await body.arrayBuffer());

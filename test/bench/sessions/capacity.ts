@@ -1,6 +1,6 @@
 /**
- * The relief pods get 100,000 sessions of 400 bytes. Then one is killed and loses its store, and
- * the time until it is Ready again includes the start of its process.
+ * The relief pods get 100,000 sessions of 400 bytes. Then one is killed and replaced by an
+ * empty one. The time until that is Ready includes the start of its process.
  */
 import { readFileSync } from "node:fs";
 import { ratio } from "../report.ts";
@@ -14,13 +14,12 @@ export const measureCapacity: Part = async ({ manySessions }, figures) => {
   const sessions = await fleet.connect(0);
   await forEachIndex(manySessions, 64, (index) => sessions.set(String(index), sessionValue));
   const size = `${manySessions.toLocaleString("en")} sessions`;
-  const memoryMb = fleet.pidsOf(fleet.reliefs).reduce((sum, pid) => sum + residentMb(pid), 0);
+  const memoryMb = fleet.reliefPids.reduce((sum, pid) => sum + residentMb(pid), 0);
   figures.add(`memory of three relief pods, ${size}`, sdkSystem, "MB", memoryMb);
-  const [lost] = fleet.reliefs;
-  if (lost === undefined) throw new Error("there is no relief pod");
-  await fleet.lose(lost);
+  await fleet.tier.end("relief-0", "SIGKILL");
   const startMs = performance.now();
-  await fleet.run(lost);
+  await fleet.tier.replace("relief-0");
+  await fleet.tier.ready();
   const readyS = (performance.now() - startMs) / 1_000;
   figures.add(`a lost relief pod is Ready again, ${size}`, sdkSystem, "s", readyS);
   return [

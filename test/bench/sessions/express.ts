@@ -1,19 +1,19 @@
 /**
  * An Express app with two replicas, once with Spillway's store and once with connect-redis. That is
  * set up as its README shows: one Redis, with no replica and no TLS. Each of 1,000 users sends its
- * requests to the replicas in turn, and every 20th adds to the cart. 32 requests are in flight. The
+ * requests to the replicas in turn, and every 20th adds to the cart. 64 requests are in flight. The
  * CPU time is that of the replicas and their sidecars or server, without the users.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { Pool } from "undici";
 import { nextMessage } from "../children.ts";
 import { ratio } from "../report.ts";
-import { Fleet, sharedTier } from "./fleet.ts";
+import { Fleet } from "./fleet.ts";
 import { forEachIndex } from "./load.ts";
 import { activeSessions, measureCpu, type Part, type Pids, sdkClient } from "./part.ts";
 import { startRedis } from "./redis.ts";
 
-const inFlight = 32;
+const inFlight = 64;
 const requestsPerWrite = 20;
 const requests = "Express, 2 replicas, 1 in 20 writes";
 
@@ -26,8 +26,8 @@ export const measureExpress: Part = async (plan, figures, progress) => {
   await using stack = new AsyncDisposableStack();
   stack.defer(() => redis.close());
   const [ours, theirs] = [stack.use(new App(sidecars)), stack.use(new App({ server: redis.pids }))];
-  for (const { socketPath } of fleet.fronts) {
-    await ours.addReplica(["spillway", socketPath, sharedTier]);
+  for (const { socketPath, tier } of [fleet.sidecarOf(0), fleet.sidecarOf(1)]) {
+    await ours.addReplica(["spillway", socketPath, tier]);
     await theirs.addReplica(["redis", String(redis.setup.port)]);
   }
   const apps = Object.entries({ spillway: ours, "connect-redis": theirs });
@@ -36,7 +36,7 @@ export const measureExpress: Part = async (plan, figures, progress) => {
     await forEachIndex(plan.warmCalls / 2, inFlight, () => app.request(2));
     await forEachIndex(plan.warmCalls / 2, inFlight, () => app.request(requestsPerWrite));
   }
-  progress(`warm: ${JSON.stringify(ours.pids)}`);
+  progress(`warm: ${JSON.stringify({ ...ours.pids, rival: theirs.pids["replicas"] })}`);
   const load = { inFlight, durationMs: plan.durationMs };
   for (let round = 0; round < plan.rounds; round += 1) {
     for (const [system, app] of apps) {

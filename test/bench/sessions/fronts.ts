@@ -57,7 +57,7 @@ export const measureFronts: Part = async (plan, figures, progress) => {
 async function prepare(fleet: Fleet, warmCalls: number) {
   const client = sdkClient(fleet, await fleet.connect(0));
   const hasEntry: (() => boolean)[] = [];
-  await forEachIndex(fleet.fronts.length - 1, 2, async (index) => {
+  await forEachIndex(fleet.frontPids.length - 1, 2, async (index) => {
     const sessions = await fleet.connect(index + 1);
     const ids = Array.from({ length: sessionsOfFront }, (_, it) => [index, it].join("-"));
     await Promise.all(ids.map((id) => sessions.set(id, sessionValue)));
@@ -67,7 +67,7 @@ async function prepare(fleet: Fleet, warmCalls: number) {
   /** A front that had given up its leases would look cheaper than it is. */
   const checkLeases = () =>
     eventually(() => hasEntry.every((has) => has()), { what: "a lease at each idle front" });
-  return { system: `${String(fleet.fronts.length)} fronts`, fleet, client, checkLeases };
+  return { system: `${String(fleet.frontPids.length)} fronts`, fleet, client, checkLeases };
 }
 
 /** @returns a function that gives the CPU use since this call, in cores: means, and the sum. */
@@ -76,11 +76,15 @@ function idleMeter(fleet: Fleet): () => { front: number; relief: number; all: nu
     const [startUs, startMs] = [cpuTimeUs(pids), performance.now()];
     return () => (cpuTimeUs(pids) - startUs) / ((performance.now() - startMs) * 1_000);
   };
-  const idleFronts = fleet.fronts.slice(1);
-  const fronts = meterOf(fleet.pidsOf(idleFronts));
-  const reliefs = meterOf(fleet.pidsOf(fleet.reliefs));
+  const idleFronts = fleet.frontPids.slice(1);
+  const fronts = meterOf(idleFronts);
+  const reliefs = meterOf(fleet.reliefPids);
   return () => {
-    const [front, relief] = [fronts() / idleFronts.length, reliefs() / fleet.reliefs.length];
-    return { front, relief, all: front * fleet.fronts.length + relief * fleet.reliefs.length };
+    const [front, relief] = [fronts() / idleFronts.length, reliefs() / fleet.reliefPids.length];
+    return {
+      front,
+      relief,
+      all: front * fleet.frontPids.length + relief * fleet.reliefPids.length,
+    };
   };
 }

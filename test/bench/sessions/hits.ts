@@ -5,7 +5,7 @@
 import type { SessionCacheManager } from "../../../sidecar/sdk/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { ratio } from "../report.ts";
-import { Fleet, sharedTier, unsharedTier } from "./fleet.ts";
+import { Fleet, unsharedTier } from "./fleet.ts";
 import { forEachIndex } from "./load.ts";
 import { type Part, sessionValue } from "./part.ts";
 
@@ -17,8 +17,8 @@ const passesOfRound = 5;
 export const measureHits: Part = async ({ rounds }, figures) => {
   await using fleet = await Fleet.start({ fronts: 1, entryCount: 4 * ids.length });
   const tiers = Object.entries({
-    [sharedTier]: await fleet.connect(0, sharedTier),
-    [unsharedTier]: await fleet.connect(0, unsharedTier),
+    shared: await fleet.connect(0),
+    unshared: await fleet.connect(0, unsharedTier),
   });
   for (const [, sessions] of tiers) {
     await forEachIndex(ids.length, 64, (index) => sessions.set(ids[index] ?? "", sessionValue));
@@ -34,7 +34,7 @@ export const measureHits: Part = async ({ rounds }, figures) => {
       if (round >= 0) figures.add(hit, tier, "ns", tookNs);
     }
   }
-  const value = figures.median(hit, sharedTier) / figures.median(hit, unsharedTier);
+  const value = figures.median(hit, "shared") / figures.median(hit, "unshared");
   return [ratio("hit ÷ hit in an unshared table", value, "<= 1.3")];
 };
 

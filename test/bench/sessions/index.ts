@@ -14,6 +14,7 @@ import { measureExpress } from "./express.ts";
 import { measureFronts } from "./fronts.ts";
 import { measureHits } from "./hits.ts";
 import { Figures, type Part, type Plan } from "./part.ts";
+import { measureFaults } from "./waits.ts";
 import { measureWrites } from "./writes.ts";
 
 const parts: Readonly<Record<string, Part>> = {
@@ -21,6 +22,7 @@ const parts: Readonly<Record<string, Part>> = {
   hits: measureHits,
   writes: measureWrites,
   express: measureExpress,
+  waits: measureFaults,
   fronts: measureFronts,
   calls: measureCalls,
   capacity: measureCapacity,
@@ -33,6 +35,7 @@ const plans: Readonly<Record<BenchSize, Plan>> = {
     durationMs: 300,
     warmCalls: 1_000,
     tries: 30,
+    faultRounds: 0,
     manyFronts: 4,
     manySessions: 2_000,
   },
@@ -41,6 +44,7 @@ const plans: Readonly<Record<BenchSize, Plan>> = {
     durationMs: 1_000,
     warmCalls: 30_000,
     tries: 1_000,
+    faultRounds: 2,
     manyFronts: 100,
     manySessions: 100_000,
   },

@@ -14,6 +14,8 @@ export interface Plan {
   readonly warmCalls: number;
   /** Of each check of consistency. */
   readonly tries: number;
+  /** Each takes about 70 s. */
+  readonly faultRounds: number;
   readonly manyFronts: number;
   readonly manySessions: number;
 }
@@ -71,7 +73,7 @@ export const sdkSystem = "spillway, SDK";
 /** A program of this process, with all sidecars of its fleet behind it. */
 export function sdkClient(fleet: Fleet, sessions: SessionCacheManager): SessionClient {
   return {
-    pids: { fronts: fleet.pidsOf(fleet.fronts), "relief pods": fleet.pidsOf(fleet.reliefs) },
+    pids: { fronts: fleet.frontPids, "relief pods": fleet.reliefPids },
     set: (id, value) => sessions.set(id, value),
     get: (id) => sessions.get(id),
   };
