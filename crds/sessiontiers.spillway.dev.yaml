@@ -180,7 +180,7 @@ spec:
                           message: is out of range. Write a duration from 1s to 8760h.
                 relief:
                   type: object
-                  description: Makes the pods share their sessions. Extra pods keep them, and every pod reads copies. Without it, each pod has its own. You cannot add or remove `relief` later.
+                  description: Makes the pods share their sessions. Extra pods store them, and every pod caches them. Without it, each pod has its own. You cannot add or remove `relief` later.
                   x-kubernetes-validations:
                     - rule: has(self.aging) == has(oldSelf.aging)
                       message: cannot be added or removed later. Create a SessionTier with another name, and use that name in your programs.

@@ -205,7 +205,7 @@ const relief = z
   }, refusedWith(limitTooLow))
   .meta({
     description:
-      "Makes the pods share their sessions. Extra pods keep them, and every pod reads copies. " +
+      "Makes the pods share their sessions. Extra pods store them, and every pod caches them. " +
       "Without it, each pod has its own. You cannot add or remove `relief` later.",
     "x-kubernetes-validations": [
       isStaying("aging"),

@@ -200,7 +200,7 @@ export interface SessionTierSettings {
     /** A session ends after this time, even if it is in use. ms, 1,000 to 31,536,000,000. @default 86,400,000, or `idle` if that is more */
     readonly absoluteMs: number;
   };
-  /** Makes the pods share their sessions. Extra pods keep them, and every pod reads copies. Without it, each pod has its own. You cannot add or remove `relief` later. */
+  /** Makes the pods share their sessions. Extra pods store them, and every pod caches them. Without it, each pod has its own. You cannot add or remove `relief` later. */
   readonly relief?: {
     /** A Valkey or Redis that you run keeps the sessions. The Secret TIER-valkey may have its username and password, with this address, and ca.crt. Absent: these pods keep them. */
     readonly valkey?: {

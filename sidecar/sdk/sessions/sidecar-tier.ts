@@ -10,7 +10,7 @@ import { getJson, type JsonResponse, reasonOf, text } from "./sidecar-get.ts";
 export interface SidecarTier extends SessionLife {
   /** Path of its table. */
   readonly file: string;
-  /** Whether the table has copies only: what pods share is written through the sidecar. */
+  /** Whether the table is only a cache. Shared sessions are written through the sidecar. */
   readonly isShared: boolean;
 }
 
