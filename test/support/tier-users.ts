@@ -83,7 +83,8 @@ export class TierUsers {
 }
 
 async function inParallel(ids: Iterable<string>, call: (id: string) => Promise<void>) {
-  const shared = Iterator.from(ids);
+  const iterator = ids[Symbol.iterator]();
+  const shared = { [Symbol.iterator]: () => iterator };
   const work = async (): Promise<void> => {
     for (const id of shared) await call(id);
   };
