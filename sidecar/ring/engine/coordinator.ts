@@ -1,9 +1,9 @@
 /** Writes and reads keys at their owners, and answers when enough of them have answered. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { joinFound, type JoinedEntries } from "./found-entries.ts";
+import { joinFound } from "./found-entries.ts";
 import { Hints } from "./hints.ts";
 import { Knowledge, type View } from "./knowledge.ts";
-import type { Answer, Entry, Request } from "./messages.ts";
+import type { Answer, Entry, FoundEntries, Request } from "./messages.ts";
 import { type Epoch, isMajority, type Owners, partitionOf } from "./owners.ts";
 import { newerRecord, type SessionRecord } from "./record.ts";
 
@@ -29,7 +29,7 @@ export type CallOutcome =
   | { readonly type: "written" }
   /** No record: there is none. */
   | { readonly type: "found"; readonly record?: SessionRecord | undefined }
-  | ({ readonly type: "searched" } & JoinedEntries)
+  | ({ readonly type: "searched" } & FoundEntries)
   /** Too few owners answered. A write may have arrived all the same. */
   | { readonly type: "unknown" };
 
@@ -85,12 +85,6 @@ export class Coordinator {
   /** Partitions by their owners: one list for each set of owners that there is. */
   get groups(): readonly (readonly number[])[] {
     return this.#knowledge.groups;
-  }
-
-  /** Whether these nodes are a majority of those that keep a key. */
-  areMostOwners(nodeIds: ReadonlySet<NodeId>, key: string): boolean {
-    const { now } = this.#knowledge.ownersOf(partitionOf(key));
-    return isMajority(now, (nodeId) => nodeIds.has(nodeId));
   }
 
   nextDeadlineMs(): number {

@@ -175,11 +175,6 @@ export class Owner {
     return this.#copying.isDone;
   }
 
-  /** Whether it lacks nothing that it is asked for. Before, it takes writes and no read counts. */
-  get answersAll(): boolean {
-    return this.#copying.givesAll;
-  }
-
   /** Whether it may still have records that others keep now. */
   get hasOthers(): boolean {
     return this.#left.size > 0;

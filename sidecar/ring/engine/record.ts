@@ -39,6 +39,10 @@ export const maxFormerTags = 8;
 /**
  * A record is kept this long beyond its end, ms: clocks differ, and writes may be on their way. The
  * mark of an end is kept twice as long as it counts at most: anybody may end what never was.
+ *
+ * A known limit: a touch that failed may lie at one owner. If that owner is away until the others
+ * have forgotten the expired session, the touched record comes back until its own expiry. Ruling
+ * that out would mean retaining every record until its hard expiry.
  */
 const keptAfterEndMs = 5 * 60_000;
 

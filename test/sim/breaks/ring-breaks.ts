@@ -15,6 +15,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}knowledge.ts`,
     from: "epoch.number < this.epoch.number",
     to: "false",
+    firstSeed: 9_123,
   },
   {
     name: "older-generation-accepted",
@@ -22,6 +23,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}knowledge.ts`,
     from: "it < this.generationOf(nodeId)",
     to: "it < 0",
+    firstSeed: 118,
   },
   {
     name: "new-store-copies-from-one",
@@ -29,6 +31,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}copying.ts`,
     from: 'now.every((nodeId) => nodeId === this.#self || copiedOf(nodeId) !== "nothing")',
     to: 'now.length === 1 || now.some((nodeId) => copiedOf(nodeId) !== "nothing")',
+    firstSeed: 1_088,
   },
   {
     name: "joined-from-anyone",
@@ -36,6 +39,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}copying.ts`,
     from: 'isMajority(now, (nodeId) => copiedOf(nodeId) === "all")',
     to: 'now.some((nodeId) => copiedOf(nodeId) !== "nothing")',
+    firstSeed: 1_123,
   },
   {
     name: "missed-epoch-ignored",
@@ -43,6 +47,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}copying.ts`,
     from: "hasMissedOne || ",
     to: "",
+    firstSeed: 223,
   },
   {
     name: "copy-of-a-replaced-store-counts",
@@ -50,6 +55,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}copying.ts`,
     from: "if (isReplaced) this",
     to: "if (false) this",
+    firstSeed: 108,
   },
   {
     name: "one-owner-is-a-majority",
@@ -57,6 +63,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}owners.ts`,
     from: "> owners.length / 2",
     to: ">= 1",
+    firstSeed: 8,
   },
   {
     name: "digests-always-equal",
@@ -64,6 +71,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}sums.ts`,
     from: "own[at] !== theirs[at]",
     to: "false",
+    firstSeed: 23,
   },
   {
     name: "older-record-stored",
@@ -78,6 +86,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}record.ts`,
     from: "one.endsAtMs - other.endsAtMs",
     to: "0",
+    firstSeed: 6,
   },
   {
     name: "no-record-wins",
@@ -92,6 +101,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "partitions: saved.inSync",
     to: "partitions: []",
+    firstSeed: 73,
   },
   {
     name: "kept-store-is-a-new-generation",
@@ -99,6 +109,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "saved?.generation ?? newGeneration",
     to: "newGeneration",
+    firstSeed: 73,
   },
   {
     name: "in-sync-marked-before-the-copy",
@@ -106,6 +117,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}copying.ts`,
     from: "[...this.#kept].filter((partition) => !this.#lacking.has(partition))",
     to: "[...this.#kept]",
+    firstSeed: 1_088,
   },
   {
     name: "marks-taken-for-the-newest-epoch",
@@ -113,6 +125,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "epochNumber: saved.view.epoch.number",
     to: "epochNumber: this.epoch.number",
+    firstSeed: 223,
   },
   {
     name: "saved-generations-forgotten",
@@ -120,6 +133,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "this.#knowledge.learn(saved.view)",
     to: "this.#knowledge.learn({ ...saved.view, generations: new Map() })",
+    firstSeed: 1_103,
   },
   {
     name: "state-believed-after-a-reboot",
@@ -129,6 +143,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     to:
       "const disk = new Disk(this.records.copy(), this.epoch, new Map(this.all));\n" +
       "return Object.assign(disk, { saved: this.saved });",
+    firstSeed: 83,
   },
   {
     name: "higher-generation-ignored",
@@ -136,6 +151,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "highest > this.#generation",
     to: "false",
+    firstSeed: 1_103,
   },
   {
     name: "replaced-pod-comes-back",
@@ -143,6 +159,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "this.#acceptedPod === pod",
     to: "false",
+    firstSeed: 103,
   },
   {
     name: "successor-gives-up",
@@ -150,5 +167,6 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "this.#acceptedPod === pod",
     to: "true",
+    firstSeed: 14_103,
   },
 ];

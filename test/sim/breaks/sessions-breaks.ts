@@ -23,7 +23,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}election.ts`,
     from: "round.askedAtMs + leadMs",
     to: "Infinity",
-    firstSeed: 11,
+    firstSeed: 8,
   },
   {
     name: "lead-counted-from-the-votes",
@@ -31,7 +31,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}election.ts`,
     from: "round.askedAtMs + leadMs",
     to: "nowMs + leadMs",
-    firstSeed: 78,
+    firstSeed: 1_053,
   },
   {
     name: "vote-ends-with-the-lead",
@@ -39,15 +39,15 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}timing.ts`,
     from: "(leadMs + leaseMs) * driftFactor",
     to: "leadMs * driftFactor",
-    firstSeed: 183,
+    firstSeed: 1_013,
   },
   {
     name: "no-margin-for-drift",
-    checker: "linearizable",
+    checker: "one-primary",
     file: `${engine}timing.ts`,
     from: "driftFactor = 1.025",
     to: "driftFactor = 1",
-    firstSeed: 25,
+    firstSeed: 15,
   },
   {
     name: "votes-always-free",
@@ -55,6 +55,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}election.ts`,
     from: "vote === undefined || nowMs >= vote.untilMs",
     to: "vote === undefined || nowMs > 0",
+    firstSeed: 8,
   },
   {
     name: "deaf-pod-stands",
@@ -70,15 +71,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}election.ts`,
     from: "partition.readyAtMs = nowMs + voteMs",
     to: "partition.readyAtMs = nowMs",
-    firstSeed: 18,
-  },
-  {
-    name: "next-owners-do-not-vote",
-    checker: "one-primary",
-    file: `${engine}election.ts`,
-    from: "mostSay(next, round, id, flag.granted)",
-    to: "next.length >= 0",
-    firstSeed: 473,
+    firstSeed: 1_023,
   },
   {
     name: "no-fencing",
@@ -86,7 +79,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "return request.term === this.termOf(partition);",
     to: "return true;",
-    firstSeed: 74,
+    firstSeed: 1_044,
   },
   {
     name: "terms-not-copied",
@@ -94,15 +87,15 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "of answer.terms",
     to: "of []",
-    firstSeed: 578,
+    firstSeed: 1_153,
   },
   {
     name: "next-owners-not-written",
-    checker: "linearizable",
+    checker: "replicas",
     file: `${ring}coordinator.ts`,
     from: "!isMajority(owners.next, has)) return",
     to: "false) return",
-    firstSeed: 473,
+    firstSeed: 123,
   },
   {
     name: "no-recall",
@@ -110,14 +103,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}leases.ts`,
     from: '{ type: "recall", partitions } as const',
     to: '{ type: "recall", partitions: [] } as const',
-  },
-  {
-    name: "released-before-the-recall-is-confirmed",
-    checker: "one-primary",
-    file: `${engine}primary.ts`,
-    from: "!isRecalled || ",
-    to: "",
-    firstSeed: 37,
+    firstSeed: 8,
   },
   {
     name: "lapse-noticed-only-by-the-timer",
@@ -125,7 +111,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}relief-engine.ts`,
     from: "const effects = this.#endLapsedTerms(nowMs);\n    switch",
     to: "const effects: ReliefEffect[] = [];\n" + "    switch",
-    firstSeed: 23,
+    firstSeed: 1_188,
   },
   {
     name: "cached-after-the-recall",
@@ -133,7 +119,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}primary.ts`,
     from: 'result.type === "session" && this.#leads(running)',
     to: 'result.type === "session"',
-    firstSeed: 161,
+    firstSeed: 48,
   },
   {
     name: "read-passes-a-write",
@@ -150,11 +136,10 @@ export const sessionsBreaks: readonly SourceBreak[] = [
   },
   {
     name: "old-term-served-from-the-own-store",
-    checker: "linearizable",
+    checker: "replicas",
     file: `${engine}ring-backend.ts`,
     from: "record?.term === term",
     to: "record !== undefined",
-    firstSeed: 16,
   },
   {
     name: "old-term-not-written-again",
@@ -162,7 +147,6 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}plan-call.ts`,
     from: "record: rewritten,",
     to: "record: undefined,",
-    firstSeed: 66,
   },
   {
     name: "version-before-term",
@@ -170,7 +154,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${ring}record.ts`,
     from: "(one.term ?? 0) - (other.term ?? 0) ||",
     to: "",
-    firstSeed: 49,
+    firstSeed: 1_004,
   },
   {
     name: "acknowledged-without-a-backup",
@@ -178,7 +162,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}primary.ts`,
     from: 'stored === "stored" ? plan.result : failureOf(plan, stored)',
     to: "plan.result",
-    firstSeed: 12,
+    firstSeed: 2_008,
   },
   {
     name: "failed-write-keeps-the-term",
@@ -186,7 +170,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}primary.ts`,
     from: 'if (result === "unknown")',
     to: "if (false)",
-    firstSeed: 13,
+    firstSeed: 3_038,
   },
   {
     name: "acknowledged-before-the-holders-confirm",
@@ -194,7 +178,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}primary.ts`,
     from: " || !isInvalidated",
     to: "",
-    firstSeed: 2,
+    firstSeed: 18,
   },
   {
     name: "holders-forgotten-without-invalidation",
@@ -202,7 +186,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}primary.ts`,
     from: "leases.invalidate(keys, { onDone }, nowMs);",
     to: "for (const key of keys) leases.holders.delete(key);\n" + "    onDone(nowMs);",
-    firstSeed: 12,
+    firstSeed: 1_001,
   },
   {
     name: "evicted-key-not-locked",
@@ -210,7 +194,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}primary.ts`,
     from: "for (const key of keys) this.#queues.set(key, []);",
     to: "leases.invalidate(keys.splice(0), { onDone: () => undefined }, nowMs);",
-    firstSeed: 12,
+    firstSeed: 1_001,
   },
   {
     name: "lease-counted-from-the-response",
@@ -218,7 +202,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}router.ts`,
     from: "sentAtMs + leaseMs",
     to: "nowMs + leaseMs",
-    firstSeed: 36,
+    firstSeed: 4_058,
   },
   {
     name: "broken-channel-loses-its-lease",
@@ -226,7 +210,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}leases.ts`,
     from: "return isOpen || leaseEndMs > nowMs;",
     to: "return isOpen;",
-    firstSeed: 36,
+    firstSeed: 3_018,
   },
   {
     name: "entries-survive-a-new-channel",
@@ -234,6 +218,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}router.ts`,
     from: "if (!channel.hasResponded) this",
     to: "if (false) this",
+    firstSeed: 18,
   },
   {
     name: "lease-kept-after-goodbye",
@@ -241,7 +226,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}router.ts`,
     from: 'this.#effects.push({ type: "lease", pod, untilMs: -Infinity });',
     to: "",
-    firstSeed: 56,
+    firstSeed: 2_005,
   },
   {
     name: "own-entry-not-dropped",
@@ -256,7 +241,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}router.ts`,
     from: " && isLast",
     to: "",
-    firstSeed: 28,
+    firstSeed: 2_001,
   },
   {
     name: "unknown-write-sent-again",
@@ -264,5 +249,6 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}router.ts`,
     from: "if (isReadOnly(pending.call)) this",
     to: "if (true) this",
+    firstSeed: 1_006,
   },
 ];

@@ -237,13 +237,13 @@ export class Faults {
         this.#later(0, 4_000, () => this.#restart(pod, { downMs: 20, losesDisk: false }));
     },
     // A pod leaves, misses the epochs in which others have its keys, and joins again.
-    (p, q, r) => {
+    (_p, q, r) => {
       const before = this.#tier.members;
       const others = this.#tier.all.filter((pod) => pod !== q && pod !== r);
       this.#tier.changeMembers(others, () => {
-        for (const pod of [q, r]) this.#restart(pod, { downMs: 1_200, losesDisk: false });
-        this.#later(1_100, 1_100, () => {
-          for (const pod of [q, r]) this.#separate(pod, [p], 3_000);
+        for (const pod of [q, r]) this.#restart(pod, { downMs: 2_100, losesDisk: false });
+        this.#later(2_000, 2_000, () => {
+          for (const pod of [q, r]) this.#separate(pod, others, 1_500);
           this.#tier.changeMembers(before);
         });
       });

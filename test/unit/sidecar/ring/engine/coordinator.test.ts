@@ -115,12 +115,6 @@ test("an owner that says so of what is newest has not answered: two others are e
   expect(outcomes(hear("c", { type: "written", call, inSync: true }))).toEqual([[7, "written"]]);
 });
 
-test("a key has no room only when most of its owners have none", () => {
-  const coordinator = coordinatorOf({ number: 1, members });
-  const full = ["a", "b", "c"].map((_, index) => new Set(["a", "b", "c"].slice(0, index)));
-  expect(full.map((it) => coordinator.areMostOwners(it, "session"))).toEqual([false, false, true]);
-});
-
 test("an owner that says so of a write that counts already does not have it written again", () => {
   const coordinator = coordinatorOf({ number: 1, members });
   const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));

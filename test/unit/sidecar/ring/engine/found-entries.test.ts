@@ -21,7 +21,6 @@ test("what owners tell page by page is the newest of everything, each key once",
   fc.assert(
     fc.property(fc.array(owner, { minLength: 1, maxLength: 4 }), (owners) => {
       const found: Entry[] = [];
-      const doubtful: string[] = [];
       let after = -1;
       for (;;) {
         const parts = owners.map(({ versions, most }) => {
@@ -33,7 +32,6 @@ test("what owners tell page by page is the newest of everything, each key once",
         });
         const page = joinFound(parts);
         found.push(...page.entries);
-        doubtful.push(...page.doubtful);
         if (page.isWhole) break;
         after = keys.indexOf(page.entries.at(-1)?.[0] ?? expect.fail("a page goes nowhere"));
       }
@@ -43,8 +41,6 @@ test("what owners tell page by page is the newest of everything, each key once",
         return newest > 0 ? [entryOf(key, newest)] : [];
       });
       expect(found).toEqual(expected);
-      const differing = keys.filter((_, at) => new Set(versionsOf(at)).size > 1);
-      expect(doubtful).toEqual(differing);
     }),
   );
 });

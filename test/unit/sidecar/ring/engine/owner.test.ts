@@ -3,6 +3,7 @@ import {
   type Entry,
   type Epoch,
   Owner,
+  type OwnerState,
   partitionOf,
   type RecordStore,
 } from "../../../../../sidecar/ring/engine/index.ts";
@@ -10,9 +11,9 @@ import {
 const members = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ nodeId: `relief-${String(index)}` }));
 
-function ownerOf(self: string, epoch: Epoch, store: RecordStore): Owner {
+function ownerOf(self: string, epoch: Epoch, store: RecordStore, saved?: OwnerState): Owner {
   const terms = { all: new Map<number, number>(), set: () => undefined };
-  const state = { saved: undefined, save: () => undefined };
+  const state = { saved, save: () => undefined };
   return new Owner({ self, pod: self, newGeneration: 1, epoch, store, terms, state }, 0);
 }
 
@@ -154,4 +155,11 @@ test("a late page of a copy brings no records of partitions that others own by n
   owner.handle({ type: "answer", from: "relief-1", answer: { type: "copied", ...page } }, 0);
   expect(records.size).toBeGreaterThan(50);
   expect(records.size).toBeLessThan(150);
+});
+
+test("an owner that restarts with an older configuration stays in the epoch that it had", () => {
+  const view = { epoch: { number: 3, members: members(4) }, generations: new Map() };
+  const saved = { generation: 1, view, inSync: [], acceptedPod: undefined };
+  const owner = ownerOf("relief-0", { number: 1, members: members(3) }, fullStore(0).store, saved);
+  expect(owner.epoch).toEqual(view.epoch);
 });
