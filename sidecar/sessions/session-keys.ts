@@ -47,13 +47,7 @@ export class SessionKeys {
 }
 
 /** Two words, each from its lowest byte on. */
-function bytesOfWords({
-  low,
-  high,
-}: {
-  readonly low: number;
-  readonly high: number;
-}): Buffer {
+function bytesOfWords({ low, high }: { readonly low: number; readonly high: number }): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeInt32LE(low | 0, 0);
   bytes.writeInt32LE(high | 0, 4);

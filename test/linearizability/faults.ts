@@ -38,7 +38,14 @@ export interface PlannedFault extends Pick<Scene, "victim" | "peer"> {
 }
 
 /** A campaign must have faults of each. */
-export const faultFamilies = ["SIGKILL", "SIGTERM", "SIGSTOP", "partition", "members", "table"] as const;
+export const faultFamilies = [
+  "SIGKILL",
+  "SIGTERM",
+  "SIGSTOP",
+  "partition",
+  "members",
+  "table",
+] as const;
 
 const everyone = ({ tier }: Scene): string[] => [...tier.fronts, ...tier.reliefs];
 

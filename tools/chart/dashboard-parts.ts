@@ -127,8 +127,7 @@ export const sidecarsRow: RowSpec = {
     },
     {
       title: "Event loop of a sidecar",
-      about:
-        "The longest delay of any sidecar. Hundreds of milliseconds mean too little CPU.",
+      about: "The longest delay of any sidecar. Hundreds of milliseconds mean too little CPU.",
       kind: "lines",
       unit: "s",
       queries: [{ expr: `max(nodejs_eventloop_lag_max_seconds ${ofSidecars})`, legend: "slowest" }],
