@@ -196,9 +196,7 @@ async function begin(
       node.configure(changed, discovery?.staticPeers ?? []);
       void tiers.configure(changed.tiers);
     },
-    configureControlPeers: (peers) => {
-      node.configureControlPeers(peers);
-    },
+    configureControlPeers: (peers) => node.configureControlPeers(peers),
     nodesEnded: (nodeIds, terminated) => {
       node.sharing.directory.confirmTerminated(terminated);
       for (const host of node.demands.hosts.values()) host.podsEnded(nodeIds);

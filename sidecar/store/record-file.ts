@@ -128,8 +128,8 @@ export class RecordFile implements RecordStore {
 
   /**
    * Writes the terms, the records and the state that were set since the last commit, in this order.
-   * @throws LMDB's errors. Only some of them may have been written then, and the rest is lost. Every
-   *   later commit fails too, because the owner believes that it has what was lost.
+   * @throws LMDB's errors. Only some of them may have been written then, and the rest is lost.
+   *   Every later commit fails too, because the owner believes that it has what was lost.
    */
   commit(): void {
     if (this.#failure !== undefined) throw this.#failure.error;

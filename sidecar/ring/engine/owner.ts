@@ -2,15 +2,15 @@
  * An owner: it stores records, responds to reads and writes, and copies the records that it lacks.
  *
  * **The problem.** A majority is only worth something if its members remember what they have
- * acknowledged. But a relief pod may restart with all of its store, with a part of it, or with none.
- * And a pod that was thought dead, and has been replaced, may still run beside its successor.
+ * acknowledged. But a relief pod may restart with all of its store, with a part of it, or with
+ * none. And a pod that was thought dead, and has been replaced, may still run beside its successor.
  *
  * **Generations.** Each store has a generation: a number that is higher than that of the member's
  * earlier stores. Every request names the generations of all owners that it is about, its sender
  * included, and an owner refuses a request that names a lower one than it knows. A new store counts
  * for a partition only when it has copied from all other owners, each of which has first committed
- * the new generation. From then on no majority can include the former store. Generations are ordered
- * so that two new stores of one member cannot each be accepted by another owner.
+ * the new generation. From then on no majority can include the former store. Generations are
+ * ordered so that two new stores of one member cannot each be accepted by another owner.
  *
  * **A restart with a kept store** is like a pause. The owner's state is committed with its records:
  * its generation, its view, and the partitions in which it is in sync. It counts for these again

@@ -33,7 +33,9 @@ export interface SessionRecord {
   readonly isRevoked?: boolean | undefined;
 }
 
-/** The limit of `formerTags`. It is at least that of `tags`, because one write may remove them all. */
+/**
+ * The limit of `formerTags`. It is at least that of `tags`, because one write may remove them all.
+ */
 export const maxFormerTags = 8;
 
 /**

@@ -34,9 +34,9 @@
  *   over when the votes have expired, within 4 s. Calls wait meanwhile.
  * - A primary stops in order: it recalls its entries and releases its votes, which takes a few
  *   round trips.
- * - An owner restarts: with a kept store it votes again one vote time later. A new store first copies
- *   records and terms from all other owners. ring/engine/owner.ts explains both, and how a pod that
- *   has been replaced is kept out.
+ * - An owner restarts: with a kept store it votes again one vote time later. A new store first
+ *   copies records and terms from all other owners. ring/engine/owner.ts explains both, and how a
+ *   pod that has been replaced is kept out.
  * - No majority is left: calls fail, and never say "not found".
  *
  * **Backends.** This describes a tier whose relief pods store the records (ring-backend.ts).

@@ -21,7 +21,7 @@ import {
 } from "../engine/router.ts";
 import { hashOfKey } from "../session-keys.ts";
 import type { SharedTable } from "../shm/index.ts";
-import { leaseCount } from "../table/index.ts";
+import { cacheWords } from "../table/index.ts";
 import type { TierHost } from "../tier-host.ts";
 import type { Sharing } from "../tier-state.ts";
 import { channelService, decodeReliefMessages, encodeFrontMessages } from "./channel-codec.ts";
@@ -29,6 +29,7 @@ import { Outbox } from "./outbox.ts";
 
 /** The relief pods of a tier, and the size of its sessions. */
 export interface FrontOptions extends Pick<Sharing, "epoch" | "nodes"> {
+  /** The largest session of the tier. */
   readonly entrySizeBytes: number;
 }
 
@@ -160,7 +161,7 @@ export class FrontHost {
 
   #addPod(pod: string): void {
     const used = new Set([...this.#pods.values()].map(({ number }) => number));
-    let number = leaseCount - 1;
+    let number = cacheWords.leases - 1;
     while (number > 0 && used.has(number)) number -= 1;
     this.#pods.set(pod, {
       number,

@@ -1,4 +1,6 @@
-/** Collects the messages of one turn of the event loop, so that each link gets them in one piece. */
+/**
+ * Collects the messages of one turn of the event loop, so that each link gets them in one piece.
+ */
 
 /** A batch ends after this. Its receiver can begin while the next one is on its way. */
 const batchBytes = 262_144;

@@ -27,7 +27,7 @@ import type { Layout } from "./geometry.ts";
 import type { KeyPlaces } from "./key-places.ts";
 import type { SetLocks } from "./set-locks.ts";
 import type { SetWays } from "./set-ways.ts";
-import { grantCount, leaseCount } from "./sizes.ts";
+import { cacheWords } from "./sizes.ts";
 import type { Slots } from "./slots.ts";
 import type { TableKey } from "./table-key.ts";
 import { ways } from "./table-limits.ts";
@@ -59,7 +59,7 @@ export interface CacheParts {
 }
 
 /** The low bits of a grant are its pod, or 0 for none. */
-const podMask = leaseCount - 1;
+const podMask = cacheWords.leases - 1;
 
 /** The leases and grants of one table, and the entries under them. */
 export class Cache {
@@ -129,7 +129,8 @@ export class Cache {
   /** Drops the entries of a pod. Without `partitions`, all of them. */
   dropOfPod(pod: number, partitions: Iterable<number> = allPartitions()): void {
     for (const partition of partitions) {
-      const isGranted = partition < grantCount && (this.#grantOf(partition) & podMask) === pod;
+      const isGranted =
+        partition < cacheWords.grants && (this.#grantOf(partition) & podMask) === pod;
       if (isGranted) this.#grant(partition, 0);
     }
   }
@@ -148,7 +149,7 @@ export class Cache {
   }
 
   #grant(partition: number, pod: number): void {
-    const serial = (this.#grantOf(partition) & ~podMask) + leaseCount;
+    const serial = (this.#grantOf(partition) & ~podMask) + cacheWords.leases;
     this.#memory.storeInOrder(this.#firstGrant + partition, serial | pod);
   }
 
@@ -168,5 +169,5 @@ export class Cache {
 }
 
 function allPartitions(): Iterable<number> {
-  return Array.from({ length: grantCount }).keys();
+  return Array.from({ length: cacheWords.grants }).keys();
 }

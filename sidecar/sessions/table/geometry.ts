@@ -3,11 +3,10 @@
  * one more, revocations, leases and grants, slots. Lengths in bytes, all multiples of 8.
  */
 import {
+  cacheWords,
   controlBytes,
   counterBytes,
-  grantCount,
   headerBytes,
-  leaseCount,
   processSlots,
   revocationBytes,
   revocationWays,
@@ -76,8 +75,8 @@ export function layoutOf(geometry: Geometry): Layout {
   // A tag for every fourth entry, 1,024 to 262,144 of them.
   const revocationSets = Math.min(32_768, Math.max(128, Math.ceil((sets * ways) / 40)));
   const leasesAt = revocationsAt + revocationSets * revocationWays * revocationBytes;
-  const grantsAt = leasesAt + leaseCount * 8;
-  const slotsAt = grantsAt + grantCount * 4;
+  const grantsAt = leasesAt + cacheWords.leases * 8;
+  const slotsAt = grantsAt + cacheWords.grants * 4;
   const fileBytes = slotsAt + sets * ways * slotBytes;
   return {
     ...geometry,

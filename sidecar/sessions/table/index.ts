@@ -17,7 +17,7 @@ export {
   requestOf,
   type TableRequest,
 } from "./geometry.ts";
-export { headerBytes, leaseCount, processSlots } from "./sizes.ts";
+export { cacheWords, headerBytes, processSlots } from "./sizes.ts";
 export type { HashSeed } from "./half-sip-hash.ts";
 export {
   isFrozen,

@@ -14,7 +14,10 @@ export const headerBytes = 4_096;
 export const revocationBytes = 24;
 /** Revoked tags that share a place. */
 export const revocationWays = 8;
-/** Lease words of a cache, 8 bytes each. A power of two. The first belongs to no relief pod. */
-export const leaseCount = 256;
-/** Grants of a cache, 4 bytes each: one for each partition of the ring. A power of two. */
-export const grantCount = 1_024;
+/** The words of a cache. Both counts are powers of two. */
+export const cacheWords = {
+  /** 8 bytes each. The first belongs to no relief pod. */
+  leases: 256,
+  /** 4 bytes each, one for each partition of the ring. */
+  grants: 1_024,
+} as const;

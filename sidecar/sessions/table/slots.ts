@@ -4,7 +4,7 @@
  */
 import { type Layout } from "./geometry.ts";
 import { packTtl, unpackTtl } from "./packed-ttl.ts";
-import { grantCount, slotHeaderBytes } from "./sizes.ts";
+import { cacheWords, slotHeaderBytes } from "./sizes.ts";
 import { ways } from "./table-limits.ts";
 import type { Revocations, TagHash } from "./revocations.ts";
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
@@ -143,7 +143,7 @@ export class Slots {
     const { cached, hardExpiresAtMs } = content;
     if (cached !== undefined) {
       const slack = packTtl(Math.max(0, hardExpiresAtMs - content.expiresAtMs));
-      memory.setWord(word + field.partition, cached.partition + slack * grantCount);
+      memory.setWord(word + field.partition, cached.partition + slack * cacheWords.grants);
       memory.setWord(word + field.grant, cached.grant);
       return;
     }
@@ -178,7 +178,7 @@ export class Slots {
 
   /** Of a cache entry. */
   partitionOf(at: number): number {
-    return (this.#memory.words[at / 4 + field.partition] ?? 0) & (grantCount - 1);
+    return (this.#memory.words[at / 4 + field.partition] ?? 0) & (cacheWords.grants - 1);
   }
 
   /** Of a cache entry. */
@@ -189,7 +189,7 @@ export class Slots {
   /** How far touches can move the expiry of a cache entry's session, rounded up. */
   slackMs(at: number): number {
     const word = (this.#memory.words[at / 4 + field.partition] ?? 0) >>> 0;
-    return unpackTtl(Math.floor(word / grantCount)) ?? 0;
+    return unpackTtl(Math.floor(word / cacheWords.grants)) ?? 0;
   }
 
   /** Whether an entry is there to be read. A cache entry is not: `Cache` decides about it. */

@@ -4,8 +4,8 @@
  * stream to an operator.
  *
  * In each tier one program writes as in writes.ts, and the other fronts are idle. Their CPU time
- * does not depend on the writes and has a goal of its own, so the CPU time of a write is that of all
- * processes, less what they use in the same time without writes. The sum is reported too.
+ * does not depend on the writes and has a goal of its own, so the CPU time of a write is that of
+ * all processes, less what they use in the same time without writes. The sum is reported too.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../support/eventually.ts";

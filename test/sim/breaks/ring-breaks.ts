@@ -5,8 +5,8 @@ const ring = "sidecar/ring/engine/";
 /**
  * Each rule of replication, restarts and fencing taken away, with the checker that must notice.
  * Rules whose harm needs minutes or a very rare schedule have tests of their own in
- * `test/unit/sidecar`: hints, the periodic repair, the deletion of others' records, the saved epoch,
- * and the silence of a replaced pod.
+ * `test/unit/sidecar`: hints, the periodic repair, the deletion of others' records, the saved
+ * epoch, and the silence of a replaced pod.
  */
 export const ringBreaks: readonly SourceBreak[] = [
   {

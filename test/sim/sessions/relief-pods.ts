@@ -222,7 +222,9 @@ export class ReliefPods {
     this.#oldAddresses.push({ process, pod, untilMs });
   }
 
-  /** Deletes a pod by force, although it may still run. @returns its successor, which has started. */
+  /**
+   * Deletes a pod by force, although it may still run. @returns its successor, which has started.
+   */
   replace(pod: ReliefPod): ReliefPod {
     const successor = new ReliefPod(pod.process.name, this, this.#simulation);
     successor.podNumber = pod.podNumber + 1;

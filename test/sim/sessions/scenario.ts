@@ -4,7 +4,8 @@
  *
  * Of five seeds, two have a storm of faults. One has an undisturbed sequence of faults that is
  * aimed at a rule. One has clocks that stop or jump, and only its writes are checked. One has a
- * single fault on a calm network. Seeds that differ by 1,000 have the same sequence or single fault.
+ * single fault on a calm network. Seeds that differ by 1,000 have the same sequence or single
+ * fault.
  *
  * Checkers:
  * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
