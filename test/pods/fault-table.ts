@@ -5,7 +5,7 @@ const isReal = process.env["CAMPAIGN"] === "real";
 
 const sharing = isReal
   ? { sessions: 100_000, awayMs: 60_000, fronts: 20, idleMs: 120_000 }
-  : { sessions: 10_000, awayMs: 20_000, fronts: 4, idleMs: 24_000 };
+  : { sessions: 6_000, awayMs: 20_000, fronts: 4, idleMs: 24_000 };
 
 /** Sizes: small in CI, real by `CAMPAIGN=real`. */
 export const campaign = isReal

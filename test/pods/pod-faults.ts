@@ -10,6 +10,12 @@ export function deleteByForce({ namespace, name }: PodName): void {
   kubectl(["-n", namespace, "delete", "pod", name, "--wait=false", "--grace-period=0", "--force"]);
 }
 
+/** Kills the sidecar of a pod, and deletes the pod, so that nothing is handed over. */
+export function killPod(name: PodName): void {
+  signalSidecar(name, "SIGKILL");
+  deleteByForce(name);
+}
+
 /** Sends a signal to the sidecar of a pod. */
 export function signalSidecar(name: PodName, signal: NodeJS.Signals): void {
   const pod = readPod(name);
@@ -19,9 +25,14 @@ export function signalSidecar(name: PodName, signal: NodeJS.Signals): void {
 
 /**
  * No packet passes between these pods and any other, until the test ends. Their kubelets still
- * reach them. @returns what ends it earlier.
+ * reach them.
+ * @param atEnd a concurrent test must pass the hook of its own context.
+ * @returns what ends it earlier.
  */
-export function cutOff(names: readonly PodName[]): () => void {
+export function cutOff(
+  names: readonly PodName[],
+  atEnd: (undo: () => void) => void = onTestFinished,
+): () => void {
   const rules = names.map(readPod).flatMap(({ spec, status }) =>
     ["--source", "--destination"].map((end) => ({
       node: spec.nodeName,
@@ -32,6 +43,6 @@ export function cutOff(names: readonly PodName[]): () => void {
   const join = (): void => {
     for (const { node, rule } of rules.splice(0)) openedRig().iptables(node, ["--delete", ...rule]);
   };
-  onTestFinished(join);
+  atEnd(join);
   return join;
 }

@@ -19,6 +19,7 @@ export interface PodObject {
   readonly metadata: {
     readonly name: string;
     readonly uid: string;
+    readonly deletionTimestamp?: string;
     readonly labels: Readonly<Record<string, string>>;
   };
   readonly spec: {

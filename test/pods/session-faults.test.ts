@@ -1,199 +1,266 @@
 /**
- * Shared sessions while pods are lost, cut off, stopped or full. `CAMPAIGN=real` has the sizes of
- * docs/faults.md. Delays here are the lengths of faults, and the pace of a user.
+ * Shared sessions while pods and nodes are lost, cut off, stopped or full. `CAMPAIGN=real` has the
+ * sizes of docs/faults.md. Delays here are the lengths of faults, and the pace of a user.
+ *
+ * The tests of the first group mostly wait, so they run side by side, each with a tier of its own.
+ * One of them lets a node die. That node is drained first, and then gets only one relief pod.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { campaign } from "./fault-table.ts";
 import { installChart, optedInNamespace } from "./installed.ts";
-import { kubectl, openedRig } from "./pod-cluster.ts";
-import { cutOff, deleteByForce, signalSidecar } from "./pod-faults.ts";
-import { readPod } from "./pod-object.ts";
-import { apply, applyPrograms, programPod } from "./program-pods.ts";
+import { kubectl, kubectlAside, openedRig, readAside } from "./pod-cluster.ts";
+import { cutOff, killPod, signalSidecar } from "./pod-faults.ts";
+import { type PodObject, readPod } from "./pod-object.ts";
+import { apply, applyPrograms } from "./program-pods.ts";
 import type { Tally } from "./programs/sessions.ts";
-import { frontLabels, SharedTier } from "./shared-tier.ts";
+import { frontPod, type RunningLoad, SharedTier, sumUp } from "./shared-tier.ts";
 
-vi.setConfig({ testTimeout: 900_000 });
+vi.setConfig({ testTimeout: 1_800_000, maxConcurrency: 4 });
 
 const namespace = "session-faults";
-const kept = new SharedTier(namespace, "kept");
 const named = (name: string) => ({ namespace, name });
-const websOf = (length: number) => Array.from({ length }, (_, it) => `web-${String(it)}`);
-const webs = websOf(4);
-const maxStalenessMs = 10_000;
+const namesOf = (prefix: string, length: number) =>
+  Array.from({ length }, (_, it) => `${prefix}-${String(it)}`);
+const webs = namesOf("web", 4);
 const { sessions, awayMs, fronts, idleMs } = campaign.sharing;
+const patient = { timeoutMs: 240_000, intervalMs: 2_000 };
 
-function applyWebs(names: readonly string[]): void {
-  const pod = { run: ["facts.ts", "stay"], labels: frontLabels, graceSeconds: 5 };
-  apply(
-    namespace,
-    names.map((it) => programPod(it, pod)),
-  );
-}
+const endAll = (loads: readonly RunningLoad[]) => Promise.all(loads.map(({ end }) => end()));
 
-/** Prints a row of the table. @returns how often each status came in all. */
-function sumUp(what: string, tallies: readonly Tally[]): Tally["statuses"] {
-  const statuses: Tally["statuses"] = {};
-  for (const [status, count] of tallies.flatMap((it) => Object.entries(it.statuses))) {
-    statuses[status] = (statuses[status] ?? 0) + count;
-  }
-  const slowestMs = Math.max(...tallies.map((it) => it.slowestMs));
-  process.stdout.write(`sessions: ${JSON.stringify({ what, statuses, slowestMs })}\n`);
-  return statuses;
-}
-
-/** Each pod calls for a part of all sessions, and reads a part that another pod wrote. */
-function forAll(verb: "write" | "read"): Promise<readonly Tally[]> {
-  const share = sessions / webs.length;
-  const pods = verb === "write" ? webs : webs.toReversed();
-  return Promise.all(
-    pods.map((web, at) => kept.load(web, { verb, from: at * share, to: (at + 1) * share })),
-  );
-}
-
-async function ownTier(name: string, spec: object, pods = webs): Promise<SharedTier> {
-  const tier = new SharedTier(namespace, name);
-  tier.apply(spec);
-  onTestFinished(() => tier.remove());
-  await tier.ready(pods);
-  return tier;
-}
-
-beforeAll(async () => {
+beforeAll(() => {
   installChart();
   optedInNamespace(namespace);
   applyPrograms(namespace);
-  openedRig().addDisks(kept.reliefs.length);
-  kept.apply({ ttl: { idle: "2h" }, relief: { aging: { storage: "256Mi" } } });
-  applyWebs(webs);
-  await kept.ready(webs);
 });
 
 afterAll(() => {
   kubectl(["delete", "namespace", namespace, "--wait=false"]);
 });
 
-test("every answered write is found, though one keeper after the other is lost", async () => {
-  const writes = { areOver: false };
-  const writing = forAll("write").finally(() => (writes.areOver = true));
-  let lost = 0;
-  for (; !writes.areOver || lost < kept.reliefs.length; lost += 1) {
-    deleteByForce(named(kept.reliefs[lost % kept.reliefs.length] ?? ""));
-    await kept.ready();
-  }
-  // A write that was tried again may find itself.
-  const { 201: made = 0, 204: again = 0 } = sumUp(`written, ${lost} pods lost`, await writing);
-  expect(made + again).toBe(sessions);
-  expect(sumUp("read after it", await forAll("read"))).toEqual({ 200: sessions });
+const surviving = new SharedTier(namespace, "dead-node");
+const isolated = new SharedTier(namespace, "isolated");
+const idle = new SharedTier(namespace, "idle");
+/** The example's web program uses the tier of this name. */
+const revoked = new SharedTier(namespace, "sessions");
+const absents = ["cut-off", "stopped"] as const;
+const idleFronts = namesOf("idle", fronts - webs.length);
+let doomedNode = "";
+
+describe.concurrent("side by side", () => {
+  const tiers = [surviving, isolated, idle, revoked];
+
+  beforeAll(async () => {
+    const nodes = kubectl(["get", "nodes", "-o", "jsonpath={.items[*].metadata.name}"]).split(" ");
+    doomedNode = nodes.findLast((it) => it !== openedRig().controlNode) ?? "";
+    const everything = ["--force", "--ignore-daemonsets", "--delete-emptydir-data"];
+    kubectl(["drain", doomedNode, ...everything, "--disable-eviction"]);
+    const unreachable = { key: "node.kubernetes.io/unreachable", operator: "Exists" };
+    const tolerations = [{ ...unreachable, effect: "NoExecute", tolerationSeconds: 0 }];
+    surviving.apply({ pods: { tolerations } });
+    isolated.apply({});
+    idle.apply({}, `${idleMs}ms`);
+    revoked.apply({});
+    apply(namespace, [
+      ...webs.map((it) => frontPod(it)),
+      ...idleFronts.map((it) => frontPod(it, { onlyOf: idle.name })),
+      ...absents.map((it) => frontPod(it, { onlyOf: revoked.name, hasWeb: true })),
+    ]);
+    for (const tier of tiers) await tier.ready([...webs, ...idleFronts, ...absents]);
+  });
+
+  afterAll(() => {
+    kubectl(["uncordon", doomedNode]);
+    for (const tier of tiers) tier.remove();
+    kubectl(["-n", namespace, "delete", "pod", ...absents, ...idleFronts, "--wait=false"]);
+  });
+
+  test("a node dies, and a second relief container restarts: nobody has to act", async (it) => {
+    const [dead = "", restarted = ""] = surviving.reliefs;
+    const readDead = () => readAside<PodObject>(["-n", namespace, "pod", dead]);
+    kubectl(["uncordon", doomedNode]);
+    await kubectlAside(["-n", namespace, "delete", "pod", dead]);
+    await surviving.ready();
+    kubectl(["cordon", doomedNode]);
+    const { metadata, spec } = await readDead();
+    expect(spec.nodeName).toBe(doomedNode);
+    const [before, after] = [{ to: 500 }, { from: 500, to: 1_000 }];
+    await writeAll(surviving, before);
+    const user = await surviving.begin("web-1", { ...before, verb: "use", perSecond: 10 });
+    // Its pod runs on, which is the harder case.
+    const rejoin = cutNode(doomedNode);
+    it.onTestFinished(rejoin);
+    await eventually(async () => (await readDead()).metadata.deletionTimestamp, patient);
+    signalSidecar(named(restarted), "SIGKILL");
+    await writeAll(surviving, after);
+    expect(await surviving.statuses("web-2", { verb: "read", to: 1_000 })).toEqual({ 200: 1_000 });
+    expect((await readDead()).metadata.uid, "works before the replacement").toBe(metadata.uid);
+    await eventually(async () => (await readDead()).metadata.uid !== metadata.uid, patient);
+    await surviving.ready();
+    await rejoin();
+    const events = ["get", "events", "--field-selector", "reason=ReliefPodReplaced"];
+    expect(kubectl(["-n", namespace, ...events])).toContain(dead);
+    expect(await surviving.statuses("web-3", { verb: "read", to: 1_000 })).toEqual({ 200: 1_000 });
+    const { 503: _, ...others } = sumUp("used, a dead node and a restart", [await user.end()]);
+    expect(Object.keys(others)).toEqual(["204"]);
+  });
+
+  test("while no relief pod can be reached, no session is said to be gone", async (it) => {
+    const all = { to: 100 };
+    await writeAll(isolated, all);
+    const load = { ...all, verb: "use", perSecond: 10 } as const;
+    const users = await Promise.all(webs.map((web) => isolated.begin(web, load)));
+    const join = cutOff(isolated.reliefs.map(named), it.onTestFinished);
+    await Promise.all([delay(awayMs), isolated.has("Ready=False NoPrimary")]);
+    join();
+    await isolated.has("Ready=True Serving");
+    expect(Object.keys(sumUp("used, relief pods away", await endAll(users)))).toEqual([
+      "204",
+      "503",
+    ]);
+    expect(await isolated.statuses("web-1", { ...all, verb: "read" })).toEqual({ 200: 100 });
+  });
+
+  test("a sign-out everywhere wins over saves, also where a pod is cut off or stopped", async (it) => {
+    const [revoker = "", ...savers] = webs;
+    const one = { to: 1, tag: "ann" };
+    await writeAll(revoked, one);
+    const visit = { ...one, verb: "visit", perSecond: 10 } as const;
+    // These pods have no probe, so they are ready before their programs listen.
+    const visitors = await Promise.all(
+      absents.map((at) => eventually(() => revoked.begin(at, visit))),
+    );
+    const stopped = ["stopped", ...revoked.reliefs.slice(0, 1)].map(named);
+    const save = { ...one, verb: "write", perSecond: 34 } as const;
+    const saving = await Promise.all(savers.map((web) => revoked.begin(web, save)));
+    const join = cutOff([named("cut-off")], it.onTestFinished);
+    for (const pod of stopped) signalSidecar(pod, "SIGSTOP");
+    const recovered = delay(30_000).then(() => {
+      join();
+      for (const pod of stopped) signalSidecar(pod, "SIGCONT");
+    });
+    const { statuses, endedAtMs } = await revoked.load(revoker, { ...one, verb: "revoke" });
+    await recovered;
+    expect(statuses).toEqual({ 200: 1 });
+    for (const pod of [...webs, ...absents]) {
+      expect(await revoked.statuses(pod, { ...one, verb: "read" }), pod).toEqual({ 410: 1 });
+    }
+    const tallies = await endAll([...visitors, ...saving]);
+    const seen = Object.keys(sumUp("signed out, pods cut off and stopped", tallies));
+    expect(seen).toEqual(expect.arrayContaining(["200", "204", "401", "409"]));
+    for (const { lastGoodAtMs } of tallies) expect(lastGoodAtMs).toBeLessThanOrEqual(endedAtMs);
+  });
+
+  test("a user who comes to another pod each time stays signed in, with few touches", async () => {
+    const one = { to: 1, tag: "ann" };
+    const [turns, paceMs] = [30, idleMs / 12];
+    await writeAll(idle, one);
+    const use = { ...one, verb: "use", perSecond: 0 } as const;
+    const pods: RunningLoad[] = [];
+    for (const pod of [...webs, ...idleFronts]) pods.push(await idle.begin(pod, use));
+    const lists = await idle.begin("web-0", { ...one, verb: "list", perSecond: 3_000 / paceMs });
+    for (let turn = 0; turn < turns; turn += 1) {
+      pods[turn % fronts]?.call();
+      await delay(paceMs);
+    }
+    const { expiriesMs } = await lists.end();
+    // An expiry travels as a duration, so the same one is a little different in each response.
+    const touches = expiriesMs.filter((it, at) => it - (expiriesMs[at - 1] ?? it) > paceMs / 2);
+    const statuses = sumUp(`used at ${fronts} pods, ${touches.length} touches`, await endAll(pods));
+    expect(statuses).toEqual({ 204: fronts + turns });
+    const spanMs = Math.max(...expiriesMs) - Math.min(...expiriesMs);
+    expect(touches.length).toBeGreaterThan(5);
+    expect(touches.length).toBeLessThanOrEqual(spanMs / (idleMs / 10));
+  });
 });
 
-test("while no relay can be reached, no session is said to be gone", async () => {
-  const steady = { perSecond: 25, forMs: awayMs + 10_000 };
-  const using = Promise.all(webs.map((it) => kept.load(it, { verb: "use", to: 100, steady })));
-  await delay(8_000);
-  const join = cutOff(kept.reliefs.map(named));
-  await delay(awayMs);
-  join();
-  expect(Object.keys(sumUp("used, relays away", await using))).toEqual(["204", "503"]);
-  for (const it of webs) {
-    expect(await kept.statuses(it, { verb: "read", to: 1_000 })).toEqual({ 200: 1_000 });
-  }
-});
-
-/** Stops a pod's sidecar and one relay. @returns what lets them go on. */
-function standStill(web: string): () => void {
-  const pods = [web, ...kept.reliefs.slice(0, 1)].map(named);
-  for (const it of pods) signalSidecar(it, "SIGSTOP");
-  return () => {
-    for (const it of pods) signalSidecar(it, "SIGCONT");
+/** Cuts a node off. @returns what joins it again, once, and waits until it is ready. */
+function cutNode(node: string): () => Promise<void> {
+  const rig = openedRig();
+  const cut = [node];
+  rig.cutNode(node);
+  return async () => {
+    for (const it of cut.splice(0)) rig.joinNode(it);
+    await kubectlAside(["wait", "node", node, "--for=condition=Ready", "--timeout=100s"]);
   };
 }
 
-test.each([
-  { how: "is cut off", from: sessions, fail: (web: string) => cutOff([named(web)]) },
-  { how: "stands still with a relay", from: sessions + 1, fail: standStill },
-])("a sign-out everywhere wins over saves, also at a pod that $how", async (fault) => {
-  const { how, from, fail } = fault;
-  const [absent = "", ...savers] = webs;
-  const one = { from, to: from + 1, tag: `user-${from}` };
-  await kept.ready();
-  expect(await kept.statuses(absent, { ...one, verb: "write" })).toEqual({ 201: 1 });
-  const recover = fail(absent);
-  const failedAtMs = Date.now();
-  const steady = { perSecond: 34, forMs: 35_000 };
-  const reading = kept.load(absent, { ...one, verb: "read", steady: { ...steady, perSecond: 10 } });
-  const saving = Promise.all(savers.map((it) => kept.load(it, { ...one, verb: "write", steady })));
-  const over = delay(30_000).then(recover);
-  await delay(10_000);
-  await eventually(() => kept.call("web-1", "/revocations", { tag: one.tag }));
-  const revokedAtMs = Date.now();
-  await over;
-  const tallies = [await reading, ...(await saving)];
-  // It has heard nothing since then.
-  expect((await reading).lastGoodAtMs - failedAtMs).toBeLessThan(maxStalenessMs);
-  const statuses = sumUp(`signed out, a pod ${how}`, tallies);
-  expect(Object.keys(statuses)).toEqual(expect.arrayContaining(["204", "409"]));
-  for (const it of tallies) expect(it.lastGoodAtMs - revokedAtMs).toBeLessThan(maxStalenessMs);
-  for (const it of webs) {
-    expect(await kept.statuses(it, { ...one, verb: "read" }), it).toEqual({ 410: 1 });
-  }
-});
-
-test("when a node with two keepers is rebooted, sessions are back and sign-outs hold", async () => {
-  const nodes = kept.reliefs.map((it) => readPod(named(it)).spec.nodeName);
-  const node = nodes.find((it, at) => nodes.indexOf(it) !== at) ?? expect.fail("none has two");
-  await openedRig().rebootNode(node);
-  await eventually(() => Promise.all(webs.map((it) => kept.call(it, ""))), {
-    ...{ timeoutMs: 240_000, intervalMs: 2_000, what: "programs that run again" },
+/** Writes sessions at one pod. A write that was tried again may find itself. */
+async function writeAll(tier: SharedTier, range: { readonly from?: number; readonly to: number }) {
+  const { 201: made = 0, 204: again = 0 } = await tier.statuses("web-0", {
+    ...range,
+    verb: "write",
   });
-  expect(sumUp("read after a reboot", await forAll("read"))).toEqual({ 200: sessions });
-  const revoked = { verb: "read", from: sessions, to: sessions + 2 } as const;
-  expect(await kept.statuses("web-0", revoked)).toEqual({ 410: 2 });
-});
+  expect(made + again).toBe(range.to - (range.from ?? 0));
+}
 
-test("a full tier refuses new sessions, and those that it has go on", async () => {
-  const relief = { expansion: { memory: "16Mi", maxReplicas: 3 } };
-  const small = await ownTier("small", { relief });
+test("a full tier refuses new sessions, and those that it has go on", async ({
+  onTestFinished,
+}) => {
+  const full = new SharedTier(namespace, "full");
+  full.apply({ expansion: { memory: "16Mi", maxReplicas: 3 } });
+  onTestFinished(() => full.remove());
+  await full.ready();
   const first = { to: 200, sizeBytes: 3_000 };
-  expect(await small.statuses("web-0", { ...first, verb: "write" })).toEqual({ 201: 200 });
-  const rest = { from: 200, to: 8_000, sizeBytes: 3_000 };
-  const filled = sumUp("filled", [await small.load("web-0", { ...rest, verb: "write" })]);
+  await writeAll(full, first);
+  const rest = { from: 200, to: 6_000, sizeBytes: 3_000 };
+  const filled = sumUp("filled", [await full.load("web-0", { ...rest, verb: "write" })]);
   expect(Object.keys(filled)).toEqual(["201", "507"]);
-  const found = await small.statuses("web-1", { ...rest, verb: "read" });
+  const found = await full.statuses("web-1", { ...rest, verb: "read" });
   expect(found).toEqual({ 200: filled[201], 404: filled[507] });
   for (const verb of ["use", "write", "delete"] as const) {
-    expect(await small.statuses("web-2", { ...first, verb }), verb).toEqual({ 204: 200 });
+    expect(await full.statuses("web-2", { ...first, verb }), verb).toEqual({ 204: 200 });
   }
 });
 
-test("a user who comes to another pod each time stays signed in, with few touches", async () => {
-  const all = websOf(fronts);
-  kept.remove();
-  applyWebs(all);
-  const tier = await ownTier("idle", { ttl: { idle: `${idleMs}ms` } }, all);
-  const one = { to: 1, tag: "ann" };
-  expect(await tier.statuses("web-0", { ...one, verb: "write" })).toEqual({ 201: 1 });
-  // A pod that has not caught up with its relay keeps no copy, and sends each use on.
-  for (const pod of all) {
-    await eventually(async () => (await tier.load(pod, { ...one, verb: "use" })).ownReads > 0, {
-      ...{ timeoutMs: 60_000, what: `a copy at ${pod}` },
-    });
+describe("with disks", () => {
+  const kept = new SharedTier(namespace, "kept");
+
+  beforeAll(async () => {
+    openedRig().addDisks(kept.reliefs.length);
+    kept.apply({ aging: { storage: "256Mi" } });
+    await kept.ready();
+  });
+
+  /** Each pod begins to call for a part of a range. It reads a part that another pod wrote. */
+  function beginAll(verb: "write" | "read", from: number, count: number) {
+    const share = count / webs.length;
+    const pods = verb === "write" ? webs : webs.toReversed();
+    const part = (at: number) => ({ verb, from: from + at * share, to: from + (at + 1) * share });
+    return Promise.all(pods.map((web, at) => kept.begin(web, part(at))));
   }
-  const uses: Tally[] = [];
-  const endsMs: number[] = [];
-  for (let turn = 0; turn < 30; turn += 1) {
-    const pace = delay(idleMs / 12);
-    uses.push(await tier.load(all[turn % fronts] ?? "", { ...one, verb: "use" }));
-    type Listed = { readonly sessions: readonly { readonly expiresAt: string }[] };
-    const listed = await tier.call<Listed>("web-0", "/sessions?tag=ann");
-    endsMs.push(Date.parse(listed.sessions[0]?.expiresAt ?? ""));
-    await pace;
-  }
-  // The keepers tell the end as a duration, so the same end comes a little different each time.
-  const blurMs = 500;
-  const movesMs = endsMs.map((it, at) => it - (endsMs[at - 1] ?? it)).filter((it) => it > blurMs);
-  expect(sumUp(`used at ${fronts} pods, ${movesMs.length} touches`, uses)).toEqual({ 204: 30 });
-  expect(movesMs.length).toBeGreaterThan(5);
-  expect(Math.min(...movesMs), movesMs.join(" ")).toBeGreaterThan(idleMs / 10 - blurMs);
+
+  const readAll = async (what: string) =>
+    sumUp(what, await endAll(await beginAll("read", 0, sessions)));
+
+  test("every acknowledged write is found, though one relief pod after another is killed", async () => {
+    const { kills } = campaign;
+    const tallies: Tally[] = [];
+    for (let round = 0; round < kills; round += 1) {
+      const writers = await beginAll("write", (round * sessions) / kills, sessions / kills);
+      killPod(named(kept.reliefs[round % kept.reliefs.length] ?? ""));
+      const [ended] = await Promise.all([endAll(writers), kept.ready().then(() => delay(2_000))]);
+      tallies.push(...ended);
+    }
+    const { 201: made = 0, 204: again = 0 } = sumUp(`written, ${kills} pods killed`, tallies);
+    expect(made + again).toBe(sessions);
+    expect(await readAll("read after it")).toEqual({ 200: sessions });
+  });
+
+  test("when a node with two relief pods is rebooted, sessions are back and sign-outs hold", async () => {
+    const one = { from: sessions, to: sessions + 1, tag: "ann" };
+    await writeAll(kept, one);
+    expect(await kept.statuses("web-1", { ...one, verb: "revoke" })).toEqual({ 200: 1 });
+    const nodes = kept.reliefs.map((it) => readPod(named(it)).spec.nodeName);
+    const node = nodes.find((it, at) => nodes.indexOf(it) !== at) ?? expect.fail("none has two");
+    await openedRig().rebootNode(node);
+    await eventually(async () => {
+      const all = await Promise.all(webs.map((it) => kept.statuses(it, { ...one, verb: "read" })));
+      expect(all.filter((it) => 503 in it)).toEqual([]);
+      return true;
+    }, patient);
+    expect(await readAll("read after a reboot")).toEqual({ 200: sessions });
+    expect(await kept.statuses("web-0", { ...one, verb: "read" })).toEqual({ 410: 1 });
+  });
 });

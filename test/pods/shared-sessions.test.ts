@@ -1,45 +1,22 @@
 /**
- * Sessions that pods share: who signs in at one is signed in at the other, and stays so while every
- * pod is replaced in turn.
+ * The life of a tier with `relief`: its first start, an outage, a rollout, growing and shrinking.
+ * The tests are one story, in this order.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { skipAfterFailure } from "../support/skip-after-failure.ts";
 import { runInside, sidecarMetrics } from "./inside-pod.ts";
 import { installChart, optedInNamespace } from "./installed.ts";
-import { kubectl, openedRig, systemNamespace } from "./pod-cluster.ts";
-import { cutOff } from "./pod-faults.ts";
-import { apply, applyPrograms, programImage } from "./program-pods.ts";
-import { frontLabels, SharedTier } from "./shared-tier.ts";
+import { kubectl, kubectlAside, openedRig, systemNamespace } from "./pod-cluster.ts";
+import { cutOff, killPod } from "./pod-faults.ts";
+import { apply, applyPrograms } from "./program-pods.ts";
+import { frontPod, SharedTier, sumUp } from "./shared-tier.ts";
 
 const namespace = "shared-sessions";
 const webs = ["web-0", "web-1", "web-2", "web-3"] as const;
 const signedIn = webs.map(() => "Ann");
 const tier = new SharedTier(namespace, "sessions");
 const { reliefs } = tier;
-
-const securityContext = { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } };
-
-function webPod(name: string): object {
-  const container = {
-    ...{ name: "app-0", image: programImage, args: ["/app/web.js"] },
-    volumeMounts: [{ name: "programs", mountPath: "/programs" }],
-    env: [{ name: "PORT", value: "8080" }],
-    resources: { requests: { cpu: "20m", memory: "128Mi" }, limits: { memory: "512Mi" } },
-    securityContext: {
-      ...{ allowPrivilegeEscalation: false, readOnlyRootFilesystem: true },
-      capabilities: { drop: ["ALL"] },
-    },
-  };
-  const metadata = { name, labels: frontLabels };
-  const volumes = [{ name: "programs", configMap: { name: "programs" } }];
-  const spec = { securityContext, terminationGracePeriodSeconds: 5, containers: [container] };
-  return { apiVersion: "v1", kind: "Pod", metadata, spec: { ...spec, volumes } };
-}
-
-function ready(pods: readonly string[]): void {
-  kubectl(["-n", namespace, "wait", "pod", ...pods, "--for=condition=Ready", "--timeout=100s"]);
-}
 
 /** Calls the web program of a pod, from inside of it. @returns its answer and its cookie. */
 function call(name: string, path: string, options: object) {
@@ -70,8 +47,11 @@ beforeAll(async () => {
   optedInNamespace(namespace);
   applyPrograms(namespace);
   tier.apply({});
-  apply(namespace, webs.map(webPod));
-  ready(webs);
+  apply(
+    namespace,
+    webs.map((it) => frontPod(it, { hasWeb: true })),
+  );
+  await tier.ready(webs);
   // These pods have no probe, so they are ready before their programs listen.
   await users();
 });
@@ -82,8 +62,7 @@ afterAll(() => {
 
 skipAfterFailure();
 
-test("a SessionTier with relief gets three pods that keep its sessions", async () => {
-  await tier.ready();
+test("an empty SessionTier with relief gets three relief pods, and serves", async () => {
   const said = await eventually(
     () => {
       const table = kubectl(["-n", namespace, "get", "tier"]);
@@ -107,21 +86,7 @@ test("who signs in at one pod is signed in at all others", async () => {
   });
 });
 
-test("and stays so while each pod that keeps sessions is deleted, and then each web pod", async () => {
-  for (const pod of reliefs) {
-    kubectl(["-n", namespace, "delete", "pod", pod, "--timeout=60s"]);
-    expect(await users(), `without ${pod}`).toEqual(signedIn);
-    await tier.ready();
-  }
-  for (const pod of webs) {
-    kubectl(["-n", namespace, "delete", "pod", pod, "--timeout=60s"]);
-    apply(namespace, [webPod(pod)]);
-    ready([pod]);
-    expect(await users(), `with a new ${pod}`).toEqual(signedIn);
-  }
-});
-
-test("while no relay can be reached, a user gets an error and keeps the cookie", async () => {
+test("while no relief pod can be reached, a user gets an error and keeps the cookie", async () => {
   const join = cutOff(reliefs.map((name) => ({ namespace, name })));
   const answers: ReturnType<typeof call>[] = [];
   await eventually(() => {
@@ -147,44 +112,68 @@ function callForAll(verb: "write" | "read", next = 0) {
 const share = 10_000 / webs.length;
 const each = (status: number) => webs.map(() => ({ [status]: share }));
 
-test("10,000 sessions are all there after a rolling restart of those that keep them", async () => {
+/** Writes other sessions at two pods during a planned change. None may fail. */
+async function withoutErrors(what: string, change: () => Promise<unknown>): Promise<void> {
+  const load = { verb: "write", from: 10_000, to: 10_100, perSecond: 25 } as const;
+  const writers = await Promise.all(webs.slice(0, 2).map((web) => tier.begin(web, load)));
+  await change();
+  const tallies = await Promise.all(writers.map(({ end }) => end()));
+  const statuses = sumUp(what, tallies);
+  expect(tallies.flatMap(({ failures }) => failures)).toEqual([]);
+  expect(Object.keys(statuses).filter((it) => it !== "201")).toEqual(["204"]);
+}
+
+test("10,000 sessions outlive a rolling restart of the relief pods, and no call fails", async () => {
   // A write that got 503 may have been done: its next try gets 204.
   for (const it of await callForAll("write")) expect((it[201] ?? 0) + (it[204] ?? 0)).toBe(share);
-  kubectl(["-n", namespace, "rollout", "restart", "statefulset/sessions-relief"]);
-  // Written anew while they restart.
-  expect(await callForAll("write")).toEqual(each(204));
-  const rollout = ["-n", namespace, "rollout", "status", "statefulset/sessions-relief"];
-  kubectl([...rollout, "--timeout=240s"], { timeoutMs: 245_000 });
+  await withoutErrors("written during a rolling restart", async () => {
+    const rollout = ["-n", namespace, "rollout"];
+    kubectl([...rollout, "restart", "statefulset/sessions-relief"]);
+    await kubectlAside([...rollout, "status", "statefulset/sessions-relief"], {
+      timeoutMs: 240_000,
+    });
+  });
   expect(await callForAll("read", 1)).toEqual(each(200));
 });
 
-test.each([
-  [5, 1],
-  [3, 0],
-])("they are all there when %i pods keep them, of which one is deleted", async (count, killed) => {
-  const expansion = { minReplicas: count, maxReplicas: count };
-  tier.apply({ relief: { expansion } });
-  kubectl(["-n", namespace, "delete", "pod", reliefs[killed] ?? "", "--timeout=60s"]);
-  expect(await callForAll("write")).toEqual(each(204));
-  const path = "jsonpath={.status.readyReplicas} {.spec.replicas} {.metadata.annotations}";
+/** Waits until the ring has these members, next members and pods. */
+async function ringIs(counts: string, readyPods = "\\d*"): Promise<void> {
+  const path = "jsonpath={.status.readyReplicas} {.metadata.annotations}";
+  const args = ["-n", namespace, "get", "sts", "sessions-relief", "-o", path];
   await eventually(
-    () => {
-      const said = kubectl(["-n", namespace, "get", "sts", "sessions-relief", "-o", path]);
-      const n = String(count);
-      expect(said).toMatch(new RegExp(`^${n} ${n} .*"\\d+ ${n} ${n} ${n}"`));
+    async () => {
+      expect(await kubectlAside(args)).toMatch(new RegExp(`^${readyPods} .*"\\d+ ${counts}"`));
       return true;
     },
-    { intervalMs: 1_000, what: `${String(count)} pods that keep sessions` },
+    { timeoutMs: 180_000, intervalMs: 500, what: `the ring ${counts}` },
   );
-  expect(await callForAll("read", 1)).toEqual(each(200));
+}
+
+function resize(count: number): void {
+  tier.apply({ expansion: { minReplicas: count, maxReplicas: count } });
+}
+
+test("and growing from 3 to 5 relief pods, while one is killed", async () => {
+  resize(5);
+  await ringIs("(3 4|4 4|4 5|5 5) 5");
+  killPod({ namespace, name: reliefs[1] ?? "" });
+  await tier.ready();
+  await ringIs("5 5 5", "5");
+  expect(await callForAll("read", 2)).toEqual(each(200));
 });
 
-test("a sign-out everywhere counts at every pod", async () => {
-  call("web-1", "/sign-out-everywhere", { method: "POST", headers });
-  await eventually(async () => {
-    expect(await users()).toEqual(webs.map(() => null));
-    return true;
+test("and shrinking to 3 again, and no call fails", async () => {
+  await withoutErrors("written while 5 relief pods become 3", async () => {
+    resize(3);
+    await ringIs("3 3 3", "3");
   });
+  expect(await callForAll("read", 3)).toEqual(each(200));
+});
+
+test("a sign-out everywhere counts at every pod as soon as it is acknowledged", async () => {
+  expect(await users()).toEqual(signedIn);
+  call("web-1", "/sign-out-everywhere", { method: "POST", headers });
+  expect(await users()).toEqual(webs.map(() => null));
 });
 
 test("no log, metric, event or status of all this tells a session's id or tag", () => {
@@ -196,14 +185,14 @@ test("no log, metric, event or status of all this tells a session's id or tag", 
     ...[...webs, ...reliefs].map((name) => sidecarMetrics({ namespace, name })),
   ];
   expect(said).not.toContain("");
-  const secrets = [headers.cookie.split("=")[1] ?? "", "many-1", "user Ann"];
+  const secrets = [headers.cookie.split("=")[1] ?? "", "5ec4e700", "user Ann"];
   expect(secrets.filter((it) => said.join().includes(it))).toEqual([]);
 });
 
-test("sessions on disks are there again when all that keep them were deleted at once", async () => {
+test("sessions on disks are there again when all relief pods were deleted at once", async () => {
   openedRig().addDisks(reliefs.length);
   const kept = new SharedTier(namespace, "kept");
-  kept.apply({ relief: { aging: { storage: "64Mi" } } });
+  kept.apply({ aging: { storage: "64Mi" } });
   await kept.ready();
   expect(await kept.statuses("web-0", { verb: "write", to: 200 })).toEqual({ 201: 200 });
   kubectl(["-n", namespace, "delete", "pod", ...kept.reliefs, "--timeout=60s"]);

@@ -1,18 +1,67 @@
 /** A SessionTier whose pods share their sessions, as tests on pods use it. */
-import { expect } from "vitest";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
 import { eventually } from "../support/eventually.ts";
-import { kubectl, kubectlAside } from "./pod-cluster.ts";
-import { apply } from "./program-pods.ts";
+import { kubectl, kubectlAside, readAside, shellEnvironment } from "./pod-cluster.ts";
+import { apply, programImage } from "./program-pods.ts";
 import type { Load, Tally } from "./programs/sessions.ts";
 
-/** Of the pods that use the sessions. They have the programs, in a container `app-0`. */
-export const frontLabels = { app: "web" } as const;
+/** How a front differs from most. */
+export interface FrontOptions {
+  /** It runs the example's web program, which uses the tier `sessions`. @default false */
+  readonly hasWeb?: boolean;
+  /** The one tier that selects it. @default all tiers do */
+  readonly onlyOf?: string;
+}
 
-/** See the head of the file. */
+/** A pod in which loads can run. */
+export function frontPod(name: string, { hasWeb = false, onlyOf = "all" }: FrontOptions = {}) {
+  const container = {
+    ...{ name: "app-0", image: programImage },
+    args: hasWeb ? ["/app/web.js"] : ["-e", "setInterval(() => {}, 1e6)"],
+    volumeMounts: [{ name: "programs", mountPath: "/programs" }],
+    env: [{ name: "PORT", value: "8080" }],
+    resources: { requests: { cpu: "5m", memory: "48Mi" }, limits: { memory: "768Mi" } },
+    securityContext: {
+      ...{ allowPrivilegeEscalation: false, readOnlyRootFilesystem: true },
+      capabilities: { drop: ["ALL"] },
+    },
+  };
+  const annotations = { "spillway.dev/cpu-request": "20m" };
+  const spec = {
+    securityContext: { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } },
+    ...{ terminationGracePeriodSeconds: 2, containers: [container] },
+    volumes: [{ name: "programs", configMap: { name: "programs" } }],
+  };
+  const metadata = { name, labels: { tier: onlyOf }, annotations };
+  return { apiVersion: "v1", kind: "Pod", metadata, spec };
+}
+
+/** Prints a row of a table. @returns how often each status came in all. */
+export function sumUp(what: string, tallies: readonly Tally[]): Tally["statuses"] {
+  const statuses: Tally["statuses"] = {};
+  for (const [status, count] of tallies.flatMap((it) => Object.entries(it.statuses))) {
+    statuses[status] = (statuses[status] ?? 0) + count;
+  }
+  const slowestMs = Math.max(...tallies.map((it) => it.slowestMs));
+  process.stdout.write(`sessions: ${JSON.stringify({ what, statuses, slowestMs })}\n`);
+  return statuses;
+}
+
+/** A load that has had its first result. */
+export interface RunningLoad {
+  /** Makes one further call of a load with `perSecond`. */
+  readonly call: () => void;
+  /** Stops a load with `perSecond`. Any other is waited for. */
+  readonly end: () => Promise<Tally>;
+}
+
+/** One tier in a namespace that has the programs. */
 export class SharedTier {
   readonly #namespace: string;
   readonly name: string;
-  /** The first three pods that keep its sessions. */
+  /** Its first three relief pods. */
   readonly reliefs: readonly string[];
 
   constructor(namespace: string, name: string) {
@@ -21,20 +70,24 @@ export class SharedTier {
     this.reliefs = [0, 1, 2].map((it) => `${name}-relief-${String(it)}`);
   }
 
-  /** Makes or changes it. @param spec beside its selector and table. */
-  apply(spec: object): void {
-    const front = { selector: { matchLabels: frontLabels } };
-    const table = { entryCount: 500, entrySizeBytes: 16_384 };
+  /** Creates or changes it. Its pods request little CPU, so that several tiers fit on one node. */
+  apply(relief: { readonly pods?: object; readonly [field: string]: unknown }, idle = "2h"): void {
+    const matchExpressions = [{ key: "tier", operator: "In", values: ["all", this.name] }];
+    const pods = { resources: { requests: { cpu: "50m" } }, ...relief.pods };
+    const spec = {
+      front: { selector: { matchExpressions } },
+      table: { entryCount: 500, entrySizeBytes: 4_096 },
+      ...{ ttl: { idle }, relief: { ...relief, pods } },
+    };
     const kind = { apiVersion: "spillway.dev/v1alpha1", kind: "SessionTier" };
-    const metadata = { name: this.name };
-    apply(this.#namespace, [{ ...kind, metadata, spec: { front, table, relief: {}, ...spec } }]);
+    apply(this.#namespace, [{ ...kind, metadata: { name: this.name }, spec }]);
   }
 
   remove(): void {
     kubectl(["-n", this.#namespace, "delete", "tier", this.name]);
   }
 
-  /** Waits until the pods that keep sessions lack nothing, and these others are ready too. */
+  /** Waits until the relief pods are ready, and these others too. */
   async ready(others: readonly string[] = []): Promise<void> {
     const wait = ["wait", "pod", ...this.reliefs, ...others, "--for=condition=Ready"];
     await eventually(() => kubectlAside(["-n", this.#namespace, ...wait]), {
@@ -42,28 +95,47 @@ export class SharedTier {
     });
   }
 
-  /** Has a pod call for many sessions. */
-  async load(pod: string, load: Omit<Load, "tier">): Promise<Tally> {
-    const asked = JSON.stringify({ tier: this.name, ...load });
-    return JSON.parse(await this.#node(pod, ["/programs/sessions.ts", asked])) as Tally;
+  /** Waits for a condition, such as `Ready=True Serving`. */
+  async has(condition: string): Promise<void> {
+    type Tier = { status: { conditions: Record<"type" | "status" | "reason", string>[] } };
+    await eventually(
+      async () => {
+        const { status } = await readAside<Tier>(["-n", this.#namespace, "tier", this.name]);
+        const all = status.conditions.map((it) => `${it.type}=${it.status} ${it.reason}`);
+        if (!all.includes(condition)) throw new Error(all.join(", "));
+        return true;
+      },
+      { timeoutMs: 120_000, intervalMs: 2_000, what: `${condition} of ${this.name}` },
+    );
+  }
+
+  /** Starts a load in a pod, and waits for its first result. */
+  async begin(pod: string, load: Omit<Load, "tier">): Promise<RunningLoad> {
+    const exec = ["-n", this.#namespace, "exec", "-i", pod, "-c", "app-0", "--", "node"];
+    const args = [...exec, "/programs/sessions.ts", JSON.stringify({ tier: this.name, ...load })];
+    const child = spawn("kubectl", args, { env: { ...process.env, ...shellEnvironment() } });
+    child.stdin.on("error", () => undefined);
+    let output = "";
+    child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
+    const ended = Promise.all([text(child.stderr), once(child, "close")]);
+    await Promise.race([once(child.stdout, "data"), ended]);
+    const end = async (): Promise<Tally> => {
+      child.stdin.end();
+      const [errors] = await ended;
+      if (child.exitCode !== 0) throw new Error(`the load at ${pod} failed: ${errors}`);
+      return JSON.parse(output) as Tally;
+    };
+    if (output === "") await end();
+    return { call: () => void child.stdin.write("\n"), end };
+  }
+
+  /** Has a pod call once for each of many sessions. */
+  async load(pod: string, load: Omit<Load, "tier" | "perSecond">): Promise<Tally> {
+    return (await this.begin(pod, load)).end();
   }
 
   /** The same. @returns how often each status came. */
-  async statuses(pod: string, load: Omit<Load, "tier">): Promise<Tally["statuses"]> {
+  async statuses(pod: string, load: Omit<Load, "tier" | "perSecond">): Promise<Tally["statuses"]> {
     return (await this.load(pod, load)).statuses;
-  }
-
-  /** One call below the tier's path, a POST if it has a body. @returns its answer, which is 200. */
-  async call<T>(pod: string, path: string, body?: object): Promise<T> {
-    const asked = { path: `/v1/tiers/${this.name}${path}`, ...(body && { method: "POST", body }) };
-    const code = `require("/programs/call.ts").call(${JSON.stringify(asked)}).then(JSON.stringify).then(console.log)`;
-    const answer = JSON.parse(await this.#node(pod, ["-e", code])) as { readonly body: T };
-    expect(answer).toMatchObject({ status: 200 });
-    return answer.body;
-  }
-
-  #node(pod: string, args: readonly string[]): Promise<string> {
-    const exec = ["-n", this.#namespace, "exec", pod, "-c", "app-0", "--", "node", ...args];
-    return kubectlAside(exec, { timeoutMs: 600_000 });
   }
 }

@@ -1,4 +1,7 @@
-/** An upgrade from the version before, and the way back: first the chart, then the pods. */
+/**
+ * An upgrade from the version before, and the way back: first the chart, then the pods. Shared
+ * sessions are left out, because that version has another protocol and was never released.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,10 +13,9 @@ import { version, withImage } from "./images.ts";
 import { installChart, optedInNamespace, rolledOut } from "./installed.ts";
 import { kubectl, kubectlAside, openedRig } from "./pod-cluster.ts";
 import { asksDeployment, Producers, worker } from "./producers.ts";
-import { apply, applyPrograms, programPod } from "./program-pods.ts";
+import { apply, applyPrograms } from "./program-pods.ts";
 import { applyRoute } from "./route.ts";
 import { runProgram } from "./run-program.ts";
-import { frontLabels, SharedTier } from "./shared-tier.ts";
 
 vi.setConfig({ testTimeout: 600_000, hookTimeout: 900_000 });
 
@@ -22,10 +24,8 @@ const commitBefore = "3b2f3747cc68d4f1c648781d8165848ba8f08f86";
 const before = "before";
 const namespace = "versions";
 const items = 100;
-const sessions = { to: 400, sizeBytes: 0 };
 const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
 const producers = new Producers(namespace);
-const tier = new SharedTier(namespace, "sessions");
 
 const context = mkdtempSync(join(tmpdir(), "spillway-before-"));
 
@@ -38,22 +38,9 @@ function loadVersionBefore(): void {
   }
 }
 
-/** Installs a version, and waits until the pods that keep sessions have it. */
-async function install(tag: string): Promise<void> {
+function install(tag: string): void {
   const tags = [`sidecar.image.tag=${tag}`, `operator.image.tag=${tag}`];
   installChart(tags, tag === before ? context : top);
-  tier.apply({});
-  const images = ["get", "pod", ...tier.reliefs, "-o", "jsonpath={..spec.containers[0].image}"];
-  await eventually(() => {
-    const found = kubectl(["-n", namespace, ...images]).split(" ");
-    return found.every((it) => it.endsWith(`:${tag}`));
-  }, waiting);
-  await tier.ready();
-}
-
-async function startWeb(name: string): Promise<void> {
-  apply(namespace, [programPod(name, { run: ["facts.ts", "stay"], labels: frontLabels })]);
-  await tier.ready([name]);
 }
 
 /** Replaces the producer while items wait. @returns the last words of its sidecar. */
@@ -80,32 +67,14 @@ async function expectWork(): Promise<void> {
   kubectl(["-n", namespace, "delete", "pod", "does"]);
 }
 
-/** Each pod changes the sessions, and the other one gives up its copies. */
-async function expectSessions(): Promise<void> {
-  const webs = ["web-old", "web-new"];
-  const all = { 204: sessions.to };
-  for (const writer of webs) {
-    sessions.sizeBytes += 1;
-    expect(await tier.statuses(writer, { ...sessions, verb: "write" }), writer).toEqual(all);
-    for (const web of webs) {
-      await eventually(async () => {
-        expect(await tier.statuses(web, { ...sessions, verb: "use" }), web).toEqual(all);
-        return true;
-      });
-    }
-  }
-}
-
-beforeAll(async () => {
+beforeAll(() => {
   loadVersionBefore();
   optedInNamespace(namespace);
-  await install(before);
+  install(before);
   applyPrograms(namespace);
   applyRoute(namespace);
   apply(namespace, [asksDeployment(1, 15)]);
   rolledOut(namespace, ["asks"]);
-  await startWeb("web-old");
-  await tier.load("web-old", { ...sessions, verb: "write" });
 });
 
 afterAll(() => {
@@ -115,17 +84,14 @@ afterAll(() => {
 });
 
 test("after an upgrade both versions work together, and an old pod's items are lost", async () => {
-  await install(version);
-  await startWeb("web-new");
-  await expectSessions();
+  install(version);
   await expectWork();
   // The old version's tickets do not name their Demand.
   await replaceProducer("404 UNKNOWN_TICKET");
 });
 
 test("on the way back they do too, and a sidecar says how many items it loses", async () => {
-  await install(before);
-  await expectSessions();
+  install(before);
   await expectWork();
   const lines = (await replaceProducer("421 TICKET_ELSEWHERE")).split("\n");
   expect(lines.find((it) => it.includes("items are lost"))).toContain(`"items":${items},`);

@@ -1,12 +1,20 @@
-/** Calls for many sessions: `sessions.ts LOAD`. Prints a `Tally`. Both are JSON. */
+/**
+ * Calls for many sessions: `sessions.ts LOAD`. Prints an empty line after the first result, and a
+ * `Tally` at the end. The load and the tally are JSON.
+ */
+import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
-import { type Answer, call } from "./call.ts";
+import { type Answer, type Call, call as send } from "./call.ts";
 
-/** Calls for the sessions `many-FROM` and on. */
+/** Calls for the sessions with the numbers `from` to `to`. */
 export interface Load {
   readonly tier: string;
-  /** `use` reads and touches, as a web framework does for each request. */
-  readonly verb: "write" | "read" | "use" | "delete";
+  /**
+   * - `use` reads and touches, as a web framework does for each request.
+   * - `visit` asks the example's web program in this pod, which reads shared memory with the SDK.
+   * - `revoke` and `list` are about the tag.
+   */
+  readonly verb: "write" | "read" | "use" | "delete" | "visit" | "revoke" | "list";
   /** @default 0 */
   readonly from?: number;
   /** The first one that is left out. */
@@ -15,68 +23,121 @@ export interface Load {
   /** Of each value, about. Reads expect the same. @default 0 */
   readonly sizeBytes?: number;
   /**
-   * Calls at a steady rate, round and round, and counts each answer. Absent: one call for each
-   * session, 32 at a time, and again after 503.
+   * Calls at this rate, round and round, until standard input ends. Each line there is a further
+   * call. Absent: one call for each session, 32 at a time, and again after 503.
    */
-  readonly steady?: { readonly perSecond: number; readonly forMs: number };
+  readonly perSecond?: number;
 }
 
-/** What came of a load. */
+/** The result of a load. Times are ms since 1970. */
 export interface Tally {
   /** How often each status came; `wrong` is a value that nobody wrote. */
   statuses: Record<string, number>;
-  /** Reads that the pod's own table answered. */
-  ownReads: number;
   /** With all tries. */
   slowestMs: number;
-  /** When the last call began that succeeded, ms since 1970; 0: none did. */
+  /** When the last call began that succeeded; 0: none did. */
   lastGoodAtMs: number;
+  /** When the last result came. */
+  endedAtMs: number;
+  /** When the first calls began that got 503, how long they took, and why. */
+  failures: string[];
+  /** Of `list`: the expiry of the first session in each response. */
+  expiriesMs: number[];
 }
 
 const load = JSON.parse(process.argv[2] ?? "") as Load;
-const { tier, verb, from = 0, to, tag, sizeBytes = 0, steady } = load;
-const tally: Tally = { statuses: {}, ownReads: 0, slowestMs: 0, lastGoodAtMs: 0 };
+const { tier, verb, from = 0, to, tag = "", sizeBytes = 0, perSecond } = load;
+const tally: Tally = {
+  statuses: {},
+  slowestMs: 0,
+  lastGoodAtMs: 0,
+  endedAtMs: 0,
+  failures: [],
+  expiriesMs: [],
+};
+const ofTier = `/v1/tiers/${tier}`;
 
-function isRight(value: { readonly index: number; readonly rest: string }, index: number): boolean {
-  return value.index === index && value.rest.length === sizeBytes;
+async function call(request: Call): Promise<Answer> {
+  const began = new Date();
+  const response = await send(request);
+  if (response.status === 503 && tally.failures.length < 20) {
+    const tookMs = Date.now() - began.getTime();
+    tally.failures.push(`${began.toISOString()} ${tookMs} ms: ${response.body.detail}`);
+  }
+  return response;
 }
 
-async function ask(index: number): Promise<Answer> {
-  const path = `/v1/tiers/${tier}/sessions/many-${String(index)}`;
-  if (verb === "delete") return call({ method: "DELETE", path });
-  if (verb === "write") {
-    const tags = tag === undefined ? undefined : { "spillway-tags": tag };
-    const headers = { "content-type": "application/octet-stream", ...tags };
-    return call({ method: "PUT", path, headers, body: { index, rest: "x".repeat(sizeBytes) } });
+async function read(path: string, index: number): Promise<number | "wrong"> {
+  const { status, body } = await call({ path });
+  if (status !== 200) return status;
+  return body.index === index && body.rest.length === sizeBytes ? status : "wrong";
+}
+
+async function list(): Promise<Answer> {
+  const listed = await call({ path: `${ofTier}/sessions?tag=${tag}` });
+  const expiresAt: string | undefined = listed.body.sessions?.[0]?.expiresAt;
+  if (expiresAt !== undefined) tally.expiriesMs.push(Date.parse(expiresAt));
+  return listed;
+}
+
+/** Ids have the form that the example's web program takes from a cookie. */
+async function statusOf(index: number): Promise<number | "wrong"> {
+  const id = `5ec4e700-0000-0000-0000-${String(index).padStart(12, "0")}`;
+  const path = `${ofTier}/sessions/session%20${id}`;
+  switch (verb) {
+    case "delete":
+      return (await call({ method: "DELETE", path })).status;
+    case "write": {
+      const tags = tag === "" ? undefined : { "spillway-tags": tag };
+      const headers = { "content-type": "application/octet-stream", ...tags };
+      const body = { index, rest: "x".repeat(sizeBytes) };
+      return (await call({ method: "PUT", path, headers, body })).status;
+    }
+    case "read":
+      return read(path, index);
+    case "use": {
+      const status = await read(path, index);
+      return status === 200
+        ? (await call({ method: "POST", path: `${path}/touch` })).status
+        : status;
+    }
+    case "visit": {
+      const headers = { cookie: `session=${id}` };
+      const { status, body } = await call({ port: 8_080, path: "/user", headers });
+      return body.user === null ? 401 : status;
+    }
+    case "revoke":
+      return (await call({ method: "POST", path: `${ofTier}/revocations`, body: { tag } })).status;
+    case "list":
+      return (await list()).status;
   }
-  const found = await call({ path });
-  if (found.headers["spillway-source"] === "front") tally.ownReads += 1;
-  if (verb === "read" || found.status !== 200 || !isRight(found.body, index)) return found;
-  return call({ method: "POST", path: `${path}/touch` });
 }
 
 async function count(index: number, retries: number, beganMs = Date.now()): Promise<void> {
-  const { status, body } = await ask(index);
-  tally.slowestMs = Math.max(tally.slowestMs, Date.now() - beganMs);
+  const status = await statusOf(index);
   if (status === 503 && retries > 0)
     return delay(500).then(() => count(index, retries - 1, beganMs));
-  if (status < 300) tally.lastGoodAtMs = Math.max(tally.lastGoodAtMs, beganMs);
-  const name = status === 200 && !isRight(body, index) ? "wrong" : String(status);
-  tally.statuses[name] = (tally.statuses[name] ?? 0) + 1;
+  if (tally.endedAtMs === 0) process.stdout.write("\n");
+  tally.endedAtMs = Date.now();
+  tally.slowestMs = Math.max(tally.slowestMs, tally.endedAtMs - beganMs);
+  if (Number(status) < 300) tally.lastGoodAtMs = Math.max(tally.lastGoodAtMs, beganMs);
+  tally.statuses[status] = (tally.statuses[status] ?? 0) + 1;
 }
 
-if (steady === undefined) {
+if (perSecond === undefined) {
   let next = from;
   const lane = async (): Promise<void> => {
-    while (next < to) await count(next++, 100);
+    while (next < to) await count(next++, 20);
   };
   await Promise.all(Array.from({ length: 32 }, lane));
 } else {
-  const length = (steady.perSecond * steady.forMs) / 1_000;
-  const calls = Array.from({ length }, async (_, turn) => {
-    await delay((1_000 * turn) / steady.perSecond);
-    await count(from + (turn % (to - from)), 0);
-  });
+  // The first call may come before the pod has reached the relief pods.
+  const calls = [count(from, 20)];
+  await calls[0];
+  const callNext = (): void => void calls.push(count(from + (calls.length % (to - from)), 0));
+  const timer = perSecond > 0 ? setInterval(callNext, 1_000 / perSecond) : undefined;
+  for await (const _ of createInterface({ input: process.stdin })) callNext();
+  clearInterval(timer);
   await Promise.all(calls);
 }
 // Connections are kept: the process ends once everything is written.

@@ -92,3 +92,23 @@ test("metrics of shared sessions tell who keeps them, and where nobody answers w
   await rig.cluster.time.elapse(7_000);
   expect(await web.expose()).toContain('spillway_tier_away{tier="web"} 1');
 });
+
+test("a relief pod counts its partitions, its invalidations, and those that it waited out", async () => {
+  const rig = await SharedSessionsRig.start();
+  const metrics = createMetrics();
+  mirrorTiers(rig.tiersOf("relief-0"), metrics);
+  await rig.write("web-1", "ann", "a");
+  await rig.write("web-0", "ann", "b");
+  expect(await metrics.expose()).toContain('spillway_relief_lease_waits_total{tier="web"} 0');
+  await rig.read("web-1", "ann");
+  await rig.kill("web-1");
+  await rig.write("web-0", "ann", "c");
+  expect((await metrics.expose()).split("\n")).toEqual(
+    expect.arrayContaining([
+      'spillway_relief_primary_partitions{tier="web"} 1024',
+      'spillway_relief_terms_total{tier="web"} 1024',
+      'spillway_relief_invalidations_total{tier="web"} 2',
+      'spillway_relief_lease_waits_total{tier="web"} 1',
+    ]),
+  );
+});

@@ -54,3 +54,17 @@ test("a relief pod that stops in order hands its partitions over within 0.6 s", 
   expect((await rig.after(Promise.all(writes))).filter(({ ok }) => !ok)).toEqual([]);
   expect(time.nowMs() - startMs).toBeLessThan(600);
 });
+
+test("a relief pod that is left alone is not ready, until its partitions have primaries", async () => {
+  const rig = await SharedSessionsRig.start(3);
+  const { time } = rig.cluster;
+  await rig.kill("relief-1");
+  await time.elapse(8_000);
+  expect(rig.reasonsOf("relief-0")).toEqual([]);
+  await rig.kill("relief-2");
+  await time.elapse(8_000);
+  expect(rig.reasonsOf("relief-0")).toEqual([expect.stringContaining("no primary")]);
+  for (const pod of ["relief-1", "relief-2"]) await rig.startPod(pod);
+  await time.elapse(12_000);
+  expect(rig.reasonsOf("relief-0")).toEqual([]);
+});
