@@ -101,6 +101,11 @@ export interface OwnerComponents {
 
 /** Bounds of a page of a copy: entries, and bytes of their values. */
 const page = { entries: 1_000, bytes: 4 * 1_048_576 } as const;
+/**
+ * With this many entries, a page ends with its partition. A pod copies from several owners at once,
+ * and calls and heartbeats wait while it works on their pages.
+ */
+const enoughEntries = 200;
 /** This part of `newGeneration` keeps two pods from choosing the same higher generation. */
 const generationSpread = 2 ** 20;
 const nothing = new Uint8Array(0);
@@ -123,6 +128,10 @@ class PageRoom {
       this.take(entry);
       yield entry;
     }
+  }
+
+  get hasEnough(): boolean {
+    return this.isFull || this.#entries >= enoughEntries;
   }
 
   get isFull(): boolean {
@@ -377,18 +386,20 @@ export class Owner {
   #asked(requests: readonly CopyRequest[]): readonly OwnerEffect[] {
     return requests.map(({ to, call, from }) => {
       const view = this.#knowledge.whole();
-      const request = { type: "copy", call, from, sums: this.#sumsFrom(from), view } as const;
+      const request = { type: "copy", call, from, sums: this.#sumsFrom(from, to), view } as const;
       return { type: "ask", to, request };
     });
   }
 
   /** Of as many partitions as a page has room for, one at least. */
-  #sumsFrom({ partition: first }: Place): Sums {
+  #sumsFrom({ partition: first }: Place, source: NodeId): Sums {
     const endsAfterMs = this.#store.forgottenBeforeMs;
     const sums: (Uint8Array | undefined)[] = [];
     const room = new PageRoom();
-    for (let partition = first; partition < partitionCount && !room.isFull; partition += 1) {
-      const entries = this.#copying.keeps(partition) ? this.#store.list({ partition }) : [];
+    for (let partition = first; partition < partitionCount && !room.hasEnough; partition += 1) {
+      const isShared =
+        this.#copying.keeps(partition) && this.#knowledge.ownersOf(partition).now.includes(source);
+      const entries = isShared ? this.#store.list({ partition }) : [];
       sums.push(sumsOf(room.taking(entries), endsAfterMs));
     }
     return { bytes: joinSums(sums), endsAfterMs };
@@ -404,6 +415,7 @@ export class Owner {
     const told = sums.bytes.length / sumBytes;
     const end = told === 0 ? partitionCount : Math.min(from.partition + told, partitionCount);
     for (let { partition } = from; partition < end; partition += 1) {
+      if (room.hasEnough) return { entries, next: { partition } };
       const { now, next } = this.#knowledge.ownersOf(partition);
       if (!now.includes(this.#self) || !(now.includes(asker) || next.includes(asker))) continue;
       const mayLack = this.#lackingOf(partition, sums, partition - from.partition);
