@@ -155,16 +155,18 @@ describe.concurrent("side by side", () => {
   test("a user who comes to another pod each time stays signed in, with few touches", async () => {
     const one = { to: 1, tag: "ann" };
     const [turns, paceMs] = [30, idleMs / 12];
-    await writeAll(idle, one);
+    // On a busy machine the session would expire while the programs start.
+    const writer = await idle.begin("web-0", { ...one, verb: "write", perSecond: 1 });
     const use = { ...one, verb: "use", perSecond: 0 } as const;
     const pods: RunningLoad[] = [];
     for (const pod of [...webs, ...idleFronts]) pods.push(await idle.begin(pod, use));
     const lists = await idle.begin("web-0", { ...one, verb: "list", perSecond: 3_000 / paceMs });
+    const savedAtMs = (await writer.end()).lastGoodAtMs;
     for (let turn = 0; turn < turns; turn += 1) {
       pods[turn % fronts]?.call();
       await delay(paceMs);
     }
-    const { expiriesMs } = await lists.end();
+    const expiriesMs = (await lists.end()).expiriesMs.filter((it) => it >= savedAtMs + idleMs);
     // An expiry travels as a duration, so the same one is a little different in each response.
     const touches = expiriesMs.filter((it, at) => it - (expiriesMs[at - 1] ?? it) > paceMs / 2);
     const statuses = sumUp(`used at ${fronts} pods, ${touches.length} touches`, await endAll(pods));
