@@ -111,7 +111,11 @@ export class ServerFaults {
       const { tier } = this.#parties;
       if (tier.epoch.next !== undefined) return;
       const untilMs = this.#untilMs(100);
-      for (const pod of tier.all) this.#restart(pod, { untilMs, losesDisk: true });
+      for (const pod of tier.all) {
+        // Also a former member, which would come back with generations that nobody else knows.
+        if (pod.engine === undefined) pod.kill({ losesDisk: true });
+        else this.#restart(pod, { untilMs, losesDisk: true });
+      }
     },
   ];
 
