@@ -14,7 +14,8 @@ const questions: Readonly<Record<string, string>> = {
   control: "What sidecars on one operator cost, and how soon a change has reached all of them.",
   pods: "An installation on real pods: injection, sidecar and operator, items between pods, the first thumbnail.",
   sidecar: "What a sidecar costs that has nothing to do, and how long it takes to be ready.",
-  sessions: "What it costs that pods share their sessions, beside Redis with a replica.",
+  sessions:
+    "Whether shared sessions are consistent, what that costs beside Redis, and how long calls wait after a fault.",
   table:
     "A session read or written, beside caches in one process, an embedded database and servers.",
   transport: "A message on a peer lane, with mutual TLS, beside plain TCP and gRPC.",
@@ -24,7 +25,8 @@ const questions: Readonly<Record<string, string>> = {
 /** Finds the report of a benchmark; undefined when none is saved. */
 export type FindReport = (name: string) => BenchReport | undefined;
 
-function savedReport(name: string): BenchReport | undefined {
+/** Reads a report from docs/figures. */
+export function savedReport(name: string): BenchReport | undefined {
   const path = join(top, "docs/figures", `${name}.json`);
   return existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as BenchReport) : undefined;
 }

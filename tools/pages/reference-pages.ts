@@ -13,6 +13,7 @@ import type { SystemCode } from "../../sidecar/work/engine/index.ts";
 import { declaredSets } from "../../test/support/prometheus.ts";
 import { top } from "../../test/tidy/tree.ts";
 import { appsPage } from "./apps-page.ts";
+import { pageWithFigures } from "./figure-tables.ts";
 import { httpApiPage } from "./http-api-page.ts";
 import { table } from "./page-table.ts";
 import { performancePage, performancePicture } from "./performance-page.ts";
@@ -217,6 +218,7 @@ ${sections.join("\n")}`;
 export async function referencePages(): Promise<Record<string, string>> {
   return {
     "docs/apps.md": appsPage(made),
+    "docs/compare.md": pageWithFigures("docs/compare.md"),
     "docs/errors.md": errorsPage(),
     "docs/http-api.md": await httpApiPage(made),
     "docs/images/performance.svg": performancePicture(),
@@ -225,6 +227,7 @@ export async function referencePages(): Promise<Record<string, string>> {
     "docs/performance.md": performancePage(made),
     "docs/refused-manifests.md": refusedManifestsPage(made),
     "docs/resources.md": resourcesPage(made),
+    "docs/sizing.md": pageWithFigures("docs/sizing.md"),
     "docs/what-can-break.md": whatCanBreakPage(made),
     // What users rely on: a review shows each change of it.
     "test/golden/commands.txt": commandHelp(top),
