@@ -26,10 +26,7 @@ function besideRedis(): string {
   const calls = Object.entries({
     "writes, 64 in flight": "writes, 64 in flight",
     "their CPU time, in all processes": "writes, 64 in flight, CPU",
-  }).map(([title, name]) => [
-    title,
-    ...[sdk, "redis-server"].map((system) => cell(name, system)),
-  ]);
+  }).map(([title, name]) => [title, ...[sdk, "redis-server"].map((system) => cell(name, system))]);
   const apps = Object.entries({
     "Express with 2 replicas, 1 request in 20 writes": express,
     "its CPU time, in all processes": `${express}, CPU`,
