@@ -88,6 +88,9 @@ const ofFront = [
   }),
 ];
 
+/** These keep invalidations from a front, so only the end of its leases protects its programs. */
+const silencing = ofSidecar.slice(0, 3);
+
 const ofRelief = [
   ...ofSidecar,
   // The fronts still reach the deposed primary.
@@ -137,20 +140,21 @@ export function planFaults(
 ): PlannedFault[] {
   const staying = reliefs.slice(0, usualReliefs);
   const planned: PlannedFault[] = [];
-  const plan = (kind: FaultKind, candidates: readonly string[], atMs: number): void => {
+  const plan = (kind: FaultKind, candidates: readonly string[], atMs: number, leastMs = 300) => {
     const free = candidates.filter((name) => !planned.some(({ victim }) => victim === name));
     const victim = kind === resize ? `relief-${usualReliefs}` : random.pick(free);
     const peer = random.pick(staying.filter((name) => name !== victim));
     // A lease ends after 1 s, a lead after 1.5 s, and a vote after 2.6 s.
     const longestMs = kind.family.startsWith("SIG") && kind.family !== "SIGSTOP" ? 1_500 : 4_500;
-    planned.push({ kind, victim, peer, atMs, durationMs: random.integer(300, longestMs) });
+    planned.push({ kind, victim, peer, atMs, durationMs: random.integer(leastMs, longestMs) });
   };
   const first = firstFaults[random.seed % firstFaults.length] ?? resize;
   plan(first, staying, random.integer(500, 1_500));
   if (first !== killAll && random.chance(0.5)) {
     plan(random.pick(ofRelief), staying, random.integer(1_500, 4_000));
   }
-  plan(random.pick(ofFront), fronts, random.integer(300, 2_000));
+  // It begins first, so that the front has entries, and it outlasts their leases.
+  plan(random.pick(silencing), fronts, random.integer(300, 500), 1_500);
   plan(random.pick(ofFront), fronts, random.integer(2_000, 5_000));
   return planned.toSorted((one, other) => one.atMs - other.atMs);
 }

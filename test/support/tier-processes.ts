@@ -78,6 +78,7 @@ export class TierProcesses {
     this.#authority = authority;
     this.fronts = namesOf("web", plan.fronts);
     this.logFile = join(this.#logFolder, "sidecars.log");
+    fs.writeFileSync(this.logFile, "");
     this.#ring = { epoch: 1, members: plan.reliefs, next: plan.reliefs };
     process.once("exit", this.close);
   }
