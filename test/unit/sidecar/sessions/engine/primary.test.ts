@@ -72,3 +72,15 @@ test("the calls of all fronts together have a limit, and free their memory when 
   results.length = 0;
   expect(burst()).toBe(refused);
 });
+
+test.each([
+  ["rejected", "moved"],
+  ["full", "refused"],
+  ["unknown", "unknown"],
+] as const)("a write that the backend reports as %s is not acknowledged", (stored, result) => {
+  const { primary, write, results } = rig(1);
+  write(0, "ann");
+  primary.loaded("ann", {}, 0);
+  primary.stored("ann", stored, 0);
+  expect(results).toEqual([result]);
+});
