@@ -30,6 +30,8 @@ const beatMs = 25;
 const raceEvery = 8;
 /** Each write whose outcome is unknown can double the search of the checker. */
 const maxCallsOfKey = 2;
+/** In the error of a write that no primary has carried out. */
+const noEffect = "Nothing was changed.";
 
 const sidecars = JSON.parse(process.argv[2] ?? "") as { socketPath: string; tier: string }[];
 const fronts = sidecars.map((sidecar) => new SessionCacheManager({ sidecar, waitMs: 60_000 }));
@@ -140,7 +142,12 @@ class Recorder {
     const begun = { ...action, key, startMs: this.#nowMs(), endMs: null };
     this.#note(begun);
     this.#flush();
-    const result = await call().catch(unlessUnavailable);
+    const result = await call().catch((error: unknown) => {
+      // The history then holds the error to its word: the value of this write must never be read.
+      const hasNoEffect = error instanceof SdkError && error.message.includes(noEffect);
+      if (hasNoEffect) this.#lines += lineOf({ ...begun, hasNoEffect }, this.#workload);
+      return unlessUnavailable(error);
+    });
     if (result === undefined) return false;
     const endMs = this.#nowMs();
     for (const front of fronts) this.#getCached(front, key);
@@ -153,13 +160,17 @@ class Recorder {
   }
 
   #note(operation: Action & Omit<RecordedOperation, keyof Action | "client">): void {
-    this.#lines += `${JSON.stringify({ ...operation, client: this.#workload.client })}\n`;
+    this.#lines += lineOf(operation, this.#workload);
   }
 
   #flush(): void {
     appendFileSync(this.#workload.file, this.#lines);
     this.#lines = "";
   }
+}
+
+function lineOf(call: object, { client }: Workload): string {
+  return `${JSON.stringify({ ...call, client })}\n`;
 }
 
 /** Any other error ends the program, and the history fails. */

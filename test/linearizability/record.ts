@@ -169,5 +169,7 @@ function readOperations(files: readonly string[]): RecordedOperation[] {
   const lines = files.flatMap((file) => readFileSync(file, "utf8").split("\n").slice(0, -1));
   const operations = lines.map((line) => JSON.parse(line) as RecordedOperation);
   const byCall = new Map(operations.map((it) => [`${it.client} ${it.startMs}`, it]));
-  return [...byCall.values()].toSorted((one, other) => one.startMs - other.startMs);
+  return [...byCall.values()]
+    .filter((it) => !("hasNoEffect" in it))
+    .toSorted((one, other) => one.startMs - other.startMs);
 }
