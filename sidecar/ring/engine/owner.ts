@@ -266,7 +266,7 @@ export class Owner {
       return [{ type: "answer", to: from, answer }];
     }
     if (!this.#passesFence(request)) return [];
-    return [{ type: "answer", to: from, answer: this.#carryOut(from, request) }];
+    return [{ type: "answer", to: from, answer: this.#execute(from, request) }];
   }
 
   #passesFence(request: Request): boolean {
@@ -277,7 +277,7 @@ export class Owner {
     return request.term === this.termOf(partition);
   }
 
-  #carryOut(asker: NodeId, request: Request): Answer {
+  #execute(sender: NodeId, request: Request): Answer {
     const { call } = request;
     switch (request.type) {
       case "write":
@@ -297,7 +297,7 @@ export class Owner {
         return {
           type: "copied",
           call,
-          ...this.#page(asker, request),
+          ...this.#page(sender, request),
           terms: new Map(this.#terms.all),
           inSync: this.#copying.givesAll,
           view: this.#knowledge.whole(),
@@ -407,7 +407,7 @@ export class Owner {
 
   /** What both nodes keep and the asker lacks, from a place on. */
   #page(
-    asker: NodeId,
+    sender: NodeId,
     { from, sums }: Extract<Request, { readonly type: "copy" }>,
   ): Pick<Extract<Answer, { readonly type: "copied" }>, "entries" | "next"> {
     const entries: Entry[] = [];
@@ -417,7 +417,7 @@ export class Owner {
     for (let { partition } = from; partition < end; partition += 1) {
       if (room.hasEnough) return { entries, next: { partition } };
       const { now, next } = this.#knowledge.ownersOf(partition);
-      if (!now.includes(this.#self) || !(now.includes(asker) || next.includes(asker))) continue;
+      if (!now.includes(this.#self) || !(now.includes(sender) || next.includes(sender))) continue;
       const mayLack = this.#lackingOf(partition, sums, partition - from.partition);
       if (mayLack === undefined) continue;
       const place = partition === from.partition ? from : { partition };
