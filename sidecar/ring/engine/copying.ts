@@ -4,7 +4,11 @@
  * A new store copies from all other owners, also from those that are not in sync themselves:
  * together they have whatever still exists. An owner that joins copies from a majority that is in
  * sync. Right after a start, and then every few minutes, it copies from each of them in any case,
- * for the writes that it has missed.
+  * for the writes that it has missed.
+ *
+ * Copying competes with calls and heartbeats for the CPU. After each page a source therefore rests
+ * in proportion to the time that the page took, so a pod that is busy is copied from more slowly.
+
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Knowledge } from "./knowledge.ts";
@@ -17,6 +21,7 @@ interface Source {
   place: Place;
   /** Number of the request that is waited for; 0: none. */
   call: number;
+  askedAtMs: number;
   /** It is asked again then; Infinity: it has given everything. */
   dueMs: number;
   /** How long its answer is waited for, ms. */
@@ -42,8 +47,8 @@ const askAgainMs = 500;
 const longestWaitMs = 8_000;
 /** An owner that gave everything is asked again after this, for what was missed since. */
 const repairMs = 5 * 60_000;
-/** Where nothing is lacking, each page waits so long: who uses sessions goes first. */
-const calmMs = 50;
+/** The rest after a page. `calmMs` is the shortest one while nothing is lacking. */
+const rest = { calmMs: 50, longestMs: 1_000 } as const;
 const begin: Place = { partition: 0 };
 
 /** The partitions in which a store was in sync, in an epoch. */
@@ -93,6 +98,12 @@ export class Copying {
   /** Whether a partition is to be here, now or soon. */
   keeps(partition: number): boolean {
     return this.#kept.has(partition);
+  }
+
+  /** Whether a partition is to be compared now. Repair waits while new partitions are copied. */
+  wants(partition: number): boolean {
+    const isRepairing = this.isDone || !this.#hasHeardAll;
+    return (isRepairing ? this.#kept : this.#lacking).has(partition);
   }
 
   /** Whether all that others have of a partition is here too. */
@@ -164,6 +175,7 @@ export class Copying {
     this.#sources.set(nodeId, {
       place: begin,
       call: 0,
+      askedAtMs: nowMs,
       dueMs: isNeeded || !this.#hasHeardAll ? nowMs : nowMs + repairMs,
       waitMs: askAgainMs,
       generation: this.#knowledge.generationOf(nodeId),
@@ -184,21 +196,18 @@ export class Copying {
     return due.map(([to, source]) => this.#ask(to, source, nowMs));
   }
 
-  /** Takes a page; its entries are stored by then. @returns what to ask next. */
-  copied(
-    from: NodeId,
-    answer: Extract<Answer, { readonly type: "copied" }>,
-    nowMs: number,
-  ): readonly CopyRequest[] {
+  /** Takes a page, after its entries have been stored. */
+  copied(from: NodeId, answer: Extract<Answer, { readonly type: "copied" }>, nowMs: number): void {
     const source = this.#sources.get(from);
-    if (source === undefined || source.call !== answer.call) return [];
+    if (source === undefined || source.call !== answer.call) return;
     source.inSync &&= answer.inSync;
     Object.assign(source, { call: 0, waitMs: askAgainMs });
     if (answer.next !== undefined) {
       source.place = answer.next;
-      if (!this.isDone) return [this.#ask(from, source, nowMs)];
-      source.dueMs = nowMs + calmMs;
-      return [];
+      // So less than one page of all sources is on its way, on average.
+      const restMs = Math.min((nowMs - source.askedAtMs) * this.#sources.size, rest.longestMs);
+      source.dueMs = nowMs + Math.max(restMs, this.isDone ? rest.calmMs : 0);
+      return;
     }
     source.copied = source.inSync ? "all" : "its";
     this.#hasHeardAll ||= [...this.#sources.values()].every(({ copied }) => copied !== "nothing");
@@ -210,7 +219,6 @@ export class Copying {
       inSync: true,
       dueMs: nowMs + (again ? askAgainMs : repairMs),
     });
-    return [];
   }
 
   #ask(to: NodeId, source: Source, nowMs: number): CopyRequest {
@@ -221,6 +229,7 @@ export class Copying {
       // The number is the same, so that a late answer counts.
       source.waitMs = Math.min(2 * source.waitMs, longestWaitMs);
     }
+    source.askedAtMs = nowMs;
     source.dueMs = nowMs + source.waitMs;
     return { to, call: source.call, from: source.place };
   }

@@ -30,7 +30,7 @@ import { Knowledge, type View } from "./knowledge.ts";
 import type { Answer, Entry, FoundEntries, Place, Request } from "./messages.ts";
 import { type Epoch, partitionCount, partitionOf } from "./owners.ts";
 import { compareRecords, type SessionRecord } from "./record.ts";
-import { joinSums, lackingBy, sumBytes, sumsOf, type Sums } from "./sums.ts";
+import { joinSums, lackingBy, sumBytes, sumsOf, type Sums, unwanted } from "./sums.ts";
 
 /** Where an owner keeps its records. What was put is there for the next call. */
 export interface RecordStore {
@@ -332,11 +332,11 @@ export class Owner {
       // Others may keep some of it by now, and it would never be forgotten here.
       if (this.#keeps(partitionOf(entry[0]))) this.#take(entry);
     }
-    const requests = this.#copying.copied(from, answer, nowMs);
-    if (answer.next !== undefined) return requests;
+    this.#copying.copied(from, answer, nowMs);
+    if (answer.next !== undefined) return [];
     if (this.#copying.hasHeardAll) this.#acceptedPod = this.#components.pod;
     this.#save();
-    return requests;
+    return [];
   }
 
   /** Stores a record, unless the same or a newer one is there. */
@@ -397,10 +397,10 @@ export class Owner {
     const sums: (Uint8Array | undefined)[] = [];
     const room = new PageRoom();
     for (let partition = first; partition < partitionCount && !room.hasEnough; partition += 1) {
-      const isShared =
-        this.#copying.keeps(partition) && this.#knowledge.ownersOf(partition).now.includes(source);
-      const entries = isShared ? this.#store.list({ partition }) : [];
-      sums.push(sumsOf(room.taking(entries), endsAfterMs));
+      const { now } = this.#knowledge.ownersOf(partition);
+      const isWanted = this.#copying.wants(partition) && now.includes(source);
+      const entries = isWanted ? room.taking(this.#store.list({ partition })) : undefined;
+      sums.push(entries === undefined ? unwanted : sumsOf(entries, endsAfterMs));
     }
     return { bytes: joinSums(sums), endsAfterMs };
   }
@@ -434,6 +434,7 @@ export class Owner {
   /** Which records the asker may lack; undefined: none. */
   #lackingOf(partition: number, { bytes, endsAfterMs }: Sums, index: number) {
     const theirs = bytes.subarray(sumBytes * index, sumBytes * (index + 1));
+    if (theirs.length > 0 && theirs.every((byte, at) => byte === unwanted[at])) return undefined;
     // By a clock that is ahead, sessions that live would not be counted.
     const isAhead = endsAfterMs > this.#store.forgottenBeforeMs + toleratedMs;
     const own = isAhead ? undefined : sumsOf(this.#store.list({ partition }), endsAfterMs);

@@ -29,9 +29,15 @@ const most = { bytes: 64 * 1_048_576, ofEntry: 8_192 } as const;
 /** Most partitions are empty where few sessions are. */
 const sumsOfNone = new Uint8Array(sumBytes);
 
+/** In the place of a partition's sums: no record of it is to be sent. */
+export const unwanted = new Uint8Array(sumBytes).fill(0xff);
+
 /** @returns the sums of all entries, in whatever order; undefined if they are too many. */
 export function sumsOf(entries: Iterable<Entry>, endsAfterMs: number): Uint8Array | undefined {
   let sums: DataView | undefined;
+  let view = new DataView(new ArrayBuffer(0));
+  let bytes = new Uint8Array(0);
+
   let restBytes = most.bytes;
   for (const [key, record] of entries) {
     const { term = 0, began, stamp, endsAtMs, value } = record;
@@ -39,8 +45,11 @@ export function sumsOf(entries: Iterable<Entry>, endsAfterMs: number): Uint8Arra
     if (restBytes < 0) return undefined;
     sums ??= new DataView(new ArrayBuffer(sumBytes));
     if (latestExpiryMs(record) <= endsAfterMs) continue;
-    const bytes = new Uint8Array(headBytes + key.length);
-    const view = new DataView(bytes.buffer);
+    if (bytes.length !== headBytes + key.length) {
+      bytes = new Uint8Array(headBytes + key.length);
+      view = new DataView(bytes.buffer);
+    }
+
     const words = [began.low, began.high, stamp.low, stamp.high];
     for (const [index, word] of words.entries()) view.setInt32(4 * index, word);
     view.setFloat64(16, endsAtMs);

@@ -53,3 +53,16 @@ test.each([
   copying.review(0);
   expect(copying.isDone).toBe(isDone);
 });
+
+test("a source that is slow with a page gets a longer rest before the next", () => {
+  const restAfter = (tookMs: number): number => {
+    const { knowledge, copying } = joining(2);
+    const page = { entries: [], terms: new Map(), view: knowledge.whole(), inSync: true };
+    for (const { to, call } of copying.advance(0)) {
+      copying.copied(to, { ...page, type: "copied", call, next: { partition: 9 } }, tookMs);
+    }
+    return copying.nextDeadlineMs() - tookMs;
+  };
+  expect(restAfter(2)).toBeLessThan(10);
+  expect(restAfter(200)).toBeGreaterThan(400);
+});

@@ -81,7 +81,7 @@ function pairLacking(lacking: readonly string[], forgottenBeforeMs = 0) {
   const owners = stores.map(({ store }, index) => ownerOf(`relief-${index}`, epoch, store));
   let sent = 0;
   /** Lets both do what is due, and tells each what the other one says. */
-  const run = (nowMs: number): void => {
+  const exchange = (nowMs: number): void => {
     const told = owners.flatMap((owner, at) =>
       owner.advance(nowMs).map((effect) => ({ from: at, effect })),
     );
@@ -99,6 +99,9 @@ function pairLacking(lacking: readonly string[], forgottenBeforeMs = 0) {
       const answers = owners[to]?.handle(input, nowMs) ?? [];
       told.push(...answers.map((it) => ({ from: to, effect: it })));
     }
+  };
+  const run = (nowMs: number): void => {
+    while (owners.some((it) => it.nextDeadlineMs() <= nowMs)) exchange(nowMs);
   };
   return { owners, stores, run, sent: () => sent };
 }
@@ -126,6 +129,25 @@ test("what a node missed for longer than others remember it comes within five mi
   stores[1]?.records.delete("key 7");
   for (let nowMs = 0; nowMs <= 301_000; nowMs += 50) run(nowMs);
   expect(stores[1]?.records.has("key 7")).toBe(true);
+});
+
+test("an owner that takes over partitions does not compare those that it has", () => {
+  const { store } = fullStore(3_000);
+  const listed: number[] = [];
+  const list: RecordStore["list"] = (place) => (listed.push(place.partition), store.list(place));
+  const before: Epoch = { number: 1, members: members(4) };
+  const owner = ownerOf("relief-0", before, { ...store, list });
+  for (const effect of owner.advance(0)) {
+    if (effect.type !== "ask") continue;
+    const { call, view } = effect.request;
+    const answer = { type: "copied", call, view, entries: [], terms: new Map() } as const;
+    owner.handle({ type: "answer", from: effect.to, answer: { ...answer, inSync: true } }, 0);
+  }
+  listed.length = 0;
+  owner.handle({ type: "epoch", epoch: { ...before, number: 2, next: members(3) } }, 0);
+  owner.advance(0);
+  expect(listed).not.toEqual([]);
+  expect(listed.filter((partition) => owner.isInSync(partition))).toEqual([]);
 });
 
 test("who starts with the newest epoch refuses a write from before it, and keeps nothing", () => {
