@@ -19,6 +19,8 @@ import { type Action, machineNowMs, type RecordedOperation } from "./history.ts"
 export interface Workload {
   readonly client: string;
   readonly keys: readonly string[];
+  /** A front drops its entry when it writes. That of this key only goes by an invalidation. */
+  readonly keyOnlyRead: string | undefined;
   readonly seed: number;
   readonly file: string;
   /** Time 0 of the history, by `machineNowMs`. */
@@ -26,7 +28,7 @@ export interface Workload {
 }
 
 const beatMs = 25;
-/** On every so many beats, all programs try a compare-and-set of the same key. */
+/** On every so many beats, the programs try a compare-and-set of the same key. */
 const raceEvery = 8;
 /** Each write whose outcome is unknown can double the search of the checker. */
 const maxCallsOfKey = 2;
@@ -78,7 +80,7 @@ class Recorder {
         this.#act(beat);
         this.#awaitBeat();
       },
-      beat * beatMs - this.#nowMs(),
+      Math.max(1, beat * beatMs - this.#nowMs()),
     );
   }
 
@@ -90,12 +92,14 @@ class Recorder {
     const isRace = beat % raceEvery === 0;
     const key = isRace ? (keys[(beat / raceEvery) % keys.length] ?? "") : random.pick(keys);
     if ([...this.#running.values()].filter((it) => it === key).length >= maxCallsOfKey) return;
-    const call = isRace ? this.#readAndSwap(key) : this.#randomCall(key);
+    const call = this.#call(key, isRace);
     this.#running.set(call, key);
     void call.then(() => this.#running.delete(call));
   }
 
-  #randomCall(key: string): Promise<unknown> {
+  #call(key: string, isRace: boolean): Promise<unknown> {
+    if (key === this.#workload.keyOnlyRead) return this.#get(key);
+    if (isRace) return this.#readAndSwap(key);
     const roll = this.#random.next();
     if (roll < 0.84) return this.#get(key);
     if (roll < 0.94) return this.#put(key);

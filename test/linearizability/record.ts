@@ -118,7 +118,9 @@ export class HistoryRecorder {
     try {
       for (const [client, program] of this.#programs) {
         writeFileSync(fileOf(client), "");
-        program.begin({ client, keys, seed: random.fork().seed, file: fileOf(client), originMs });
+        const keyOnlyRead = keys[this.#tier.fronts.indexOf(client)];
+        const file = fileOf(client);
+        program.begin({ client, keys, keyOnlyRead, seed: random.fork().seed, file, originMs });
       }
       const inject = async (fault: PlannedFault) =>
         faults.push(await this.#inject(fault, originMs));
