@@ -11,6 +11,7 @@
 import { appendFileSync } from "node:fs";
 import { SdkError, SessionCacheManager } from "../../sidecar/sdk/index.ts";
 import type { SessionEntry } from "../../sidecar/sdk/sessions/managed-sessions.ts";
+import { unavailable } from "../../sidecar/sessions/sharing/result-refusals.ts";
 import { eventually } from "../support/eventually.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
 import { type Action, machineNowMs, type RecordedOperation } from "./history.ts";
@@ -32,8 +33,7 @@ const beatMs = 25;
 const raceEvery = 8;
 /** Each write whose outcome is unknown can double the search of the checker. */
 const maxCallsOfKey = 2;
-/** In the error of a write that no primary has carried out. */
-const noEffect = "Nothing was changed.";
+const noEffect = unavailable.refusal.detail;
 
 const sidecars = JSON.parse(process.argv[2] ?? "") as { socketPath: string; tier: string }[];
 const fronts = sidecars.map((sidecar) => new SessionCacheManager({ sidecar, waitMs: 60_000 }));

@@ -19,6 +19,14 @@ await ask("/user");
 async function ask(url, body) {
   const answer = await fetch(url, body === undefined ? {} : { method: "POST", body });
   const { user = null, process, detail } = await answer.json();
+  // An outage says nothing about who is signed in.
+  if (answer.status === 503) {
+    document.getElementById("outage").textContent = detail;
+    setTimeout(() => ask("/user"), 1_000);
+    return;
+  }
+  document.getElementById("outage").textContent = "";
+
   form.hidden = user !== null;
   signedIn.hidden = user === null;
   document.getElementById("user").textContent = user ?? "";

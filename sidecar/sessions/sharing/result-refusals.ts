@@ -22,7 +22,8 @@ export const storageFull: Refused = {
   },
 };
 
-const unavailable = sessionsAway("Nothing was changed.");
+/** No primary has carried the call out. */
+export const unavailable = sessionsAway("Nothing was changed.");
 const unknown = sessionsAway("The change may have been saved, or may still take effect.");
 
 /**

@@ -151,7 +151,13 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     await rig.until(() => written().length > 0, "a StatefulSet");
     await rig.time.elapse(5_000);
     const kept = [0, 1, 2].map((index) => put(reliefPod(`carts-relief-${String(index)}`)));
-    const rings = () => written().map(({ body }) => JSON.stringify(body).match(/"(\d+) 3 3 \d+"/));
+    // Of two writes that are based on one version, the server refuses the second.
+    const baseOf = (text: string) => /"resourceVersion":"(\d+)"/.exec(text)?.[1];
+    const rings = () =>
+      written()
+        .map(({ body }) => JSON.stringify(body))
+        .filter((it, at, all) => all.map(baseOf).indexOf(baseOf(it)) === at)
+        .map((it) => it.match(/"(\d+) 3 3 \d+"/));
     for (let turn = 0; turn < 20; turn += 1) {
       for (const [index, pod] of kept.entries()) {
         const entries = index < 2 && turn % 2 === 0 ? 1_000n : 1n;
