@@ -31,7 +31,7 @@ const table = z
     }),
     hashSeed: formField(hashSeedForm, {
       description:
-        "Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one.",
+        "Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. With `relief`, it cannot be changed later.",
     }).optional(),
   })
   .meta({
@@ -215,6 +215,16 @@ const relief = z
     ],
   });
 
+const seedStays = celRule(
+  "!has(self.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && " +
+    "(!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))",
+  {
+    problem: "cannot be changed in a tier with relief, because every user would be signed out",
+    remedy: "Leave it as it was.",
+  },
+  "table.hashSeed",
+);
+
 /** What a SessionTier's author writes. Defaults are filled in on reading. */
 export const sessionTierSpec = z
   .strictObject({
@@ -230,7 +240,7 @@ export const sessionTierSpec = z
   .meta({
     description: "Which pods use the sessions, how many there may be, and how long they last.",
     [exampleWord]: "`spec: { front: { selector: { matchLabels: { app: web } } } }`",
-    "x-kubernetes-validations": [isStaying("relief")],
+    "x-kubernetes-validations": [isStaying("relief"), seedStays],
   });
 
 /** The whole resource, as a manifest holds it. */

@@ -195,11 +195,6 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     meaning: "The session is too large for the table. Its id, tags and value count.",
     remedy: "Store less, or raise `table.entrySizeBytes` of the SessionTier.",
   },
-  LEVEL_NOT_AVAILABLE: {
-    title: "Level not available",
-    meaning: "This version does not support the `Spillway-Ack` that you sent.",
-    remedy: "Leave `Spillway-Ack` out.",
-  },
   TABLE_BUSY: {
     title: "Table busy",
     meaning:

@@ -2,8 +2,9 @@
  * The table of one session tier: made when the sidecar starts, made anew when it is to hold
  * something else, tried again while it can't be.
  */
+import { hash } from "node:crypto";
 import { mkdirSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { SessionTierSettings } from "../../resources/settings/index.ts";
 import { type Result, refusal } from "../http/refusal.ts";
@@ -69,10 +70,15 @@ export class TierHost {
   #cancelRetry: (() => void) | undefined;
   #isClosed = false;
 
-  constructor(name: string, components: TierComponents) {
-    this.name = name;
-    this.#file = join(components.folder, name);
+  constructor(tier: TierResource, components: TierComponents) {
+    this.name = tier.name;
+    this.#file = join(components.folder, fileNameOf(tier));
     this.#components = components;
+  }
+
+  /** Whether this host can take a configuration. If not, the tier is another one of this name. */
+  isFor(tier: TierResource): boolean {
+    return basename(this.#file) === fileNameOf(tier);
   }
 
   /** Takes its configuration over; settles when its table is there, or refused. */
@@ -281,6 +287,14 @@ export class TierHost {
       "the table of a SessionTier does not have its configured size",
     );
   }
+}
+
+/**
+ * Programs follow a table to its next generation. They must not follow it into a tier of the same
+ * name that is shared while theirs was not, or that has other keys. So that one has another file.
+ */
+function fileNameOf({ name, sharing }: TierResource): string {
+  return sharing === undefined ? name : `${name}@${hash("sha256", sharing.hashSeed).slice(0, 8)}`;
 }
 
 function wantedOf({

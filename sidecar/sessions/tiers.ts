@@ -61,7 +61,7 @@ export class Tiers implements SessionService {
     const wanted = new Map(own.map((tier) => [tier.name, tier]));
     const removed = [...this.#fronts].filter(([name, front]) => {
       const tier = wanted.get(name);
-      return tier === undefined || (tier.sharing === undefined) !== (front.shared === undefined);
+      return tier === undefined || !front.host.isFor(tier);
     });
     for (const [name] of removed) this.#fronts.delete(name);
     await Promise.all([
@@ -117,7 +117,7 @@ export class Tiers implements SessionService {
   }
 
   #newFront(tier: TierResource): Front {
-    const host = new TierHost(tier.name, this.#components);
+    const host = new TierHost(tier, this.#components);
     if (!isShared(tier)) return { host, sessions: new PodSessions(host), shared: undefined };
     const { network, timers, logger, machineClock = realMachineClock } = this.#components;
     const components = { timers, logger, machineClock, links: network.neighbourhood.links };

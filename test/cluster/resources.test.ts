@@ -173,6 +173,22 @@ describe("manifests", () => {
     ).rejects.toThrow("cannot be added or removed later");
   });
 
+  test("of a SessionTier with `relief` keep their hash seed", async () => {
+    const tiers = "/apis/spillway.dev/v1alpha1/namespaces/default/sessiontiers";
+    const change = async (name: string, first: object, table: object) => {
+      const tier = tierManifest((it) => Object.assign(it.spec, first));
+      await cluster.admin.api.create(tiers, { ...tier, metadata: { name } });
+      return cluster.admin.api.merge(`${tiers}/${name}`, { spec: { table } });
+    };
+    const [seed, other] = [{ hashSeed: "5f3a09c2d41b7e86" }, { hashSeed: "0123456789abcdef" }];
+    const seeded = { relief: {}, table: seed };
+    const refused = /spec\.table\.hashSeed: .*cannot be changed/;
+    await expect(change("gets-seed", { relief: {} }, seed)).rejects.toThrow(refused);
+    await expect(change("other-seed", seeded, other)).rejects.toThrow(refused);
+    await change("same-seed", seeded, { entryCount: 20 });
+    await change("unshared-seed", { table: seed }, other);
+  });
+
   test("are found by short name, category and the fields that routes are made of", async () => {
     await cluster.admin.kubectl(["apply", ...exampleFiles]);
     const names = async (...args: string[]): Promise<string> =>

@@ -190,7 +190,7 @@ export interface SessionTierSettings {
     readonly entryCount: number;
     /** Bytes for one session: its id, its value, 8 for each tag, and 32 more. 64 to 1,048,576. @default 1,024 */
     readonly entrySizeBytes: number;
-    /** Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. */
+    /** Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. With `relief`, it cannot be changed later. */
     readonly hashSeed?: string;
   };
   /** How long sessions last, unless the program says otherwise. */

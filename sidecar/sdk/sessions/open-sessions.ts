@@ -9,11 +9,13 @@ import { TableSessions } from "./table-sessions.ts";
 /**
  * Waits for the table and maps it.
  * @param signal ends the waiting, and later what is asked of the sidecar.
+ * @param onReplaced called once, when the sidecar has another tier of this name.
  * @throws {SdkError} `TABLE_UNUSABLE`. {ShmError | TableError} as `SharedTable.open`.
  */
 export async function openSessions(
   options: ResolvedSessionOptions,
   signal: AbortSignal,
+  onReplaced: () => void,
 ): Promise<ManagedSessions> {
   const { place, create, readOnly, request, hashSeed, waitMs } = options;
   const tier =
@@ -38,8 +40,13 @@ export async function openSessions(
   const { ttlMs, maxAgeMs } = tier;
   const opened = { table, life: { ttlMs, maxAgeMs }, whenFree: shm.whenFree };
   if (!("tier" in place)) return new TableSessions(opened);
-  followTier(place, signal, (life) => {
-    opened.life = life;
+  const replaced = new AbortController();
+  followTier(place, AbortSignal.any([signal, replaced.signal]), (current) => {
+    if (current.file === tier.file) opened.life = current;
+    else {
+      replaced.abort();
+      onReplaced();
+    }
   });
   return tier.isShared
     ? new SharedSessions(table, place, { life: () => opened.life, readOnly })

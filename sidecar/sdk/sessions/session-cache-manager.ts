@@ -259,7 +259,9 @@ export class SessionCacheManager {
 
   async #open(): Promise<ManagedSessions> {
     try {
-      const sessions = await openSessions(this.#options, this.#closing.signal);
+      const sessions = await openSessions(this.#options, this.#closing.signal, () =>
+        this.#reopen(),
+      );
       this.#sessions = sessions;
       this.#noteDepartures();
       return sessions;
@@ -268,6 +270,12 @@ export class SessionCacheManager {
       this.#failure = this.#closing.signal.aborted ? closed() : sessionError(error);
       throw this.#failure;
     }
+  }
+
+  /** The next call opens the tier that now has this name. */
+  #reopen(): void {
+    this.#sessions?.close().catch(() => undefined);
+    this.#sessions = this.#opening = this.#failure = undefined;
   }
 
   /** The table notes who leaves only while somebody listens: it takes time with each write. */

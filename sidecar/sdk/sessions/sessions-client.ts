@@ -5,6 +5,9 @@
  * event arrives. Reads, deletes and revocations may wait for a gateway, so they have half of the
  * window, and writes and touches the other.
  *
+ * The sidecar may carry out overlapping commands in any order. So a change of a session is sent only
+ * when the one before has ended: a delete must not overtake the write that came before it.
+ *
  * A stream is opened only while calls wait. If it ends, the changes that were pending fail, because
  * they may have taken effect and a repeat could undo a later change. Reads, and calls that were
  * never sent, wait for the next stream, as long as a restart of the sidecar takes.
@@ -74,6 +77,8 @@ export class SessionsClient {
   readonly #lookups: Share = { waiting: new Set(), commands: 0, bytes: 0 };
   /** By number. A call that has timed out stays, because the sidecar still counts it. */
   readonly #pending = new Map<bigint, Call>();
+  /** The last change of each session, until it has ended. */
+  readonly #lastChanges = new Map<string, Promise<SessionResponse>>();
   #stream: ClientStream<SessionCommand> | undefined;
   /** Defined while the stream is open. */
   #window: SessionsOpened | undefined;
@@ -86,17 +91,35 @@ export class SessionsClient {
     this.#tier = tier;
   }
 
+  /** Calls after the earlier changes of the session. The wait for them is part of `timeoutMs`. */
+  async change(id: string, kind: CommandKind, timeoutMs: number): Promise<SessionResponse> {
+    const startedAtMs = performance.now();
+    const call = () => this.call(kind, timeoutMs, startedAtMs);
+    const change = this.#lastChanges.get(id)?.then(call) ?? call();
+    this.#lastChanges.set(id, change);
+    const response = await change;
+    if (this.#lastChanges.get(id) === change) this.#lastChanges.delete(id);
+    return response;
+  }
+
   /** Never rejects. */
-  call(kind: CommandKind, timeoutMs: number): Promise<SessionResponse> {
+  call(
+    kind: CommandKind,
+    timeoutMs: number,
+    startedAtMs = performance.now(),
+  ): Promise<SessionResponse> {
     return new Promise((resolve) => {
+      // Whole milliseconds, because Node keeps a list of timers for each duration.
+      const restMs = Math.max(0, Math.ceil(startedAtMs + timeoutMs - performance.now()));
+
       this.#lastNumber += 1n;
       const call: Call = {
         command: create(SessionCommandSchema, { number: this.#lastNumber, kind }),
         sizeBytes: kind.case === "write" ? (kind.value.value?.length ?? 0) : 0,
         share: kind.case === "write" || kind.case === "touch" ? this.#writes : this.#lookups,
-        startedAtMs: performance.now(),
+        startedAtMs,
         resolve,
-        timer: setTimeout(() => fail(call, away(timedOut(timeoutMs))), timeoutMs),
+        timer: setTimeout(() => fail(call, away(timedOut(timeoutMs))), restMs),
       };
       call.share.waiting.add(call);
       if (this.#isClosed) fail(call, away(closedMessage));

@@ -129,7 +129,7 @@ export class SharedSessions implements ManagedSessions {
       tags: tags ? { tags: [...tags] } : undefined,
       condition: conditionOf(expected),
     };
-    const response = await this.#client.call({ case: "write", value: write }, callMs);
+    const response = await this.#client.change(id, { case: "write", value: write }, callMs);
     if (codeOf(response) === "VERSION_CONFLICT") return conflict;
     if (codeOf(response) === "ID_REVOKED") return writtenRevoked(expected);
     if (response.case !== "written") throw errorOf(response, "change");
@@ -163,7 +163,7 @@ export class SharedSessions implements ManagedSessions {
   async delete(id: string): Promise<boolean> {
     this.#refuseReader();
     this.#checkId(id);
-    const response = await this.#client.call({ case: "delete", value: id }, callMs);
+    const response = await this.#client.change(id, { case: "delete", value: id }, callMs);
     if (response.case !== "done") throw errorOf(response, "change");
     if (response.value.existed) this.#departed?.(id, "delete");
     return response.value.existed;
@@ -189,7 +189,9 @@ export class SharedSessions implements ManagedSessions {
       else if ("id" in which) table.checkId(which.id);
     });
     const command = { case: "revoke", value: { which: oneofOf(which) } } as const;
-    const response = await this.#client.call(command, "tag" in which ? longCallMs : callMs);
+    const response = await ("id" in which
+      ? this.#client.change(which.id, command, callMs)
+      : this.#client.call(command, "tag" in which ? longCallMs : callMs));
     if (response.case !== "revoked") throw errorOf(response, "change");
     if ("id" in which) this.#departed?.(which.id, "revoke");
     const { revokedAtMs, count } = response.value;

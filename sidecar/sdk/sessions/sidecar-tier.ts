@@ -51,17 +51,17 @@ export async function findTier(
   }
 }
 
-/** Tells from time to time how long sessions of the tier live, until the signal ends it. */
+/** Reads the tier again from time to time, until the signal ends it. */
 export function followTier(
   place: TierPlace,
   signal: AbortSignal,
-  use: (life: SessionLife) => void,
+  use: (tier: SidecarTier) => void,
 ): void {
   if (signal.aborted) return;
   const askAgain = async (): Promise<void> => {
     const tier = tierOf(await ask(place, AbortSignal.timeout(lifeTimeoutMs)));
     // What is known holds while the sidecar is away.
-    if (tier !== undefined) use(tier);
+    if (tier !== undefined && !signal.aborted) use(tier);
   };
   const timer = setInterval(() => void askAgain(), lifePeriodMs);
   timer.unref();

@@ -38,11 +38,6 @@ export const writeHeadersSchema = {
       description:
         "Tags of the session, for example `user:7, tenant:3`. At most 4. You can revoke all sessions with a tag. Default: as before.",
     },
-    "spillway-ack": {
-      type: "string",
-      enum: ["local", "relay", "quorum"],
-      description: "Leave it out. This version supports only `local`.",
-    },
     "if-match": {
       type: "string",
       description: "Writes only if the session still has this `ETag`. `*`: only if it exists.",
@@ -74,12 +69,11 @@ export interface WriteHeaders {
   readonly "spillway-ttl"?: string;
   readonly "spillway-max-age"?: string;
   readonly "spillway-tags"?: string;
-  readonly "spillway-ack"?: "local" | "relay" | "quorum";
   readonly "if-match"?: string;
   readonly "if-none-match"?: "*";
 }
 
-/** A session that is written, but its value. Refusals: INVALID_ARGUMENT, LEVEL_NOT_AVAILABLE. */
+/** A session that is written, but its value. Refusal: INVALID_ARGUMENT. */
 export function sessionOfHeaders(
   headers: WriteHeaders,
   tagsOfQuery: string | readonly string[] | undefined,
@@ -95,12 +89,6 @@ export function sessionOfHeaders(
   if (!tags.ok) return tags;
   const expected = expectedOf(headers);
   if (!expected.ok) return expected;
-  const level = headers["spillway-ack"] ?? "local";
-  if (level !== "local") {
-    const detail = `Spillway-Ack: ${level} is not supported. Leave the header out.`;
-    const facts = { fieldPath: "headers.Spillway-Ack", bound: "local", value: level };
-    return refused({ code: "LEVEL_NOT_AVAILABLE", detail, ...facts });
-  }
   return {
     ok: true,
     value: {

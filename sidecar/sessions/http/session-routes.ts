@@ -87,7 +87,6 @@ export function writeSessionRoute(app: FastifyInstance, context: SessionContext)
           "ID_REVOKED",
           "VERSION_CONFLICT",
           "SESSION_TOO_LARGE",
-          "LEVEL_NOT_AVAILABLE",
           "STORAGE_FULL",
         ),
       },

@@ -263,7 +263,9 @@ export class SharedTier implements TierSessions {
     // The tombstone of an unknown id is soon forgotten, and the gateway would be asked again.
     if (this.#gateway !== undefined) {
       const found = await this.#find(id);
-      if (!found.ok && found.refusal.code === "SESSIONS_AWAY") return found;
+      // A session that is too large can never be admitted.
+      const isAbsent = (code: string) => missCodes.has(code) || code === "SESSION_TOO_LARGE";
+      if (!found.ok && !isAbsent(found.refusal.code)) return found;
     }
     return this.#end(this.#keyOf(id), revokes);
   }

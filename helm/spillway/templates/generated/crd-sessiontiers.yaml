@@ -57,6 +57,9 @@ spec:
                 - rule: has(self.relief) == has(oldSelf.relief)
                   message: cannot be added or removed later. Create a SessionTier with another name, and use that name in your programs.
                   fieldPath: .relief
+                - rule: "!has(self.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && (!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))"
+                  message: cannot be changed in a tier with relief, because every user would be signed out. Leave it as it was.
+                  fieldPath: .table.hashSeed
               properties:
                 table:
                   type: object
@@ -82,7 +85,7 @@ spec:
                     hashSeed:
                       type: string
                       maxLength: 16
-                      description: Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one.
+                      description: Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. With `relief`, it cannot be changed later.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^[0-9a-fA-F]{16}$')
                           message: is malformed. Write 16 hex digits such as 5f3a09c2d41b7e86.

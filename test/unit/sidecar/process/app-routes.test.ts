@@ -93,7 +93,6 @@ const headerNames = [
   "spillway-ttl",
   "spillway-max-age",
   "spillway-tags",
-  "spillway-ack",
   "if-match",
   "if-none-match",
   "last-event-id",

@@ -38,6 +38,21 @@ test("more calls than the window holds wait, and all are answered", async () => 
   expect(service.written.map(({ id }) => id)).toEqual(ids);
 });
 
+test("a delete does not overtake the write before it, and delays no other session", async () => {
+  const { service, sessions } = await sharedTier();
+  const slow = Promise.withResolvers<void>();
+  const write = service.write.bind(service);
+  const writes = vi
+    .spyOn(service, "write")
+    .mockImplementationOnce((...args) => slow.promise.then(() => write(...args)));
+  const calls = Promise.all([sessions.set("ann", "a"), sessions.delete("ann")]);
+  await eventually(() => writes.mock.calls.length === 1);
+  await sessions.set("bea", "b");
+  slow.resolve();
+  expect((await calls)[1]).toBe(true);
+  expect(await sessions.get("ann")).toBeUndefined();
+});
+
 test("when the sidecar restarts, a read is sent again, and a write is not", async () => {
   const { sidecar, service, sessions } = await sharedTier();
   await sessions.set("ann", "a");

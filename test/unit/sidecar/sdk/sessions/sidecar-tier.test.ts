@@ -37,6 +37,24 @@ test("a changed life of a tier's sessions reaches a program that runs", async ()
   expect(sidecar.calls).toHaveLength(calls);
 });
 
+test("a program that runs goes over to a tier that was created again with another table", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const tierWith = async (value: string) => {
+    const table = shmTable();
+    const maker = new SessionCacheManager({ table, create: true, entryCount: 10 });
+    onTestFinished(() => maker.close());
+    await maker.set("ann", value);
+    return () => ({ body: { table, ttl: "30m", maxAge: "24h" } });
+  };
+  const sidecar = await tierSidecar(await tierWith("old"));
+  const sessions = managerOf(sidecar);
+  expect(String(await sessions.get("ann"))).toBe("old");
+  sidecar.answer = await tierWith("new");
+  vi.advanceTimersByTime(10_000);
+  await eventually(async () => String(await sessions.get("ann")) === "new");
+});
+
 test("what the sidecar said last is the reason, not that nobody waits any more", async () => {
   const detail = "This pod has no session tier web; it has: sessions.";
   const sidecar = await tierSidecar(() => ({ body: { detail } }));

@@ -72,7 +72,6 @@ describe("a session that is written", () => {
       "spillway-ttl": "5m",
       "spillway-max-age": "8h",
       "spillway-tags": "user:7, tenant 3,,",
-      "spillway-ack": "local",
     };
     await write(fixture, { headers });
     await write(fixture, { headers: { "spillway-tags": "" } });
@@ -120,9 +119,6 @@ describe("headers of a write that are refused, with their name:", () => {
     ["Spillway-Tags", "a,b,c,d,e", "INVALID_ARGUMENT"],
     ["Spillway-Tags", "x".repeat(256), "INVALID_ARGUMENT"],
     ["Spillway-Tags", "Zo\u00eb", "INVALID_ARGUMENT"],
-    ["Spillway-Ack", "all", "INVALID_ARGUMENT"],
-    ["Spillway-Ack", "relay", "LEVEL_NOT_AVAILABLE"],
-    ["Spillway-Ack", "quorum", "LEVEL_NOT_AVAILABLE"],
     ["If-Match", "0000000000000001", "INVALID_ARGUMENT"],
     ["If-None-Match", '"0000000000000001"', "INVALID_ARGUMENT"],
   ])("%s (%#)", async (name, value, code) => {

@@ -406,6 +406,28 @@ describe("a session that pods share", () => {
     expect(await rig.after(sessions.revoke({ id: "ann" }))).toMatchObject(isAway);
   });
 
+  test("is not said to have ended if the gateway's session could not be looked for", async () => {
+    const rig = await SharedSessionsRig.start();
+    await rig.tellAll({}, "http://sign-in/session");
+    const { host } = rig.tiersOf("web-1").fronts.get("web") ?? expect.fail("it is no front");
+    const unusable = { ok: false, refusal: { code: "TABLE_UNUSABLE", detail: "" } } as const;
+    vi.spyOn(host, "ask").mockResolvedValue(unusable);
+    expect(await rig.after(rig.sessionsOf("web-1").revoke({ id: "ann" }))).toEqual(unusable);
+  });
+
+  test("is invalidated in a tier that was created again with another hash seed", async () => {
+    const rig = await SharedSessionsRig.start();
+    const fileOf = () => rig.tiersOf("web-1").tiers()[0]?.sharedTable;
+    const before = fileOf();
+    await rig.tellAll({ hashSeed: "fedcba9876543210" });
+    expect(fileOf()).not.toBe(before);
+    await rig.write("web-0", "ann", "a");
+    expect(await rig.read("web-1", "ann")).toBe("a from relief");
+    expect(await rig.read("web-1", "ann")).toBe("a from front");
+    await rig.write("web-0", "ann", "b");
+    expect(await rig.read("web-1", "ann")).toBe("b from relief");
+  });
+
   test("is not told to a node that the tier does not name", async () => {
     const rig = await SharedSessionsRig.start();
     await rig.write("web-0", "ann", "a");
