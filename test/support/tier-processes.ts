@@ -9,7 +9,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { sidecarResource } from "../../resources/index.ts";
 import { sessionTierSpec } from "../../resources/session-tier.ts";
@@ -50,7 +50,8 @@ interface Pod {
 
 const tier = "web";
 const host = "127.0.0.1";
-const startsAtOnce = 8;
+/** A start takes seconds of CPU time. With more at once, handshakes time out and are repeated. */
+const startsAtOnce = availableParallelism() + 1;
 const sidecarMain = join(import.meta.dirname, "../../dist/sidecar/main.js");
 
 /** A running tier. `dist/` must have been built. */
