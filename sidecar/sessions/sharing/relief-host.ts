@@ -258,9 +258,16 @@ export class ReliefHost {
     for (const effect of effects) {
       if (effect.type === "peer") this.#peers.send(effect.to, effect.message, requestLink);
       else if (effect.type === "send") this.#toFronts.add(effect.channel, effect.message);
-      else if (effect.type === "close") this.#components.served.fronts.close(effect.channel);
+      else if (effect.type === "close") this.#closeChannel(effect.channel);
       else this.#sendToServer(effect);
     }
+  }
+
+    #closeChannel(channel: LinkId): void {
+    const { served, logger } = this.#components;
+    const tier = this.#options.tier.name;
+    logger.info({ tier }, "a front has not confirmed an invalidation, so its channel is closed");
+    served.fronts.close(channel);
   }
 
   #sendToServer({ id, request }: ServerEffect): void {
