@@ -9,7 +9,7 @@ import { newerRecord, type SessionRecord } from "./record.ts";
 
 /** Everything a coordinator may be told. */
 export type CoordinatorInput =
-  /** The newest knowledge of its pod. */
+  /** The newest knowledge of its pod. It replaces the coordinator's own. */
   | { readonly type: "view"; readonly view: View }
   /** `call`: the caller's number, which the outcome has too. `term`: of the primary. */
   | { readonly type: "write"; readonly call: number; readonly entry: Entry; readonly term: number }
@@ -66,7 +66,7 @@ const nobody = 0;
 
 /** Asks owners. Invariant: each call has exactly one outcome, at the latest after 2 s. */
 export class Coordinator {
-  readonly #knowledge: Knowledge;
+  #knowledge: Knowledge;
   /** By the number of the request, in the order of `dueMs`. */
   readonly #calls = new Map<number, Call>();
   readonly #hints = new Hints();
@@ -95,6 +95,7 @@ export class Coordinator {
   handle(input: CoordinatorInput, nowMs: number): readonly CoordinatorEffect[] {
     switch (input.type) {
       case "view":
+        this.#knowledge = new Knowledge(input.view.epoch);
         this.#knowledge.learn(input.view);
         return [];
       case "write":

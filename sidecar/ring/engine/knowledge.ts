@@ -1,4 +1,4 @@
-/** A pod's knowledge of the ring. It never goes back to something older. */
+/** A pod's knowledge of the ring. It never goes back to an older epoch. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { type Epoch, membersOf, type Owners, type Ring, ringOf } from "./owners.ts";
 
@@ -88,6 +88,15 @@ export class Knowledge {
     this.#views.clear();
     this.#whole = undefined;
     return true;
+  }
+
+  /** Forgets the generations of all other members. */
+  forgetAllBut(self: NodeId): void {
+    for (const nodeId of this.#generations.keys()) {
+      if (nodeId !== self) this.#generations.delete(nodeId);
+    }
+    this.#views.clear();
+    this.#whole = undefined;
   }
 
   #viewWith(nodeIds: readonly NodeId[]): View {

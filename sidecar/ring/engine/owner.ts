@@ -23,12 +23,19 @@
  *   it would put out its successor, and so lose a store at a moment that nobody has chosen.
  * - Otherwise this pod is the successor, and its clock is behind or its volume is an old one. It
  *   takes a generation above the other, and starts as a new store.
+ *
+ * **Former members** may remember a generation that all members have forgotten with their stores.
+ * A new store whose clock is behind would take it for its successor's. So generations are not
+ * learned from an older epoch or from a non-member, and a pod that joins forgets those of the
+ * others. This is safe because nobody copies from a joining pod, and it learns them again from the
+ * majority from which it copies. An owner that has merely missed an epoch must not forget: if two
+ * did, one of them could accept a replaced store again.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { Copying, type CopyRequest } from "./copying.ts";
 import { Knowledge, type View } from "./knowledge.ts";
 import type { Answer, Entry, FoundEntries, Place, Request } from "./messages.ts";
-import { type Epoch, partitionCount, partitionOf } from "./owners.ts";
+import { type Epoch, hasMember, partitionCount, partitionOf } from "./owners.ts";
 import { compareRecords, type SessionRecord } from "./record.ts";
 import { joinSums, lackingBy, sumBytes, sumsOf, type Sums, unwanted } from "./sums.ts";
 
@@ -164,7 +171,10 @@ export class Owner {
     this.#acceptedPod = saved?.acceptedPod;
     this.#knowledge = new Knowledge(epoch);
     this.#knowledge.learn({ epoch, generations: new Map([[self, this.#generation]]) });
-    if (saved !== undefined) this.#knowledge.learn(saved.view);
+    if (saved !== undefined) {
+      this.#knowledge.learn(saved.view);
+      this.#forgetIfJoining(saved.view.epoch, epoch);
+    }
     const marks = saved && { epochNumber: saved.view.epoch.number, partitions: saved.inSync };
     this.#copying = new Copying(self, this.#knowledge, marks);
     this.#review(nowMs);
@@ -213,9 +223,9 @@ export class Owner {
     return this.#knowledge.whole();
   }
 
-  /** Learns from the view of another owner. @returns false if that view is outdated. */
-  observe(view: View, nowMs: number): boolean {
-    this.#learn(view, nowMs);
+  /** Learns from the view of another pod. @returns false if that view is outdated. */
+  observe(from: NodeId, view: View, nowMs: number): boolean {
+    this.#learnFrom(from, view, nowMs);
     return !this.#knowledge.isNewerThan(view);
   }
 
@@ -259,12 +269,14 @@ export class Owner {
     nowMs: number,
   ): readonly OwnerEffect[] {
     const { call, view } = request;
-    this.#learn(view, nowMs);
+    this.#learnFrom(from, view, nowMs);
     if (this.#isReplaced) return [];
     if (this.#knowledge.isNewerThan(view)) {
       const answer: Answer = { type: "outdated", call, view: this.#knowledge.whole() };
       return [{ type: "answer", to: from, answer }];
     }
+    // The sender is not a member, and may or may not be right that this store has been replaced.
+    if ((view.generations.get(this.#self) ?? 0) > this.#generation) return [];
     if (!this.#passesFence(request)) return [];
     return [{ type: "answer", to: from, answer: this.#execute(from, request) }];
   }
@@ -320,7 +332,7 @@ export class Owner {
   }
 
   #answered(from: NodeId, answer: Answer, nowMs: number): readonly CopyRequest[] {
-    if ("view" in answer) this.#learn(answer.view, nowMs);
+    if ("view" in answer) this.#learnFrom(from, answer.view, nowMs);
     if (this.#isReplaced) return [];
     if (answer.type === "outdated") return this.#copying.advance(nowMs);
     if (answer.type !== "copied") return [];
@@ -349,8 +361,21 @@ export class Owner {
     return !this.#isReplaced && this.#copying.keeps(partition);
   }
 
+  #learnFrom(from: NodeId, view: View, nowMs: number): void {
+    const { epoch } = view;
+    this.#learn(hasMember(epoch, from) ? view : { epoch, generations: new Map() }, nowMs);
+  }
+
   #learn(view: View, nowMs: number): void {
-    if (!this.#isReplaced && this.#knowledge.learn(view)) this.#review(nowMs);
+    if (this.#isReplaced || view.epoch.number < this.epoch.number) return;
+    this.#forgetIfJoining(this.epoch, view.epoch);
+    if (this.#knowledge.learn(view)) this.#review(nowMs);
+  }
+
+  #forgetIfJoining(former: Epoch, epoch: Epoch): void {
+    if (epoch.number <= former.number || !hasMember(epoch, this.#self)) return;
+    const isJoining = epoch.members.every(({ nodeId }) => nodeId !== this.#self);
+    if (isJoining) this.#knowledge.forgetAllBut(this.#self);
   }
 
   #review(nowMs: number): void {

@@ -28,6 +28,12 @@ export function membersOf({ members, next = [] }: Epoch): ReadonlySet<NodeId> {
   return new Set([...members, ...next].map(({ nodeId }) => nodeId));
 }
 
+/** `membersOf(epoch).has(nodeId)` without the set, because this runs for every message. */
+export function hasMember({ members, next = [] }: Epoch, nodeId: NodeId): boolean {
+  const isIt = (member: Member): boolean => member.nodeId === nodeId;
+  return members.some(isIt) || next.some(isIt);
+}
+
 /** Who keeps a key. */
 export interface Owners {
   readonly now: readonly NodeId[];

@@ -286,7 +286,7 @@ export class ReliefEngine {
 
   #fromPeer(from: NodeId, message: PeerMessage, nowMs: number): void {
     if (message.type === "election") {
-      const isCurrent = this.#owner.observe(message.view, nowMs);
+      const isCurrent = this.#owner.observe(from, message.view, nowMs);
       this.#followView(nowMs);
       this.#election.receive(from, message.message, isCurrent, nowMs);
     } else if (message.type === "request") {

@@ -185,3 +185,15 @@ test("an owner that restarts with an older configuration stays in the epoch that
   const owner = ownerOf("relief-0", { number: 1, members: members(3) }, fullStore(0).store, saved);
   expect(owner.epoch).toEqual(view.epoch);
 });
+
+test("an owner does not respond to a non-member that names a newer store of its member", () => {
+  const epoch = { number: 1, members: members(3) };
+  const owner = ownerOf("relief-0", epoch, fullStore(0).store);
+  const responsesTo = (generation: number) => {
+    const view = { epoch, generations: new Map([["relief-0", generation]]) };
+    const request = { type: "search", call: 1, tag: "user", partition: 0, view } as const;
+    return owner.handle({ type: "request", from: "relief-3", request }, 0);
+  };
+  expect(responsesTo(2)).toEqual([]);
+  expect(responsesTo(1)).toMatchObject([{ answer: { type: "searched" } }]);
+});
