@@ -85,3 +85,23 @@ test("pods that are going to be removed hand their partitions over within one vo
   expect(figures("primaryPartitions").slice(3)).toEqual([0, 0]);
   expect(sum(figures("primaryPartitions"))).toBe(64);
 });
+
+test("a pod that has lost only the primary does not depose it when it is back", () => {
+  const { cut, elapse, figures } = startPods("a", "b", "c");
+  const before = figures("termsWon");
+  cut.add("ab");
+  elapse(8_000);
+  cut.delete("ab");
+  elapse(4_000);
+  expect(figures("termsWon")).toEqual(before);
+});
+
+test("a pod that was cut off gets its partitions back", () => {
+  const { cut, elapse, figures } = startPods("a", "b", "c");
+  const before = figures("primaryPartitions");
+  cut.add("ab").add("ac");
+  elapse(8_000);
+  cut.clear();
+  elapse(4_000);
+  expect(figures("primaryPartitions")).toEqual(before);
+});

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { partitionOf } from "../../../../../sidecar/ring/engine/index.ts";
 import type { BackendRequest } from "../../../../../sidecar/sessions/engine/backend.ts";
 import { Leases } from "../../../../../sidecar/sessions/engine/leases.ts";
 import type { KeyCall } from "../../../../../sidecar/sessions/engine/messages.ts";
@@ -13,8 +14,10 @@ function rig(maxInFlight: number) {
     results.push(effect.message.result?.type);
   });
   for (const channel of [0, 1, 2, 3, 4]) leases.open(channel, 0);
+  const lead = { term: 1, released: [] as number[] };
+  const release = (ids: readonly number[]) => void lead.released.push(...ids);
   const primary = new Primary({
-    election: { termOf: () => 1, endTerm: () => undefined, release: () => undefined },
+    election: { termOf: () => lead.term, endTerm: () => undefined, release },
     ...{ leases, maxInFlight, maxHeldKeys: 100, life: { ttlMs: 60_000, maxAgeMs: 60_000 } },
     epochMsOf: () => 1_000,
     emit: (request) => void requests.push(request),
@@ -27,7 +30,7 @@ function rig(maxInFlight: number) {
     primary.loaded(key, {}, 0);
     primary.stored(key, "stored", 0);
   };
-  return { primary, results, loads, call, write, store };
+  return { primary, lead, results, loads, call, write, store };
 }
 
 test("calls wait for the backend in the order of their arrival, also behind a busy key", () => {
@@ -83,4 +86,23 @@ test.each([
   primary.loaded("ann", {}, 0);
   primary.stored("ann", stored, 0);
   expect(results).toEqual([result]);
+});
+
+test("a call whose term has ended while it read its record has no effect", () => {
+  const { lead, write, store, results } = rig(1);
+  write(0, "ann");
+  lead.term = 2;
+  store("ann");
+  expect(results).toEqual(["moved"]);
+});
+
+test("a primary that has resigned keeps its votes until its running calls have ended", () => {
+  const { primary, lead, write } = rig(1);
+  write(0, "ann");
+  primary.loaded("ann", {}, 0);
+  lead.term = 0;
+  primary.resigned([partitionOf("ann")], 0);
+  expect(lead.released).toEqual([]);
+  primary.stored("ann", "stored", 0);
+  expect(lead.released).toEqual([partitionOf("ann")]);
 });
