@@ -6,7 +6,9 @@ const ring = "sidecar/ring/engine/";
 /**
  * Each rule of the protocol of shared sessions taken away, with the checker that must notice. Rules
  * whose harm needs a very rare schedule have tests of their own in `test/unit/sidecar`: only owners
- * in sync count for a write; a digest covers terms and expired records; a search lists former tags.
+ * in sync count for a write; a digest covers terms and expired records; a search lists former tags;
+ * the term is checked after a load. So do rules that only shorten waits: the pre-vote; handing
+ * back; keeping the votes for running calls; closing a channel whose confirmation is overdue.
  */
 export const sessionsBreaks: readonly SourceBreak[] = [
   {
@@ -32,6 +34,14 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     from: "round.askedAtMs + leadMs",
     to: "nowMs + leadMs",
     firstSeed: 1_053,
+  },
+  {
+    name: "leads-without-a-majority",
+    checker: "one-primary",
+    file: `${engine}election.ts`,
+    from: " || !hasOld",
+    to: "",
+    firstSeed: 8,
   },
   {
     name: "vote-ends-with-the-lead",
@@ -66,6 +76,14 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     firstSeed: 45,
   },
   {
+    name: "votes-before-it-is-in-sync",
+    checker: "terms-grow",
+    file: `${engine}election.ts`,
+    from: "!this.#owner.isInSync(id)",
+    to: "false",
+    firstSeed: 1_153,
+  },
+  {
     name: "votes-at-once-after-a-start",
     checker: "one-primary",
     file: `${engine}election.ts`,
@@ -87,7 +105,23 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${ring}owner.ts`,
     from: "of answer.terms",
     to: "of []",
-    firstSeed: 1_153,
+    firstSeed: 3_153,
+  },
+  {
+    name: "next-owners-do-not-vote",
+    checker: "one-primary",
+    file: `${engine}election.ts`,
+    from: " || !hasNext",
+    to: "",
+    firstSeed: 8_043,
+  },
+  {
+    name: "next-owners-wait-to-vote",
+    checker: "wait",
+    file: `${engine}election.ts`,
+    from: " || partition.role.isNextOwner",
+    to: "",
+    firstSeed: 30,
   },
   {
     name: "next-owners-not-written",
@@ -106,6 +140,14 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     firstSeed: 8,
   },
   {
+    name: "released-before-the-recall-is-confirmed",
+    checker: "one-primary",
+    file: `${engine}primary.ts`,
+    from: "!isRecalled || ",
+    to: "",
+    firstSeed: 2_048,
+  },
+  {
     name: "lapse-noticed-only-by-the-timer",
     checker: "one-primary",
     file: `${engine}relief-engine.ts`,
@@ -119,7 +161,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}primary.ts`,
     from: 'result.type === "session" && this.#leads(running)',
     to: 'result.type === "session"',
-    firstSeed: 48,
+    firstSeed: 5_048,
   },
   {
     name: "read-passes-a-write",
@@ -205,6 +247,22 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     firstSeed: 4_058,
   },
   {
+    name: "hit-does-not-read-the-clock",
+    checker: "linearizable",
+    file: "test/sim/sessions/front.ts",
+    from: "this.process.clockMs < untilMs",
+    to: "untilMs > -Infinity",
+    firstSeed: 1_010,
+  },
+  {
+    name: "silent-channel-kept",
+    checker: "wait",
+    file: `${engine}router.ts`,
+    from: "silenceMs = 1_500",
+    to: "silenceMs = Infinity",
+    firstSeed: 40,
+  },
+  {
     name: "broken-channel-loses-its-lease",
     checker: "linearizable",
     file: `${engine}leases.ts`,
@@ -250,5 +308,29 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     from: "if (isReadOnly(pending.call)) this",
     to: "if (true) this",
     firstSeed: 1_006,
+  },
+  {
+    name: "window-not-refilled",
+    checker: "recovery",
+    file: `${engine}router.ts`,
+    from: "channel.callCount -= 1;",
+    to: "",
+    firstSeed: 2,
+  },
+  {
+    name: "blocked-calls-not-started",
+    checker: "recovery",
+    file: `${engine}primary.ts`,
+    from: "this.#blocked.size === 0",
+    to: "true",
+    firstSeed: 5_002,
+  },
+  {
+    name: "reservation-not-checked",
+    checker: "reservation",
+    file: `${engine}plan-call.ts`,
+    from: "call.ifReserved === true",
+    to: "false",
+    firstSeed: 2,
   },
 ];

@@ -124,12 +124,14 @@ export class Faults {
         };
       });
     },
-    // The old primary meets an owner that has lost the newer term with its disk.
+    // The old primary meets an owner that has lost the newer term with its disk, and that may be
+    // unable to copy it.
     (p, q, r) => {
       this.#separate(p, [q, r], 12_000);
       this.#later(3_500, 4_500, () => {
         this.#restart(r, { downMs: 20, losesDisk: true });
         q.silentUntilMs = this.#untilMs(8_000);
+        if (this.#simulation.random.chance(0.5)) this.#separate(q, [r], 8_000);
         this.#separate(p, [r], 0);
       });
     },
@@ -147,20 +149,25 @@ export class Faults {
       this.#separate(p, [r], 1_200);
       this.#later(1_100, 1_200, () => this.#separate(q, [p, r], 5_000));
     },
-    // Members change while an owner is behind.
+    // Members change while an owner is behind. The joining pods may not hear the primary, or hear
+    // only its writes, so that it keeps its term without their votes.
     (p, q, r) => {
       const { random } = this.#simulation;
       const { all, members } = this.#tier;
       const joining = all.filter((pod) => !members.includes(pod));
       this.#separate(p, [q], 9_000);
-      if (random.chance(0.5)) this.#cut([p], joining);
+      const heard = random.pick(["all", "nothing", "writes"]);
+      if (heard === "nothing") this.#cut([p], joining);
+      if (heard === "writes") for (const pod of joining) p.silentTo.set(pod, this.#untilMs(6_000));
       const next = [...new Set([...joining, q, random.pick([p, r]), r, p])].slice(0, 3);
       this.#tier.changeMembers(next, () => this.#pause(p, 8_000));
     },
-    // A primary stops while a holder does not hear it.
+    // A primary stops while a holder does not hear it. After a short pause it has running calls.
     (p, q, r, front) => {
       this.#cut([p], [front], 3_000);
-      this.#later(0, 300, () => this.single.podStopped(p, q, r, front));
+      const afterMs = this.#simulation.random.integer(0, 300);
+      if (this.#simulation.random.chance(0.5)) this.#pause(p, afterMs);
+      this.#later(afterMs, afterMs, () => this.single.podStopped(p, q, r, front));
     },
     // The last votes are late.
     (p, q, r) => {

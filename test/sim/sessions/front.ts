@@ -49,6 +49,7 @@ export class Front {
   start(): void {
     if (this.isUp) return;
     this.#router = new Router(this.#tier.epoch);
+    this.handle({ type: "window", calls: this.#simulation.limits.window });
     this.#connect();
   }
 
@@ -82,7 +83,9 @@ export class Front {
     if (!this.isUp) onResult({ type: "unavailable" });
     else {
       this.#callers.set(id, onResult);
-      this.process.at(this.#simulation.world.nowMs, () => this.handle({ type: "call", id, call }));
+      const { world, limits } = this.#simulation;
+      const failsFast = limits.failsFast();
+      this.process.at(world.nowMs, () => this.handle({ type: "call", id, call, failsFast }));
     }
   }
 

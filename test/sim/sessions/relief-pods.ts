@@ -14,6 +14,16 @@ import { MemoryStore } from "./memory-store.ts";
 import { type Network, SimProcess } from "./network.ts";
 import type { SimServer } from "./server.ts";
 
+/** The limits that a real tier meets only under overload. */
+export interface Limits {
+  /** The calls in flight on one channel. */
+  readonly window: number;
+  /** The calls of one primary that use the backend at once. */
+  readonly maxInFlight: number;
+  /** Whether the next call fails instead of waiting for a primary. */
+  readonly failsFast: () => boolean;
+}
+
 /** The shared context of one run. */
 export interface Simulation {
   readonly world: World;
@@ -24,6 +34,7 @@ export interface Simulation {
   /** Of the keys that the programs use, in ascending order. */
   readonly partitions: readonly number[];
   readonly maxHeldKeys: number;
+  readonly limits: Limits;
   readonly fail: (checker: string, message: string) => void;
   readonly onElected: (partition: number, pod: string, term: number) => void;
   /** Has a program at each front read a key from its cache, right after this moment. */
@@ -50,6 +61,8 @@ export class ReliefPod {
   skewMs = 0;
   /** Until then, its messages about elections are lost in both directions. */
   silentUntilMs = 0;
+  /** The same for its messages to single pods. */
+  readonly silentTo = new Map<ReliefPod, number>();
   disk: Disk;
   /** Counts the pods that this member has had. A restart of the container keeps it. */
   podNumber = 0;
@@ -77,7 +90,7 @@ export class ReliefPod {
 
   start(): void {
     if (this.engine !== undefined || this.isDead) return;
-    const { world, random, partitions, maxHeldKeys } = this.#simulation;
+    const { world, random, partitions, maxHeldKeys, limits } = this.#simulation;
     const { disk, podName } = this;
     // The date of a new machine may be an hour behind.
     const dateMs = epochMsOf(world) - (random.chance(0.2) ? 3_600_000 : 0);
@@ -90,6 +103,7 @@ export class ReliefPod {
       store: disk.records,
       terms: disk,
       state: disk,
+      maxInFlight: limits.maxInFlight,
       hasServer: this.#simulation.server !== undefined,
       epochMsOf: () => epochMsOf(world) + this.skewMs,
     };
@@ -160,7 +174,8 @@ export class ReliefPod {
       (message.type === "election" && message.message.type === "votes");
     const target = (isResponse ? sender : undefined) ?? this.#tier.foundBy(this.process, to);
     const isSilent =
-      Math.max(this.silentUntilMs, target.silentUntilMs) > this.#simulation.world.nowMs;
+      Math.max(this.silentUntilMs, target.silentUntilMs, this.silentTo.get(target) ?? 0) >
+      this.#simulation.world.nowMs;
     if (target.engine === undefined || (isSilent && message.type === "election")) return;
     const { name: from, life: senderLife } = this.process;
     this.#simulation.network.post(this.process, target.process, () => {

@@ -5,7 +5,8 @@
  * Of five seeds, two have a storm of faults. One has an undisturbed sequence of faults that is
  * aimed at a rule. One has clocks that stop or jump, and only its writes are checked. One has a
  * single fault on a calm network. Seeds that differ by 1,000 have the same sequence or single
- * fault.
+ * fault. One of the two storms runs with small limits on the calls in flight, with calls that fail
+ * fast, and with reserved keys.
  *
  * Checkers:
  * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
@@ -16,6 +17,7 @@
  *   Without a dead node, every member is ready again.
  * - `wait`: a single fault delays calls no longer than is promised, and a planned one fails none.
  * - `newest-record`: no store replaces a record by an older one.
+ * - `reservation`: revoking a tag finds a reserved key, and no session appears under it later.
  * - `lost-value`: 5 s after a Valkey has lost a value, no front serves it.
  *
  * With a Valkey, the faults of server-faults.ts are added to all of these.
@@ -31,8 +33,9 @@ import { Front } from "./front.ts";
 import { Network } from "./network.ts";
 import { Primaries } from "./primaries.ts";
 import { type Key, Observations, Program } from "./program.ts";
+import { raceReservations } from "./reservations.ts";
 import { Replicas } from "./replicas.ts";
-import { ReliefPods, type Simulation } from "./relief-pods.ts";
+import { type Limits, ReliefPods, type Simulation } from "./relief-pods.ts";
 import { type ServerFault, ServerFaults, serverWaitsMs } from "./server-faults.ts";
 import { SimServer } from "./server.ts";
 
@@ -113,6 +116,7 @@ class Run {
       server: hasServer ? new SimServer(world, random, network) : undefined,
       partitions: partitions.toSorted((one, other) => one - other),
       maxHeldKeys: this.#single === undefined ? random.pick([1, 5, 5]) : 5,
+      limits: limitsOf(seed),
       fail: (checker, message) => this.#fail(checker, message),
       onElected: (partition, pod, term) => this.#elected(partition, pod, term),
       probe: (key) => world.after(0.001, () => this.#readCaches(key)),
@@ -184,8 +188,10 @@ class Run {
   }
 
   #startPrograms(keys: readonly Key[]): void {
-    const { random } = this.#simulation;
+    const { random, server } = this.#simulation;
     if (!this.#hasWrongClocks) this.#serverFaults?.watchQuietKey();
+    // A Valkey may lose a reservation, or the tombstone that has replaced it.
+    if (hasLimits(this.#seed) && !server) raceReservations(this.#simulation, this.#fronts);
     for (const [index, front] of this.#fronts.entries()) {
       // A front that never writes keeps its entries for long.
       const writeShare = index === 0 && random.chance(0.5) ? 0 : random.pick([0.05, 0.5]);
@@ -216,6 +222,7 @@ class Run {
       this.#primaries.checkUsable(entry);
       // An expired record is not copied.
       if (!this.#expiring.includes(key)) this.#replicas.shown(key, entry.version);
+      if (!this.#keys.some(({ name }) => name === key)) continue;
       const [client, value] = [front.process.name, Buffer.from(entry.value).toString()];
       this.#seen.history.add({ kind: "get", value, key, client, startMs: nowMs, endMs: nowMs });
     }
@@ -280,6 +287,22 @@ class Run {
       history: [...this.#simulation.world.history(), ...lines],
     };
   }
+}
+
+function hasLimits(seed: number): boolean {
+  return seed % 5 === 2;
+}
+
+/** The limits use their own random numbers. */
+function limitsOf(seed: number): Limits {
+  if (!hasLimits(seed)) return { window: Infinity, maxInFlight: Infinity, failsFast: () => false };
+  const random = new SeededRandom(seed).fork();
+  const fastShare = random.pick([0, 0.3]);
+  return {
+    window: random.pick([1, 2, Infinity]),
+    maxInFlight: random.pick([1, 1, 2]),
+    failsFast: () => random.chance(fastShare),
+  };
 }
 
 function isWrite(operation: Operation): boolean {

@@ -111,11 +111,7 @@ export class ServerFaults {
       const { tier } = this.#parties;
       if (tier.epoch.next !== undefined) return;
       const untilMs = this.#untilMs(100);
-      for (const pod of tier.all) {
-        // Also a former member, which would come back with generations that nobody else knows.
-        if (pod.engine === undefined) pod.kill({ losesDisk: true });
-        else this.#restart(pod, { untilMs, losesDisk: true });
-      }
+      for (const pod of tier.all) this.#restart(pod, { untilMs, losesDisk: true });
     },
   ];
 
@@ -124,8 +120,7 @@ export class ServerFaults {
     const mayBeStale = ({ kind, startMs, endMs }: Operation): boolean =>
       kind === "get" &&
       this.#windows.some(({ fromMs, untilMs }) => startMs <= untilMs && (endMs ?? 0) >= fromMs);
-    const ofPrograms = history.filter(({ key }) => this.#parties.keys.includes(key));
-    return [...ofPrograms.filter((it) => !mayBeStale(it)), ...this.#losses];
+    return [...history.filter((it) => !mayBeStale(it)), ...this.#losses];
   }
 
   /**
