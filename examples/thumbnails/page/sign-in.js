@@ -26,7 +26,6 @@ async function ask(url, body) {
     return;
   }
   document.getElementById("outage").textContent = "";
-
   form.hidden = user !== null;
   signedIn.hidden = user === null;
   document.getElementById("user").textContent = user ?? "";

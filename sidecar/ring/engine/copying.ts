@@ -4,11 +4,10 @@
  * A new store copies from all other owners, also from those that are not in sync themselves:
  * together they have whatever still exists. An owner that joins copies from a majority that is in
  * sync. Right after a start, and then every few minutes, it copies from each of them in any case,
-  * for the writes that it has missed.
+ * for the writes that it has missed.
  *
  * Copying competes with calls and heartbeats for the CPU. After each page a source therefore rests
  * in proportion to the time that the page took, so a pod that is busy is copied from more slowly.
-
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Knowledge } from "./knowledge.ts";

@@ -37,7 +37,6 @@ export function sumsOf(entries: Iterable<Entry>, endsAfterMs: number): Uint8Arra
   let sums: DataView | undefined;
   let view = new DataView(new ArrayBuffer(0));
   let bytes = new Uint8Array(0);
-
   let restBytes = most.bytes;
   for (const [key, record] of entries) {
     const { term = 0, began, stamp, endsAtMs, value } = record;
@@ -49,7 +48,6 @@ export function sumsOf(entries: Iterable<Entry>, endsAfterMs: number): Uint8Arra
       bytes = new Uint8Array(headBytes + key.length);
       view = new DataView(bytes.buffer);
     }
-
     const words = [began.low, began.high, stamp.low, stamp.high];
     for (const [index, word] of words.entries()) view.setInt32(4 * index, word);
     view.setFloat64(16, endsAtMs);

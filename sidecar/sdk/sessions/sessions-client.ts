@@ -5,8 +5,8 @@
  * event arrives. Reads, deletes and revocations may wait for a gateway, so they have half of the
  * window, and writes and touches the other.
  *
- * The sidecar may carry out overlapping commands in any order. So a change of a session is sent only
- * when the one before has ended: a delete must not overtake the write that came before it.
+ * The sidecar may carry out overlapping commands in any order. So a change of a session is sent
+ * only when the one before has ended: a delete must not overtake the write that came before it.
  *
  * A stream is opened only while calls wait. If it ends, the changes that were pending fail, because
  * they may have taken effect and a repeat could undo a later change. Reads, and calls that were
@@ -111,7 +111,6 @@ export class SessionsClient {
     return new Promise((resolve) => {
       // Whole milliseconds, because Node keeps a list of timers for each duration.
       const restMs = Math.max(0, Math.ceil(startedAtMs + timeoutMs - performance.now()));
-
       this.#lastNumber += 1n;
       const call: Call = {
         command: create(SessionCommandSchema, { number: this.#lastNumber, kind }),

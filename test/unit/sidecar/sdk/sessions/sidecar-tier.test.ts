@@ -37,7 +37,7 @@ test("a changed life of a tier's sessions reaches a program that runs", async ()
   expect(sidecar.calls).toHaveLength(calls);
 });
 
-test("a program that runs goes over to a tier that was created again with another table", async () => {
+test("a running program goes over to a tier that was created again", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
   const tierWith = async (value: string) => {
