@@ -270,7 +270,7 @@ export class FrontHost {
   #reconnect(pod: string): void {
     const known = this.#pods.get(pod);
     if (known === undefined) return;
-        const fields = { tier: this.#tier.name, pod };
+    const fields = { tier: this.#tier.name, pod };
     this.#components.logger.info(fields, "a relief pod is silent, so its channel is opened again");
     known.link.close();
     known.link = this.#connect(pod);

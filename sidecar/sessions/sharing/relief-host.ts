@@ -263,7 +263,7 @@ export class ReliefHost {
     }
   }
 
-    #closeChannel(channel: LinkId): void {
+  #closeChannel(channel: LinkId): void {
     const { served, logger } = this.#components;
     const tier = this.#options.tier.name;
     logger.info({ tier }, "a front has not confirmed an invalidation, so its channel is closed");
