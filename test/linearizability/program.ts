@@ -20,7 +20,7 @@ import { type Action, machineNowMs, type RecordedOperation } from "./history.ts"
 export interface Workload {
   readonly client: string;
   readonly keys: readonly string[];
-  /** A front drops its entry when it writes. That of this key only goes by an invalidation. */
+  /** The program never writes this key, so its entry stays cached until it is invalidated. */
   readonly keyOnlyRead: string | undefined;
   readonly seed: number;
   readonly file: string;

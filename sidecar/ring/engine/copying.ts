@@ -203,7 +203,7 @@ export class Copying {
     Object.assign(source, { call: 0, waitMs: askAgainMs });
     if (answer.next !== undefined) {
       source.place = answer.next;
-      // So less than one page of all sources is on its way, on average.
+      // On average, this leaves less than one page in flight for all sources together.
       const restMs = Math.min((nowMs - source.askedAtMs) * this.#sources.size, rest.longestMs);
       source.dueMs = nowMs + Math.max(restMs, this.isDone ? rest.calmMs : 0);
       return;

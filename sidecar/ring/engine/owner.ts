@@ -37,7 +37,7 @@ import { Knowledge, type View } from "./knowledge.ts";
 import type { Answer, Entry, FoundEntries, Place, Request } from "./messages.ts";
 import { type Epoch, hasMember, partitionCount, partitionOf } from "./owners.ts";
 import { compareRecords, type SessionRecord } from "./record.ts";
-import { joinSums, lackingBy, sumBytes, sumsOf, type Sums, unwanted } from "./sums.ts";
+import { isUnwanted, joinSums, lackingBy, sumBytes, sumsOf, type Sums, unwanted } from "./sums.ts";
 
 /** Where an owner keeps its records. What was put is there for the next call. */
 export interface RecordStore {
@@ -459,7 +459,7 @@ export class Owner {
   /** Which records the asker may lack; undefined: none. */
   #lackingOf(partition: number, { bytes, endsAfterMs }: Sums, index: number) {
     const theirs = bytes.subarray(sumBytes * index, sumBytes * (index + 1));
-    if (theirs.length > 0 && theirs.every((byte, at) => byte === unwanted[at])) return undefined;
+    if (isUnwanted(theirs)) return undefined;
     // By a clock that is ahead, sessions that live would not be counted.
     const isAhead = endsAfterMs > this.#store.forgottenBeforeMs + toleratedMs;
     const own = isAhead ? undefined : sumsOf(this.#store.list({ partition }), endsAfterMs);

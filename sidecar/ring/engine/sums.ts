@@ -32,6 +32,11 @@ const sumsOfNone = new Uint8Array(sumBytes);
 /** In the place of a partition's sums: no record of it is to be sent. */
 export const unwanted = new Uint8Array(sumBytes).fill(0xff);
 
+/** Whether the sums of one partition are `unwanted`. */
+export function isUnwanted(sums: Uint8Array): boolean {
+  return unwanted.every((byte, at) => byte === sums[at]);
+}
+
 /** @returns the sums of all entries, in whatever order; undefined if they are too many. */
 export function sumsOf(entries: Iterable<Entry>, endsAfterMs: number): Uint8Array | undefined {
   let sums: DataView | undefined;

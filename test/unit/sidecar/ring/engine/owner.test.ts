@@ -131,23 +131,33 @@ test("what a node missed for longer than others remember it comes within five mi
   expect(stores[1]?.records.has("key 7")).toBe(true);
 });
 
-test("an owner that takes over partitions does not compare those that it has", () => {
+test("an owner that takes over partitions neither compares nor gets those that it has", () => {
   const { store } = fullStore(3_000);
   const listed: number[] = [];
-  const list: RecordStore["list"] = (place) => (listed.push(place.partition), store.list(place));
+  const list: RecordStore["list"] = (place) => (listed.push(place.partition), []);
   const before: Epoch = { number: 1, members: members(4) };
   const owner = ownerOf("relief-0", before, { ...store, list });
+  const view = { epoch: before, generations: new Map(members(4).map((it) => [it.nodeId, 1])) };
+  owner.observe("relief-1", view, 0);
   for (const effect of owner.advance(0)) {
     if (effect.type !== "ask") continue;
-    const { call, view } = effect.request;
+    const { call } = effect.request;
     const answer = { type: "copied", call, view, entries: [], terms: new Map() } as const;
     owner.handle({ type: "answer", from: effect.to, answer: { ...answer, inSync: true } }, 0);
   }
   listed.length = 0;
-  owner.handle({ type: "epoch", epoch: { ...before, number: 2, next: members(3) } }, 0);
-  owner.advance(0);
-  expect(listed).not.toEqual([]);
-  expect(listed.filter((partition) => owner.isInSync(partition))).toEqual([]);
+  const epoch = { ...before, number: 2, next: members(3) };
+  owner.handle({ type: "epoch", epoch }, 0);
+  const sent = owner
+    .advance(0)
+    .filter((it) => it.type === "ask")
+    .flatMap(({ to, request }) =>
+      ownerOf(to, epoch, store).handle({ type: "request", from: "relief-0", request }, 0),
+    )
+    .flatMap((it) => (it.type === "answer" && it.answer.type === "copied" ? it.answer.entries : []))
+    .map(([key]) => partitionOf(key));
+  expect(sent).not.toEqual([]);
+  expect([...listed, ...sent].filter((partition) => owner.isInSync(partition))).toEqual([]);
 });
 
 test("who starts with the newest epoch refuses a write from before it, and keeps nothing", () => {
