@@ -25,9 +25,11 @@ const writeCpu = "writes at one front, CPU without idle time";
 export const measureFronts: Part = async (plan, figures, progress) => {
   progress(`starting ${String(plan.manyFronts)} sidecars, each with about 50 MB of memory`);
   await using few = await Fleet.start({ fronts: 2, entryCount: 4_000 });
+  // The idle fronts alone use half of a small machine. This warm-up would starve their relief pods.
+  const small = await prepare(few, plan.warmCalls);
   await using many = await Fleet.start({ fronts: plan.manyFronts, entryCount: 4_000 });
-  const tiers = [await prepare(few, plan.warmCalls), await prepare(many, plan.warmCalls)] as const;
-  progress(`warm: ${JSON.stringify(tiers[1].client.pids)}`);
+  const tiers = [small, await prepare(many, plan.warmCalls)] as const;
+  progress(`warm: ${JSON.stringify({ "relief pods": many.reliefPids })}`);
   const load = { inFlight, durationMs: plan.durationMs };
   for (let round = 0; round < plan.rounds; round += 1) {
     const idle = tiers.map((tier) => ({ tier, read: idleMeter(tier.fleet) }));
