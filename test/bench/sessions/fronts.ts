@@ -6,14 +6,25 @@
  * In each tier one program writes as in writes.ts, and the other fronts are idle. Their CPU time
  * does not depend on the writes and has a goal of its own, so the CPU time of a write is that of
  * all processes, less what they use in the same time without writes. The sum is reported too.
+ *
+ * On a small machine the idle fronts use most of the CPU, and a relief pod may get none for a
+ * second. Writes then fail. They are counted, and repeated as a program would repeat them.
  */
 import { setTimeout as delay } from "node:timers/promises";
+import { SdkError } from "../../../sidecar/sdk/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cpuTimeUs } from "../cpu-time.ts";
 import { ratio } from "../report.ts";
 import { Fleet } from "./fleet.ts";
 import { forEachIndex } from "./load.ts";
-import { activeId, measureCpu, type Part, sdkClient, sessionValue } from "./part.ts";
+import {
+  activeId,
+  measureCpu,
+  type Part,
+  sdkClient,
+  type SessionClient,
+  sessionValue,
+} from "./part.ts";
 
 const inFlight = 64;
 /** Enough that each relief pod is the primary of one. */
@@ -25,7 +36,6 @@ const writeCpu = "writes at one front, CPU without idle time";
 export const measureFronts: Part = async (plan, figures, progress) => {
   progress(`starting ${String(plan.manyFronts)} sidecars, each with about 50 MB of memory`);
   await using few = await Fleet.start({ fronts: 2, entryCount: 4_000 });
-  // The idle fronts alone use half of a small machine. This warm-up would starve their relief pods.
   const small = await prepare(few, plan.warmCalls);
   await using many = await Fleet.start({ fronts: plan.manyFronts, entryCount: 4_000 });
   const tiers = [small, await prepare(many, plan.warmCalls)] as const;
@@ -35,19 +45,22 @@ export const measureFronts: Part = async (plan, figures, progress) => {
     const idle = tiers.map((tier) => ({ tier, read: idleMeter(tier.fleet) }));
     await delay(3 * plan.durationMs);
     for (const { tier, cores } of idle.map((it) => ({ ...it, cores: it.read() }))) {
-      const { system, client } = tier;
+      const { system, client, write } = tier;
       figures.add(idleFront, system, "% of a core", 100 * cores.front);
       figures.add("idle relief pod, CPU", system, "% of a core", 100 * cores.relief);
       const pids = { program: [process.pid], ...client.pids };
       const { perSecond, cpuUs } = await measureCpu(pids, load, (index) =>
-        client.set(activeId(index), sessionValue),
+        write(client, activeId(index)),
       );
       figures.add("writes at one front", system, "writes/s", perSecond);
       figures.add("writes at one front, CPU", system, "µs/write", cpuUs);
       figures.add(writeCpu, system, "µs/write", cpuUs - (cores.all * 1e6) / perSecond);
     }
   }
-  for (const tier of tiers) await tier.checkLeases();
+  for (const { system, checkLeases, failures } of tiers) {
+    await checkLeases();
+    figures.add("failed writes, warm-up included", system, "writes", failures());
+  }
   const [{ system: fewName }, { system }] = tiers;
   const value = figures.median(writeCpu, system) / figures.median(writeCpu, fewName);
   return [
@@ -58,18 +71,26 @@ export const measureFronts: Part = async (plan, figures, progress) => {
 
 async function prepare(fleet: Fleet, warmCalls: number) {
   const client = sdkClient(fleet, await fleet.connect(0));
+  let failures = 0;
+  const write = (to: Pick<SessionClient, "set">, id: string) =>
+    to.set(id, sessionValue).catch((error: unknown) => {
+      if (!(error instanceof SdkError) || error.code !== "SESSIONS_AWAY") throw error;
+      failures += 1;
+      return eventually(() => to.set(id, sessionValue).then(() => true), { what: "a write" });
+    });
   const hasEntry: (() => boolean)[] = [];
   await forEachIndex(fleet.frontPids.length - 1, 2, async (index) => {
     const sessions = await fleet.connect(index + 1);
     const ids = Array.from({ length: sessionsOfFront }, (_, it) => [index, it].join("-"));
-    await Promise.all(ids.map((id) => sessions.set(id, sessionValue)));
+    await Promise.all(ids.map((id) => write(sessions, id)));
     hasEntry.push(() => ids.some((id) => Buffer.isBuffer(sessions.getLocal(id))));
   });
-  await forEachIndex(warmCalls, inFlight, (index) => client.set(activeId(index), sessionValue));
+  await forEachIndex(warmCalls, inFlight, (index) => write(client, activeId(index)));
   /** A front that had given up its leases would look cheaper than it is. */
   const checkLeases = () =>
     eventually(() => hasEntry.every((has) => has()), { what: "a lease at each idle front" });
-  return { system: `${String(fleet.frontPids.length)} fronts`, fleet, client, checkLeases };
+  const system = `${String(fleet.frontPids.length)} fronts`;
+  return { system, fleet, client, write, checkLeases, failures: () => failures };
 }
 
 /** @returns a function that gives the CPU use since this call, in cores: means, and the sum. */
