@@ -17,7 +17,7 @@ import { apply, applyPrograms } from "./program-pods.ts";
 import type { Tally } from "./programs/sessions.ts";
 import { frontPod, type RunningLoad, SharedTier, sumUp } from "./shared-tier.ts";
 
-vi.setConfig({ testTimeout: 1_800_000, maxConcurrency: 4 });
+vi.setConfig({ testTimeout: 1_800_000 });
 
 const namespace = "session-faults";
 const named = (name: string) => ({ namespace, name });
@@ -41,15 +41,13 @@ afterAll(() => {
 
 const surviving = new SharedTier(namespace, "dead-node");
 const isolated = new SharedTier(namespace, "isolated");
-const idle = new SharedTier(namespace, "idle");
 /** The example's web program uses the tier of this name. */
 const revoked = new SharedTier(namespace, "sessions");
 const absents = ["cut-off", "stopped"] as const;
-const idleFronts = namesOf("idle", fronts - webs.length);
 let doomedNode = "";
 
 describe.concurrent("side by side", () => {
-  const tiers = [surviving, isolated, idle, revoked];
+  const tiers = [surviving, isolated, revoked];
 
   beforeAll(async () => {
     const nodes = kubectl(["get", "nodes", "-o", "jsonpath={.items[*].metadata.name}"]).split(" ");
@@ -60,20 +58,18 @@ describe.concurrent("side by side", () => {
     const tolerations = [{ ...unreachable, effect: "NoExecute", tolerationSeconds: 0 }];
     surviving.apply({ pods: { tolerations } });
     isolated.apply({});
-    idle.apply({}, `${idleMs}ms`);
     revoked.apply({});
     apply(namespace, [
       ...webs.map((it) => frontPod(it)),
-      ...idleFronts.map((it) => frontPod(it, { onlyOf: idle.name })),
       ...absents.map((it) => frontPod(it, { onlyOf: revoked.name, hasWeb: true })),
     ]);
-    for (const tier of tiers) await tier.ready([...webs, ...idleFronts, ...absents]);
+    for (const tier of tiers) await tier.ready([...webs, ...absents]);
   });
 
   afterAll(() => {
     kubectl(["uncordon", doomedNode]);
     for (const tier of tiers) tier.remove();
-    kubectl(["-n", namespace, "delete", "pod", ...absents, ...idleFronts, "--wait=false"]);
+    kubectl(["-n", namespace, "delete", "pod", ...absents, "--wait=false"]);
   });
 
   test("a node dies, and a second relief container restarts: nobody has to act", async (it) => {
@@ -151,30 +147,41 @@ describe.concurrent("side by side", () => {
     expect(seen).toEqual(expect.arrayContaining(["200", "204", "401", "409"]));
     for (const { lastGoodAtMs } of tallies) expect(lastGoodAtMs).toBeLessThanOrEqual(endedAtMs);
   });
+});
 
-  test("a user who comes to another pod each time stays signed in, with few touches", async () => {
-    const one = { to: 1, tag: "ann" };
-    const [turns, paceMs] = [30, idleMs / 12];
-    // On a busy machine the session would expire while the programs start.
-    const writer = await idle.begin("web-0", { ...one, verb: "write", perSecond: 1 });
-    const use = { ...one, verb: "use", perSecond: 0 } as const;
-    const pods: RunningLoad[] = [];
-    for (const pod of [...webs, ...idleFronts]) pods.push(await idle.begin(pod, use));
-    const lists = await idle.begin("web-0", { ...one, verb: "list", perSecond: 3_000 / paceMs });
-    const savedAtMs = (await writer.end()).lastGoodAtMs;
-    for (let turn = 0; turn < turns; turn += 1) {
-      pods[turn % fronts]?.call();
-      await delay(paceMs);
-    }
-    const expiriesMs = (await lists.end()).expiriesMs.filter((it) => it >= savedAtMs + idleMs);
-    // An expiry travels as a duration, so the same one is a little different in each response.
-    const touches = expiriesMs.filter((it, at) => it - (expiriesMs[at - 1] ?? it) > paceMs / 2);
-    const statuses = sumUp(`used at ${fronts} pods, ${touches.length} touches`, await endAll(pods));
-    expect(statuses).toEqual({ 204: fronts + turns });
-    const spanMs = Math.max(...expiriesMs) - Math.min(...expiriesMs);
-    expect(touches.length).toBeGreaterThan(5);
-    expect(touches.length).toBeLessThanOrEqual(spanMs / (idleMs / 10));
+// Its 20 pods and programs would starve the other tests of a small machine, so it runs alone.
+test("a user who comes to another pod each time stays signed in, with few touches", async (it) => {
+  const idle = new SharedTier(namespace, "idle");
+  const idleFronts = namesOf("idle", fronts - webs.length);
+  idle.apply({}, `${idleMs}ms`);
+  it.onTestFinished(() => {
+    idle.remove();
+    const pods = ["pod", "--selector", `tier=${idle.name}`];
+    kubectl(["-n", namespace, "delete", ...pods]);
   });
+  for (const name of idleFronts) apply(namespace, [frontPod(name, { onlyOf: idle.name })]);
+  await idle.ready([...webs, ...idleFronts]);
+  const one = { to: 1, tag: "ann" };
+  const [turns, paceMs] = [30, idleMs / 12];
+  // On a busy machine the session would expire while the programs start.
+  const writer = await idle.begin("web-0", { ...one, verb: "write", perSecond: 1 });
+  const use = { ...one, verb: "use", perSecond: 0 } as const;
+  const pods: RunningLoad[] = [];
+  for (const pod of [...webs, ...idleFronts]) pods.push(await idle.begin(pod, use));
+  const lists = await idle.begin("web-0", { ...one, verb: "list", perSecond: 3_000 / paceMs });
+  const savedAtMs = (await writer.end()).lastGoodAtMs;
+  for (let turn = 0; turn < turns; turn += 1) {
+    pods[turn % fronts]?.call();
+    await delay(paceMs);
+  }
+  const expiriesMs = (await lists.end()).expiriesMs.filter((it) => it >= savedAtMs + idleMs);
+  // An expiry travels as a duration, so the same one is a little different in each response.
+  const touches = expiriesMs.filter((it, at) => it - (expiriesMs[at - 1] ?? it) > paceMs / 2);
+  const statuses = sumUp(`used at ${fronts} pods, ${touches.length} touches`, await endAll(pods));
+  expect(statuses).toEqual({ 204: fronts + turns });
+  const spanMs = Math.max(...expiriesMs) - Math.min(...expiriesMs);
+  expect(touches.length).toBeGreaterThan(5);
+  expect(touches.length).toBeLessThanOrEqual(spanMs / (idleMs / 10));
 });
 
 /** Cuts a node off. @returns what joins it again, once, and waits until it is ready. */
