@@ -24,6 +24,7 @@ interface Response {
   readonly status: number | undefined;
   readonly user: string | null | undefined;
   readonly cookie: string;
+  readonly body: unknown;
 }
 
 function send(method: "GET" | "POST", path: string, { cookie = "", body = "" }): Promise<Response> {
@@ -32,7 +33,7 @@ function send(method: "GET" | "POST", path: string, { cookie = "", body = "" }):
     const sent = request(`${url}${path}`, { method, headers, agent: false }, (response) => {
       const cookie = response.headers["set-cookie"]?.[0]?.split(";")[0] ?? "";
       json(response).then((it) => {
-        resolve({ status: response.statusCode, user: (it as Response).user, cookie });
+        resolve({ status: response.statusCode, user: (it as Response).user, cookie, body: it });
       }, reject);
     });
     sent.once("error", reject).end(body);
@@ -63,8 +64,8 @@ async function visit(name: string, signOut: string): Promise<void> {
     const startMs = performance.now();
     const response = await send(...args);
     seen.slowestMs = Math.max(seen.slowestMs, Math.round(performance.now() - startMs));
-    if (response.status !== 200) throw new Error(`${args[1]}: ${response.status}`);
-    return response;
+    if (response.status === 200) return response;
+    throw new Error(`${args[1]}: ${response.status} ${JSON.stringify(response.body)}`);
   };
   const { cookie } = await must("POST", "/sign-in", { body: name });
   const readAll = async (expected: string | null): Promise<void> => {
