@@ -149,36 +149,32 @@ describe.concurrent("side by side", () => {
   });
 });
 
-// Its 20 pods and programs would starve the other tests of a small machine, so it runs alone.
+// Its 20 pods would starve the other tests of a small machine, so it runs alone.
 test("a user who comes to another pod each time stays signed in, with few touches", async (it) => {
   const idle = new SharedTier(namespace, "idle");
-  const idleFronts = namesOf("idle", fronts - webs.length);
+  const pods = namesOf("idle", fronts);
   idle.apply({}, `${idleMs}ms`);
   it.onTestFinished(() => {
     idle.remove();
-    const pods = ["pod", "--selector", `tier=${idle.name}`];
-    kubectl(["-n", namespace, "delete", ...pods]);
+    kubectl(["-n", namespace, "delete", "pod", "--selector", `tier=${idle.name}`]);
   });
-  for (const name of idleFronts) apply(namespace, [frontPod(name, { onlyOf: idle.name })]);
-  await idle.ready([...webs, ...idleFronts]);
+  for (const name of pods) apply(namespace, [frontPod(name, { onlyOf: idle.name })]);
+  await idle.ready(pods);
   const one = { to: 1, tag: "ann" };
-  const [turns, paceMs] = [30, idleMs / 12];
-  // On a busy machine the session would expire while the programs start.
-  const writer = await idle.begin("web-0", { ...one, verb: "write", perSecond: 1 });
-  const use = { ...one, verb: "use", perSecond: 0 } as const;
-  const pods: RunningLoad[] = [];
-  for (const pod of [...webs, ...idleFronts]) pods.push(await idle.begin(pod, use));
-  const lists = await idle.begin("web-0", { ...one, verb: "list", perSecond: 3_000 / paceMs });
-  const savedAtMs = (await writer.end()).lastGoodAtMs;
-  for (let turn = 0; turn < turns; turn += 1) {
-    pods[turn % fronts]?.call();
-    await delay(paceMs);
+  const [requests, paceMs] = [30, idleMs / 12];
+  await idle.load("idle-0", { ...one, verb: "write" });
+  const tallies: Tally[] = [];
+  // Each request has an `exec` of its own. Of 20 that stayed open for minutes, one timed out.
+  for (let request = 0; request < requests; request += 1) {
+    const use = idle.load(pods[request % fronts] ?? "", { ...one, verb: "use" });
+    const [tally] = await Promise.all([use, delay(paceMs)]);
+    tallies.push(tally);
   }
-  const expiriesMs = (await lists.end()).expiriesMs.filter((it) => it >= savedAtMs + idleMs);
+  const expiriesMs = tallies.flatMap((it) => it.expiriesMs);
   // An expiry travels as a duration, so the same one is a little different in each response.
   const touches = expiriesMs.filter((it, at) => it - (expiriesMs[at - 1] ?? it) > paceMs / 2);
-  const statuses = sumUp(`used at ${fronts} pods, ${touches.length} touches`, await endAll(pods));
-  expect(statuses).toEqual({ 204: fronts + turns });
+  const statuses = sumUp(`used at ${fronts} pods, ${touches.length} touches`, tallies);
+  expect(statuses).toEqual({ 204: requests });
   const spanMs = Math.max(...expiriesMs) - Math.min(...expiriesMs);
   expect(touches.length).toBeGreaterThan(5);
   expect(touches.length).toBeLessThanOrEqual(spanMs / (idleMs / 10));

@@ -51,8 +51,6 @@ export function sumUp(what: string, tallies: readonly Tally[]): Tally["statuses"
 
 /** A load that has had its first result. */
 export interface RunningLoad {
-  /** Makes one further call of a load with `perSecond`. */
-  readonly call: () => void;
   /** Stops a load with `perSecond`. Any other is waited for. */
   readonly end: () => Promise<Tally>;
 }
@@ -126,7 +124,7 @@ export class SharedTier {
       return JSON.parse(output) as Tally;
     };
     if (output === "") await end();
-    return { call: () => void child.stdin.write("\n"), end };
+    return { end };
   }
 
   /** Has a pod call once for each of many sessions. */

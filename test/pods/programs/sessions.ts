@@ -2,7 +2,7 @@
  * Calls for many sessions: `sessions.ts LOAD`. Prints an empty line after the first result, and a
  * `Tally` at the end. The load and the tally are JSON.
  */
-import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { type Answer, type Call, call as send } from "./call.ts";
 
@@ -12,9 +12,9 @@ export interface Load {
   /**
    * - `use` reads and touches, as a web framework does for each request.
    * - `visit` asks the example's web program in this pod, which reads shared memory with the SDK.
-   * - `revoke` and `list` are about the tag.
+   * - `revoke` is about the tag.
    */
-  readonly verb: "write" | "read" | "use" | "delete" | "visit" | "revoke" | "list";
+  readonly verb: "write" | "read" | "use" | "delete" | "visit" | "revoke";
   /** @default 0 */
   readonly from?: number;
   /** The first one that is left out. */
@@ -23,8 +23,8 @@ export interface Load {
   /** Of each value, about. Reads expect the same. @default 0 */
   readonly sizeBytes?: number;
   /**
-   * Calls at this rate, round and round, until standard input ends. Each line there is a further
-   * call. Absent: one call for each session, 32 at a time, and again after 503.
+   * Calls at this rate, round and round, until standard input ends. Absent: one call for each
+   * session, 32 at a time, and again after 503.
    */
   readonly perSecond?: number;
 }
@@ -41,7 +41,7 @@ export interface Tally {
   endedAtMs: number;
   /** When the first calls began that got 503, how long they took, and why. */
   failures: string[];
-  /** Of `list`: the expiry of the first session in each response. */
+  /** Of `use` with a tag: the expiry that the relief pods list after each touch. */
   expiriesMs: number[];
 }
 
@@ -73,11 +73,10 @@ async function read(path: string, index: number): Promise<number | "wrong"> {
   return body.index === index && body.rest.length === sizeBytes ? status : "wrong";
 }
 
-async function list(): Promise<Answer> {
+async function recordExpiry(): Promise<void> {
   const listed = await call({ path: `${ofTier}/sessions?tag=${tag}` });
   const expiresAt: string | undefined = listed.body.sessions?.[0]?.expiresAt;
   if (expiresAt !== undefined) tally.expiriesMs.push(Date.parse(expiresAt));
-  return listed;
 }
 
 /** Ids have the form that the example's web program takes from a cookie. */
@@ -97,9 +96,10 @@ async function statusOf(index: number): Promise<number | "wrong"> {
       return read(path, index);
     case "use": {
       const status = await read(path, index);
-      return status === 200
-        ? (await call({ method: "POST", path: `${path}/touch` })).status
-        : status;
+      if (status !== 200) return status;
+      const touched = await call({ method: "POST", path: `${path}/touch` });
+      if (tag !== "") await recordExpiry();
+      return touched.status;
     }
     case "visit": {
       const headers = { cookie: `session=${id}` };
@@ -108,8 +108,6 @@ async function statusOf(index: number): Promise<number | "wrong"> {
     }
     case "revoke":
       return (await call({ method: "POST", path: `${ofTier}/revocations`, body: { tag } })).status;
-    case "list":
-      return (await list()).status;
   }
 }
 
@@ -135,8 +133,8 @@ if (perSecond === undefined) {
   const calls = [count(from, 20)];
   await calls[0];
   const callNext = (): void => void calls.push(count(from + (calls.length % (to - from)), 0));
-  const timer = perSecond > 0 ? setInterval(callNext, 1_000 / perSecond) : undefined;
-  for await (const _ of createInterface({ input: process.stdin })) callNext();
+  const timer = setInterval(callNext, 1_000 / perSecond);
+  await text(process.stdin);
   clearInterval(timer);
   await Promise.all(calls);
 }
