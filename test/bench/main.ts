@@ -42,7 +42,9 @@ async function main(): Promise<number> {
   if (values.json !== undefined) {
     await writeFile(values.json, `${JSON.stringify(report, undefined, 2)}\n`);
   }
-  return 0;
+  if (outcome.failedParts === undefined) return 0;
+  process.stderr.write(`These parts have failed: ${outcome.failedParts.join(", ")}\n`);
+  return 1;
 }
 
 main().then(

@@ -29,6 +29,8 @@ export interface BenchRatio {
 export interface BenchOutcome {
   readonly rows: readonly BenchRow[];
   readonly ratios: readonly BenchRatio[];
+  /** The parts that ended with an error. The figures of the others are valid. */
+  readonly failedParts?: readonly string[];
 }
 
 /** What is saved. */

@@ -8,7 +8,7 @@
  * all processes, less what they use in the same time without writes. The sum is reported too.
  *
  * On a small machine the idle fronts use most of the CPU, and a relief pod may get none for a
- * second. Writes then fail. They are counted, and repeated as a program would repeat them.
+ * second. Calls then fail. They are counted, and repeated as a program would repeat them.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { SdkError } from "../../../sidecar/sdk/index.ts";
@@ -17,14 +17,7 @@ import { cpuTimeUs } from "../cpu-time.ts";
 import { ratio } from "../report.ts";
 import { Fleet } from "./fleet.ts";
 import { forEachIndex } from "./load.ts";
-import {
-  activeId,
-  measureCpu,
-  type Part,
-  sdkClient,
-  type SessionClient,
-  sessionValue,
-} from "./part.ts";
+import { activeId, measureCpu, type Part, sdkClient, sessionValue } from "./part.ts";
 
 const inFlight = 64;
 /** Enough that each relief pod is the primary of one. */
@@ -42,6 +35,7 @@ export const measureFronts: Part = async (plan, figures, progress) => {
   progress(`warm: ${JSON.stringify({ "relief pods": many.reliefPids })}`);
   const load = { inFlight, durationMs: plan.durationMs };
   for (let round = 0; round < plan.rounds; round += 1) {
+    for (const tier of tiers) await tier.refillCaches();
     const idle = tiers.map((tier) => ({ tier, read: idleMeter(tier.fleet) }));
     await delay(3 * plan.durationMs);
     for (const { tier, cores } of idle.map((it) => ({ ...it, cores: it.read() }))) {
@@ -49,17 +43,14 @@ export const measureFronts: Part = async (plan, figures, progress) => {
       figures.add(idleFront, system, "% of a core", 100 * cores.front);
       figures.add("idle relief pod, CPU", system, "% of a core", 100 * cores.relief);
       const pids = { program: [process.pid], ...client.pids };
-      const { perSecond, cpuUs } = await measureCpu(pids, load, (index) =>
-        write(client, activeId(index)),
-      );
+      const { perSecond, cpuUs } = await measureCpu(pids, load, write);
       figures.add("writes at one front", system, "writes/s", perSecond);
       figures.add("writes at one front, CPU", system, "µs/write", cpuUs);
       figures.add(writeCpu, system, "µs/write", cpuUs - (cores.all * 1e6) / perSecond);
     }
   }
-  for (const { system, checkLeases, failures } of tiers) {
-    await checkLeases();
-    figures.add("failed writes, warm-up included", system, "writes", failures());
+  for (const { system, failures } of tiers) {
+    figures.add("failed calls, warm-up included", system, "calls", failures());
   }
   const [{ system: fewName }, { system }] = tiers;
   const value = figures.median(writeCpu, system) / figures.median(writeCpu, fewName);
@@ -72,25 +63,27 @@ export const measureFronts: Part = async (plan, figures, progress) => {
 async function prepare(fleet: Fleet, warmCalls: number) {
   const client = sdkClient(fleet, await fleet.connect(0));
   let failures = 0;
-  const write = (to: Pick<SessionClient, "set">, id: string) =>
-    to.set(id, sessionValue).catch((error: unknown) => {
+  const repeated = (call: () => Promise<unknown>) =>
+    call().catch((error: unknown) => {
       if (!(error instanceof SdkError) || error.code !== "SESSIONS_AWAY") throw error;
       failures += 1;
-      return eventually(() => to.set(id, sessionValue).then(() => true), { what: "a write" });
+      return eventually(() => call().then(() => true), { what: "a repeated call" });
     });
-  const hasEntry: (() => boolean)[] = [];
+  const write = (index: number) => repeated(() => client.set(activeId(index), sessionValue));
+  const reads: (() => Promise<unknown>)[] = [];
   await forEachIndex(fleet.frontPids.length - 1, 2, async (index) => {
     const sessions = await fleet.connect(index + 1);
     const ids = Array.from({ length: sessionsOfFront }, (_, it) => [index, it].join("-"));
-    await Promise.all(ids.map((id) => write(sessions, id)));
-    hasEntry.push(() => ids.some((id) => Buffer.isBuffer(sessions.getLocal(id))));
+    await Promise.all(ids.map((id) => repeated(() => sessions.set(id, sessionValue))));
+    reads.push(() => Promise.all(ids.map((id) => repeated(() => sessions.get(id)))));
   });
-  await forEachIndex(warmCalls, inFlight, (index) => write(client, activeId(index)));
-  /** A front that had given up its leases would look cheaper than it is. */
-  const checkLeases = () =>
-    eventually(() => hasEntry.every((has) => has()), { what: "a lease at each idle front" });
+  await forEachIndex(warmCalls, inFlight, write);
+  /** A front without cache entries renews no leases, and would look cheaper than it is. */
+  const refillCaches = async () => {
+    for (const read of reads) await read();
+  };
   const system = `${String(fleet.frontPids.length)} fronts`;
-  return { system, fleet, client, write, checkLeases, failures: () => failures };
+  return { system, fleet, client, write, refillCaches, failures: () => failures };
 }
 
 /** @returns a function that gives the CPU use since this call, in cores: means, and the sum. */

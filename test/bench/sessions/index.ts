@@ -6,6 +6,7 @@
  * the machine. `npm run bench -- sessions writes hits` runs two parts alone.
  * Not measured: real networks and slow disks.
  */
+import { inspect } from "node:util";
 import type { BenchRatio, BenchRun, BenchSize } from "../report.ts";
 import { measureCalls } from "./calls.ts";
 import { measureCapacity } from "./capacity.ts";
@@ -57,10 +58,16 @@ export const runBench: BenchRun = async (size, progress, chosen) => {
   if (unknown !== undefined) throw new Error(`"${unknown}" is not one of ${names.join(", ")}`);
   const figures = new Figures();
   const ratios: BenchRatio[] = [];
+  const failedParts: string[] = [];
   for (const [name, measure] of Object.entries(parts)) {
     if (chosen.length > 0 && !chosen.includes(name)) continue;
     progress(`${name} …`);
-    ratios.push(...(await measure(plans[size], figures, progress)));
+    try {
+      ratios.push(...(await measure(plans[size], figures, progress)));
+    } catch (error) {
+      progress(inspect(error));
+      failedParts.push(name);
+    }
   }
-  return { rows: figures.rows, ratios };
+  return { rows: figures.rows, ratios, ...(failedParts.length > 0 && { failedParts }) };
 };
