@@ -109,7 +109,8 @@ export class ServerFaults {
     // All pods forget the terms, and the records stay.
     () => {
       const { tier } = this.#parties;
-      if (tier.epoch.next !== undefined) return;
+      // A new store must hear all other owners. With a dead node among them, a person has to act.
+      if (tier.epoch.next !== undefined || tier.members.some(({ isDead }) => isDead)) return;
       const untilMs = this.#untilMs(100);
       for (const pod of tier.all) this.#restart(pod, { untilMs, losesDisk: true });
     },
