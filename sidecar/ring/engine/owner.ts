@@ -26,10 +26,10 @@
  *
  * **Former members** may remember a generation that all members have forgotten with their stores.
  * A new store whose clock is behind would take it for its successor's. So generations are not
- * learned from an older epoch or from a non-member, and a pod that joins forgets those of the
- * others. This is safe because nobody copies from a joining pod, and it learns them again from the
- * majority from which it copies. An owner that has merely missed an epoch must not forget: if two
- * did, one of them could accept a replaced store again.
+ * learned from an older epoch, from a non-member, or from a store that has been replaced and still
+ * runs. A pod that joins also forgets those of the others. This is safe because nobody copies from
+ * a joining pod, and it learns them again from the majority from which it copies. An owner that has
+ * merely missed an epoch must not forget: if two did, one could accept a replaced store again.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { Copying, type CopyRequest } from "./copying.ts";
@@ -362,8 +362,10 @@ export class Owner {
   }
 
   #learnFrom(from: NodeId, view: View, nowMs: number): void {
-    const { epoch } = view;
-    this.#learn(hasMember(epoch, from) ? view : { epoch, generations: new Map() }, nowMs);
+    const { epoch, generations } = view;
+    const isFormerStore = (generations.get(from) ?? Infinity) < this.#knowledge.generationOf(from);
+    const isMember = hasMember(epoch, from) && !isFormerStore;
+    this.#learn(isMember ? view : { epoch, generations: new Map() }, nowMs);
   }
 
   #learn(view: View, nowMs: number): void {

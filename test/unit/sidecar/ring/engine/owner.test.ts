@@ -207,3 +207,15 @@ test("an owner does not respond to a non-member that names a newer store of its 
   expect(responsesTo(2)).toEqual([]);
   expect(responsesTo(1)).toMatchObject([{ answer: { type: "searched" } }]);
 });
+
+test("an owner learns no generations from a store that has been replaced", () => {
+  const epoch = { number: 1, members: members(3) };
+  const owner = ownerOf("relief-0", epoch, fullStore(0).store);
+  const hear = (generations: Record<string, number>) => {
+    owner.observe("relief-1", { epoch, generations: new Map(Object.entries(generations)) }, 0);
+    return owner.view.generations.get("relief-2");
+  };
+  expect(hear({ "relief-1": 5, "relief-2": 3 })).toBe(3);
+  expect(hear({ "relief-1": 4, "relief-2": 9 })).toBe(3);
+  expect(hear({ "relief-1": 5, "relief-2": 9 })).toBe(9);
+});
