@@ -45,6 +45,9 @@ export async function runCampaign(campaign: Campaign): Promise<boolean> {
         print(`seed ${seed} is linearizable, but is recorded again: ${shortfalls.join(", ")}`);
         repeatedSeeds.add(seed);
         seeds.unshift(seed);
+        // The keys of a history are named after its seed, and must begin without a value.
+        recorder.close();
+        recorder = undefined;
         continue;
       }
       problems.push(...shortfalls);
