@@ -19,10 +19,7 @@ export interface Campaign {
 
 type Counts = ReturnType<typeof countsOf>;
 
-/**
- * A history with fewer would show too little, so its seed is recorded once more. An idle machine
- * reaches ten times as many.
- */
+/** A history with fewer would show too little. An idle machine reaches ten times as many. */
 const leastCounts: Partial<Counts> = { writes: 20, "cache hits": 20, "calls during faults": 10 };
 
 /** With this many histories, a family of faults that has not happened is a failure. */
@@ -33,24 +30,12 @@ export async function runCampaign(campaign: Campaign): Promise<boolean> {
   const { firstSeed, histories, print } = campaign;
   const seeds = Array.from({ length: histories }, (_, index) => firstSeed + index);
   const passed: Recording[] = [];
-  const repeatedSeeds = new Set<number>();
   const runTier = async (reliefs: number): Promise<void> => {
     let recorder: HistoryRecorder | undefined;
     for (let seed = seeds.shift(); seed !== undefined; seed = seeds.shift()) {
       recorder ??= await HistoryRecorder.start(reliefs);
       const recording = await recorder.record(seed);
       const problems = await problemsOf(recording);
-      const shortfalls = shortfallsOf(recording);
-      if (problems.length === 0 && shortfalls.length > 0 && !repeatedSeeds.has(seed)) {
-        print(`seed ${seed} is linearizable, but is recorded again: ${shortfalls.join(", ")}`);
-        repeatedSeeds.add(seed);
-        seeds.unshift(seed);
-        // The keys of a history are named after its seed, and must begin without a value.
-        recorder.close();
-        recorder = undefined;
-        continue;
-      }
-      problems.push(...shortfalls);
       const faults = recording.faults.map(({ description }) => description).join(", ");
       print(
         `seed ${seed}, ${reliefs} relief pods, ${(recording.durationMs / 1_000).toFixed(0)} s: ` +
@@ -90,14 +75,11 @@ async function problemsOf(recording: Recording): Promise<string[]> {
   if (result === "Illegal") {
     problems.push(`no order explains ${JSON.stringify(findViolation(recording.operations))}`);
   }
-  return problems;
-}
-
-function shortfallsOf(recording: Recording): string[] {
   const counts: Readonly<Record<string, number>> = countsOf([recording]);
-  return Object.entries(leastCounts)
-    .filter(([name, least]) => (counts[name] ?? 0) < least)
-    .map(([name, least]) => `it has fewer than ${least} ${name}`);
+  for (const [name, least] of Object.entries(leastCounts)) {
+    if ((counts[name] ?? 0) < least) problems.push(`it has fewer than ${least} ${name}`);
+  }
+  return problems;
 }
 
 function countsOf(recordings: readonly Recording[]) {
