@@ -86,9 +86,10 @@ function countsOf(recordings: readonly Recording[]) {
   const all = recordings.flatMap(({ operations }) => operations);
   const ended = all.filter(({ endMs }) => endMs !== null);
   const lost = ended.filter((it) => it.kind === "cas" && !it.succeeded);
+  // A call that waits for a fault to end counts too: while no relief pod runs, all calls wait.
   const duringFaults = recordings.flatMap(({ operations, faults }) =>
     operations.filter(({ startMs, endMs }) =>
-      faults.some((fault) => startMs >= fault.startMs && (endMs ?? Infinity) <= fault.endMs),
+      faults.some((fault) => startMs <= fault.endMs && (endMs ?? startMs) >= fault.startMs),
     ),
   );
   return {
