@@ -61,16 +61,15 @@ describe("source files", () => {
     expect(asLines(files.flatMap(doorFindings))).toEqual([]);
   });
 
-  test("document at least 90 % of the exports", () => {
-    const entries = shipped.flatMap((file) =>
-      exportsOf(file).map((entry) => ({ ...entry, path: file.path })),
-    );
-    const bare = entries.filter(({ documented }) => !documented);
-    const share = entries.length === 0 ? 1 : 1 - bare.length / entries.length;
-    const list = bare.map(({ path, line, name }) => `${path}:${line} ${name}`).join("\n");
-    expect(share, `write a doc comment (what, units, errors, source) on:\n${list}`).toBeGreaterThan(
-      0.9,
-    );
+  test("document everything that the SDK exports", () => {
+    const index = shipped.find(({ path }) => path === "sidecar/sdk/index.ts")?.text ?? "";
+    const publicNames = new Set(index.match(/\w+/g));
+    const entries = shipped
+      .filter(({ path }) => path.startsWith("sidecar/sdk/"))
+      .flatMap(exportsOf)
+      .filter(({ name }) => publicNames.has(name));
+    expect(entries.map(({ name }) => name)).toContain("Demand");
+    expect(entries.filter(({ documented }) => !documented)).toEqual([]);
   });
 
   test("document every option field", () => {
