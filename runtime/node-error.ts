@@ -1,3 +1,5 @@
+import { CodedError } from "./pure/coded-error.ts";
+
 /**
  * `CONFIG_INVALID`: a configuration is refused. `CONTRACT_UNRESOLVED`: its messages are not in its
  * descriptors. `RESTART_NEEDED`: the change can't be taken while running. `IDENTITY_INVALID`: a
@@ -11,12 +13,4 @@ export type NodeErrorCode =
   | "START_FAILED";
 
 /** The error of the node room; match on `code`. */
-export class NodeError extends Error {
-  override readonly name = "NodeError";
-  readonly code: NodeErrorCode;
-
-  constructor(code: NodeErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export class NodeError extends CodedError<NodeErrorCode> {}

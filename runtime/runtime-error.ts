@@ -1,3 +1,5 @@
+import { CodedError } from "./pure/coded-error.ts";
+
 /** Everything that can be refused here. */
 export type RuntimeErrorCode =
   | "DURATION_MALFORMED"
@@ -14,12 +16,4 @@ export type RuntimeErrorCode =
   | "CLOSED";
 
 /** The error of the runtime room; match on `code`. */
-export class RuntimeError extends Error {
-  override readonly name = "RuntimeError";
-  readonly code: RuntimeErrorCode;
-
-  constructor(code: RuntimeErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export class RuntimeError extends CodedError<RuntimeErrorCode> {}

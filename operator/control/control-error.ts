@@ -1,3 +1,5 @@
+import { CodedError } from "../../runtime/pure/coded-error.ts";
+
 /** Everything that can be refused here to the operator's other rooms; sidecars get a Refusal. */
 export type ControlErrorCode =
   /** What the Secret holds is no authority of this version. */
@@ -12,12 +14,4 @@ export type ControlErrorCode =
   | "CLOSED";
 
 /** The error of the control room; match on `code`. */
-export class ControlError extends Error {
-  override readonly name = "ControlError";
-  readonly code: ControlErrorCode;
-
-  constructor(code: ControlErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export class ControlError extends CodedError<ControlErrorCode> {}

@@ -1,3 +1,5 @@
+import { CodedError } from "../../runtime/pure/coded-error.ts";
+
 /**
  * What can fail in this room.
  * - `TOKEN_UNREADABLE`: the token file is missing, empty or too long.
@@ -7,12 +9,4 @@
 export type ControlErrorCode = "TOKEN_UNREADABLE" | "BUNDLE_UNREADABLE" | "STATE_UNWRITABLE";
 
 /** The one error class of `sidecar/control`. Match on `code`. */
-export class ControlError extends Error {
-  override readonly name = "ControlError";
-  readonly code: ControlErrorCode;
-
-  constructor(code: ControlErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export class ControlError extends CodedError<ControlErrorCode> {}

@@ -1,6 +1,7 @@
 /** Reads a sidecar's configuration file, and again when it changes. */
 import { readFileSync, watch } from "node:fs";
 import { basename, dirname } from "node:path";
+import { CodedError } from "../../runtime/pure/coded-error.ts";
 import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { type ConfigFailure, parseNodeConfig } from "./node-config.ts";
 import { errorText } from "../../runtime/error-text.ts";
@@ -9,14 +10,7 @@ import { errorText } from "../../runtime/error-text.ts";
 export type ConfigErrorCode = "CONFIG_UNREADABLE" | "CONFIG_INVALID";
 
 /** Names file, line, field, value and bound in one sentence. */
-export class ConfigError extends Error {
-  override readonly name = "ConfigError";
-  readonly code: ConfigErrorCode;
-  constructor(code: ConfigErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export class ConfigError extends CodedError<ConfigErrorCode> {}
 
 /**
  * Reads and checks a configuration file.

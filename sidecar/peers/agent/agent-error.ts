@@ -1,3 +1,5 @@
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
+
 /**
  * What can fail in this room.
  * - `CREDENTIALS_INVALID`: certificate, key and authorities cannot be used together.
@@ -6,12 +8,4 @@
 export type AgentErrorCode = "CREDENTIALS_INVALID" | "LISTEN_FAILED";
 
 /** The one error class of `sidecar/peers/agent`. Match on `code`. */
-export class AgentError extends Error {
-  override readonly name = "AgentError";
-  readonly code: AgentErrorCode;
-
-  constructor(code: AgentErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export class AgentError extends CodedError<AgentErrorCode> {}

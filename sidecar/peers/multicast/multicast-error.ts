@@ -1,3 +1,5 @@
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
+
 /** Why multicast cannot be set up as configured. */
 export type MulticastErrorCode =
   | "INVALID_GROUP"
@@ -7,11 +9,4 @@ export type MulticastErrorCode =
   | "BIND_FAILED";
 
 /** Multicast cannot start; the message names the setting and its value. */
-export class MulticastError extends Error {
-  override readonly name = "MulticastError";
-  readonly code: MulticastErrorCode;
-  constructor(code: MulticastErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export class MulticastError extends CodedError<MulticastErrorCode> {}

@@ -1,3 +1,5 @@
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
+
 /** What our own side did wrong. What a peer sends is returned instead, see `AdDecodeError`. */
 export type CapabilityErrorCode =
   | "TOO_MANY_ENTRIES"
@@ -14,11 +16,4 @@ export type CapabilityErrorCode =
   | "UNKNOWN_CAPABILITY";
 
 /** A bug in what this node registers or encodes; the message names the value and the bound. */
-export class CapabilityError extends Error {
-  override readonly name = "CapabilityError";
-  readonly code: CapabilityErrorCode;
-  constructor(code: CapabilityErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export class CapabilityError extends CodedError<CapabilityErrorCode> {}

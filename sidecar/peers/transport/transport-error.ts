@@ -1,3 +1,4 @@
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
 import type { SessionCloseCode } from "./frames/close-code.ts";
 
 /**
@@ -25,12 +26,4 @@ export type TransportErrorCode =
   | SessionCloseCode;
 
 /** The one error class of `sidecar/peers/transport`. Match on `code`. */
-export class TransportError extends Error {
-  override readonly name = "TransportError";
-  readonly code: TransportErrorCode;
-
-  constructor(code: TransportErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export class TransportError extends CodedError<TransportErrorCode> {}

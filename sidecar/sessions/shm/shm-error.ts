@@ -1,3 +1,5 @@
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
+
 /** Why a table cannot be opened or written. */
 export type ShmErrorCode =
   /** Nobody made the table in time. */
@@ -20,14 +22,9 @@ export type ShmErrorCode =
   | "FILE_REFUSED";
 
 /** A refusal: what, the values, and what to do. */
-export class ShmError extends Error {
+export class ShmError extends CodedError<ShmErrorCode> {
+  /** Subclasses keep this name, because the SDK recognizes the error without loading the class. */
   override readonly name = "ShmError";
-  readonly code: ShmErrorCode;
-
-  constructor(code: ShmErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
 }
 
 /** There is no room for a table; everything is as it was. */

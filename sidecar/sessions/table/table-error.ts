@@ -1,3 +1,5 @@
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
+
 /** What a table refuses. */
 export type TableErrorCode =
   /** A number of the request is out of its bounds. */
@@ -10,12 +12,4 @@ export type TableErrorCode =
   | "ENTRY_TOO_LARGE";
 
 /** A refusal: what, the value, the bound, and what to do. */
-export class TableError extends Error {
-  override readonly name = "TableError";
-  readonly code: TableErrorCode;
-
-  constructor(code: TableErrorCode, message: string) {
-    super(message);
-    this.code = code;
-  }
-}
+export class TableError extends CodedError<TableErrorCode> {}

@@ -1,3 +1,5 @@
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
+
 /** What either engine refuses with. A closed list, a part of the API's own list of codes. */
 export type WorkRefusalCode =
   | "INVALID_ARGUMENT"
@@ -54,11 +56,4 @@ export function refused(refusal: WorkRefusal): {
 export type WorkErrorCode = "INVALID_OPTION" | "BROKEN_INVARIANT";
 
 /** A bug of the caller (an option out of bounds) or of an engine (a broken invariant). */
-export class WorkError extends Error {
-  override readonly name = "WorkError";
-  readonly code: WorkErrorCode;
-  constructor(code: WorkErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export class WorkError extends CodedError<WorkErrorCode> {}
