@@ -1,13 +1,13 @@
 /**
- * The project's images as archives (OCI, layers compressed): built by buildah on a base image of
- * this machine where the scripts of a namespace cluster are, else by Docker with buildx.
+ * Builds the project's images as OCI archives: with buildah if the scripts of a namespace cluster
+ * have made their base image, and otherwise with Docker's buildx.
  */
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { packageVersion } from "../../runtime/package-version.ts";
+import { clusterCache, clusterScripts } from "../cluster/programs-folder.ts";
 import { top } from "../tidy/tree.ts";
-import { hasNamespaceScripts } from "./namespace-rig.ts";
 import { runProgram } from "./run-program.ts";
 
 /** Targets of the Dockerfile, in the order in which they share layers. */
@@ -56,8 +56,8 @@ function buildImage(
   // The kubelet takes a name without a host for one of this registry.
   const name = `docker.io/library/spillway-${target}:${tag}`;
   const flags = ["--target", target, ...(fresh ? ["--no-cache"] : [])];
-  if (hasNamespaceScripts()) {
-    const script = join(top, "../shared/cluster/bud.sh");
+  if (existsSync(join(clusterCache, "images/node24.tar"))) {
+    const script = join(clusterScripts, "build-image.sh");
     // Without a registry, the scripts make a base image with this name.
     const base = ["--build-arg", "NODE_IMAGE=node:24-trixie-slim"];
     const args = [context, name, archive, ...flags, ...base, "--timestamp", "0"];

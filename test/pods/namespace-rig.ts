@@ -1,19 +1,17 @@
 /**
  * A cluster whose nodes are network namespaces of this machine: needs root and Linux, no Docker and
- * no image registry. `../shared/cluster/README.md` says how it is built.
+ * no image registry. `test/cluster/scripts/README.md` says how it is built.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { auditPolicyFile } from "../cluster/audit-log.ts";
-import { clusterCache, clusterPrograms } from "../cluster/programs-folder.ts";
+import { clusterCache, clusterPrograms, clusterScripts } from "../cluster/programs-folder.ts";
 import { eventually } from "../support/eventually.ts";
-import { top } from "../tidy/tree.ts";
 import type { Rig } from "./rig.ts";
 import { runProgram } from "./run-program.ts";
 
-const scripts = join(top, "../shared/cluster");
 const folder = process.env["KC"] ?? "/tmp/kcluster";
 const nodes = 2;
 /** Process id of the test run that brought the cluster up. */
@@ -21,14 +19,6 @@ const ownerFile = join(folder, "owner");
 
 /** The base images take 40 s, and Debian's mirrors may be slow. */
 const imagesTimeoutMs = 20 * 60_000;
-
-/** All programs but kwok, which simulates nodes. */
-const builtPrograms = ["k8s", "containerd", "etcd", "cni", "runc", "helm", "coredns"];
-
-/** Whether this machine has the scripts of such a cluster. */
-export function hasNamespaceScripts(): boolean {
-  return existsSync(join(scripts, "up.sh"));
-}
 
 /** Whether a kubeconfig is that of the cluster that runs. */
 export function isNamespaceCluster(kubeconfig: string): boolean {
@@ -42,7 +32,7 @@ export function isNamespaceCluster(kubeconfig: string): boolean {
  */
 export function buildPrograms(tell: (line: string) => void): void {
   tell("building the programs of a cluster: 9 minutes the first time, then a few seconds");
-  const { status, stderr, error } = spawnSync(join(scripts, "build.sh"), builtPrograms, {
+  const { status, stderr, error } = spawnSync(join(clusterScripts, "build.sh"), [], {
     encoding: "utf8",
     maxBuffer: Number.POSITIVE_INFINITY,
     // Each module that is downloaded has a line on standard error.
@@ -52,7 +42,6 @@ export function buildPrograms(tell: (line: string) => void): void {
   if (status !== 0) throw new Error(`build.sh ended with ${status}: ${stderr.slice(-2_000)}`);
 }
 
-/** See the head of the file. */
 export class NamespaceRig implements Rig {
   readonly kubeconfig = join(folder, "admin.conf");
   readonly toolsFolder = clusterPrograms;
@@ -68,8 +57,7 @@ export class NamespaceRig implements Rig {
     );
     if (!images.every((it) => existsSync(it))) {
       tell("building the base images");
-      const names = ["pause", "coredns", "node"];
-      runProgram(join(scripts, "image.sh"), names, { timeoutMs: imagesTimeoutMs });
+      runProgram(join(clusterScripts, "base-images.sh"), [], { timeoutMs: imagesTimeoutMs });
     }
     removeLeftOver(tell);
     mkdirSync(join(folder, "logs"), { recursive: true });
@@ -78,13 +66,13 @@ export class NamespaceRig implements Rig {
     const audit = [`--audit-policy-file=${auditPolicyFile}`, `--audit-log-path=${rig.auditFile}`];
     const env = { NODES: String(nodes), APISERVER_ARGS: audit.join(" ") };
     tell("bringing a cluster of two nodes up");
-    runProgram(join(scripts, "up.sh"), [join(clusterCache, "images/coredns.tar")], {
+    runProgram(join(clusterScripts, "up.sh"), [join(clusterCache, "images/coredns.tar")], {
       timeoutMs: 300_000,
       env,
     });
     runProgram(
       join(rig.toolsFolder, "kubectl"),
-      ["apply", "-f", join(scripts, "demo/00-coredns.yaml")],
+      ["apply", "-f", join(clusterScripts, "coredns.yaml")],
       {
         env: { KUBECONFIG: rig.kubeconfig },
       },
@@ -94,11 +82,11 @@ export class NamespaceRig implements Rig {
 
   /** Ends what `up` began. */
   down(): void {
-    runProgram(join(scripts, "down.sh"), [], { timeoutMs: 60_000 });
+    runProgram(join(clusterScripts, "down.sh"), [], { timeoutMs: 60_000 });
   }
 
   loadImage(archive: string): void {
-    runProgram(join(scripts, "load.sh"), [archive], { timeoutMs: 300_000 });
+    runProgram(join(clusterScripts, "load.sh"), [archive], { timeoutMs: 300_000 });
   }
 
   tagImage(name: string, second: string): void {
@@ -216,7 +204,7 @@ function removeLeftOver(tell: (line: string) => void): void {
     );
   }
   tell("ending a cluster that a test run left behind");
-  runProgram(join(scripts, "down.sh"), [], { timeoutMs: 60_000 });
+  runProgram(join(clusterScripts, "down.sh"), [], { timeoutMs: 60_000 });
 }
 
 /** Whether the process whose id is in this file is running. */

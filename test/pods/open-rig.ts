@@ -8,7 +8,7 @@
  */
 import { imageTargets, withImage } from "./images.ts";
 import { isKindCluster, KindRig } from "./kind-rig.ts";
-import { hasNamespaceScripts, isNamespaceCluster, NamespaceRig } from "./namespace-rig.ts";
+import { isNamespaceCluster, NamespaceRig } from "./namespace-rig.ts";
 import type { Rig } from "./rig.ts";
 
 /**
@@ -33,7 +33,9 @@ export function openRig(tell: (line: string) => void): {
       `KUBECONFIG=${given} is neither kind's cluster nor one that up.sh made: ${make}`,
     );
   }
-  if (!hasNamespaceScripts()) throw new Error(`there is no cluster: ${make}`);
+  if (process.platform !== "linux" || process.getuid?.() !== 0) {
+    throw new Error(`there is no cluster, and only root on Linux can start one: ${make}`);
+  }
   const rig = NamespaceRig.up(tell);
   return { rig, end: () => rig.down() };
 }

@@ -1,12 +1,13 @@
 //go:build tools
 
-// Package kubernetes pins what test/cluster builds; nothing imports it.
-package kubernetes
+// Package tools pins the programs that build.sh builds. Nothing imports it.
+package tools
 
 import (
-	_ "go.etcd.io/etcd/server/v3"
 	_ "k8s.io/kubernetes/cmd/kube-apiserver"
 	_ "k8s.io/kubernetes/cmd/kube-controller-manager"
+	_ "k8s.io/kubernetes/cmd/kube-proxy"
 	_ "k8s.io/kubernetes/cmd/kube-scheduler"
 	_ "k8s.io/kubernetes/cmd/kubectl"
+	_ "k8s.io/kubernetes/cmd/kubelet"
 )
