@@ -1,13 +1,13 @@
-/** `apps.yaml`: the programs of one machine that stand for a cluster's pods. */
+/** The schema of `apps.yaml`: the local programs that take the place of a cluster's pods. */
 import { z } from "zod";
 import { resourceNamePattern } from "./resource.ts";
 import { refusedWith, tooMany } from "./rule.ts";
 import { labelMap } from "./selector.ts";
 
-/** Sidecars (one per replica) that one machine runs at most: each costs about 100 MB. */
+/** The maximum number of replicas in a folder. Each has a sidecar, which takes about 100 MB. */
 export const maxReplicasOfFolder = 64;
 
-/** Names that `up` sets itself. */
+/** The environment variables that `spillway up` sets itself. */
 const ownNames = ["SPILLWAY_SOCKET", "PORT", "PATH", "HOME"];
 
 const env = z
@@ -65,7 +65,6 @@ const app = z
   })
   .meta({ description: "A program and how to run it." });
 
-/** The file `apps.yaml`. */
 export const appsFile = z
   .strictObject({
     name: z.string().min(1).max(40).regex(resourceNamePattern).optional().meta({
@@ -88,7 +87,7 @@ export const appsFile = z
   })
   .meta({ description: "The programs that `spillway up` runs." });
 
-/** When a program that ended is started again. */
+/** When a program is restarted after it exits. */
 export type Restart = App["restart"];
-/** A program as it is read, with every default filled in. */
+/** A parsed program, with all defaults filled in. */
 export type App = z.output<typeof app>;

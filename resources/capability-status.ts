@@ -1,4 +1,4 @@
-/** What the operator says of a Capability: the sum of what the selected sidecars report. */
+/** The status of a Capability, which the operator aggregates from the sidecars' reports. */
 import { z } from "zod";
 import {
   conditionsField,
@@ -35,7 +35,6 @@ const scaleState = z
   })
   .meta({ description: "State of the scaling. Absent without spec.scale." });
 
-/** The status of a Capability. */
 export const capabilityStatus = z
   .strictObject({
     observedGeneration: generationField.optional(),
@@ -49,5 +48,4 @@ export const capabilityStatus = z
   })
   .meta({ description: "The state of the resource. Only the operator writes it." });
 
-/** The status of a Capability. */
 export type CapabilityStatus = WithConditions<z.output<typeof capabilityStatus>>;

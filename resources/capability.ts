@@ -1,4 +1,4 @@
-/** The Capability: work that a program can do, and how it wants to get it. */
+/** The Capability: work that a program can do, and how the items are delivered to it. */
 import { z } from "zod";
 import { capabilityStatus } from "./capability-status.ts";
 import { contractField, objectNameForm } from "./contract.ts";
@@ -8,7 +8,7 @@ import { resource } from "./resource.ts";
 import { selectorField } from "./selector.ts";
 import { exampleWord, formField, type TextForm } from "./text-form.ts";
 
-/** A path of the application's HTTP server. */
+/** A path on the application's HTTP server. */
 export const pathForm: TextForm = {
   pattern: /^\/[!-~]*$/,
   form: "a path that begins with a slash, such as /work",
@@ -93,7 +93,6 @@ const scale = z
     ...replicas.meta,
   });
 
-/** What a Capability's author writes. Defaults are filled in on reading. */
 export const capabilitySpec = z
   .strictObject({
     contract: contractField,
@@ -118,12 +117,11 @@ export const capabilitySpec = z
     [exampleWord]: "it, with a `contract` and a `selector`",
   });
 
-/** The whole resource, as a manifest holds it. */
 export const capabilityResource = resource({
   kind: "Capability",
   spec: capabilitySpec,
   status: capabilityStatus,
 });
 
-/** A Capability as it is read, with every default filled in. */
+/** A parsed Capability, with all defaults filled in. */
 export type Capability = z.output<typeof capabilityResource>;

@@ -1,17 +1,18 @@
-/** What the API takes and this version does not do yet: refused rather than silently left out. */
+/**
+ * Finds fields that the schema accepts but this version does not implement yet, so that they are
+ * refused and not silently ignored.
+ */
 import type { Capability } from "./capability.ts";
 import type { Demand } from "./demand.ts";
 import type { FieldPath } from "./schema-document.ts";
 import type { SessionTier } from "./session-tier.ts";
 
-/** A field that is accepted and not carried out. */
 export interface NotCarriedOut {
   readonly path: FieldPath;
-  /** What stands there, in a word. */
+  /** A one-word description of the field's value. */
   readonly value: string;
 }
 
-/** @returns the fields of a resource that this version does not carry out; empty: it does all. */
 export function notCarriedOut(
   resource:
     | Pick<Demand, "kind" | "spec">

@@ -1,23 +1,21 @@
 /**
- * Fields that the chart's values are put together from. Unlike a resource's, these are judged by
- * Helm (JSON Schema), so that there are no rules in CEL.
+ * Field builders for the chart's values. Helm validates them with JSON Schema, so they have no CEL
+ * rules, unlike the fields of a resource.
  */
 import { z } from "zod";
 import { quantityForm } from "./quantity.ts";
 
-/** What a field is called and what it holds when it is not given. */
 interface FieldWords<T> {
-  /** What it means, sentences: the comment in values.yaml and the row in the chart's README. */
+  /** Becomes the comment in values.yaml and the row in the chart's README. */
   readonly description: string;
   readonly default: T;
 }
 
-/** A text of a form. @param pattern anchored at both ends; the empty text only where it says so. */
+/** @param pattern Anchored at both ends. It decides whether the empty string is allowed. */
 export function text(pattern: RegExp, { description, default: value }: FieldWords<string>) {
   return z.string().max(253).regex(pattern).default(value).meta({ description });
 }
 
-/** One word of a closed list. */
 export function word<const T extends string>(
   words: readonly [T, ...T[]],
   { description, default: value }: FieldWords<NoInfer<T>>,
@@ -25,32 +23,31 @@ export function word<const T extends string>(
   return z.enum<readonly [T, ...T[]]>(words).meta({ description, default: value }).optional();
 }
 
-/** True or false. */
 export function flag(description: string, { default: value }: { readonly default: boolean }) {
   return z.boolean().default(value).meta({ description });
 }
 
-/** A port that a process without privileges may listen on. */
+/** An unprivileged port. */
 export function port(value: number, description: string) {
   return z.int().min(1_024).max(65_535).default(value).meta({ description });
 }
 
-/** An amount of bytes, of the same form as in a Demand. */
+/** A byte quantity, in the same format as in a Demand. */
 export function bytes(value: string, description: string) {
   return text(quantityForm.pattern, { description, default: value });
 }
 
-/** Seconds or minutes, as Prometheus writes them. */
+/** A Prometheus duration in seconds or minutes. */
 export function interval(value: string, description: string) {
   return text(/^[1-9][0-9]{0,3}(s|m)$/, { description, default: value });
 }
 
-/** A group of fields. None is required: a file of values says what differs from the defaults. */
+/** A group of fields. All are optional, because a values file lists only what it overrides. */
 export function group<Shape extends z.ZodRawShape>(description: string, shape: Shape) {
   return z.strictObject(shape).meta({ description }).optional();
 }
 
-/** Where an image comes from. @param name of the image, without a host. */
+/** @param name The image's name, without a registry. */
 export function image(name: string, description: string) {
   return group(description, {
     repository: text(/^[a-z0-9][a-z0-9._:/-]*$/, {

@@ -1,4 +1,4 @@
-/** Fields of the chart's values that Kubernetes defines: handed on, judged by the API server. */
+/** Fields of the chart's values that Kubernetes defines. The API server validates them. */
 import { z } from "zod";
 
 /** Labels or annotations that users add to ours. */
@@ -6,7 +6,7 @@ export function words(description: string) {
   return z.record(z.string(), z.string()).default({}).meta({ description });
 }
 
-/** A record whose fields are Kubernetes' own: the API server judges it. */
+/** An object that is passed to Kubernetes as it is. */
 export function kubernetesRecord(
   description: string,
   value: Readonly<Record<string, unknown>> = {},
@@ -17,7 +17,7 @@ export function kubernetesRecord(
     .meta({ description });
 }
 
-/** A list of records whose fields are Kubernetes' own. */
+/** A list of objects that are passed to Kubernetes as they are. */
 export function kubernetesList(
   description: string,
   value: readonly Readonly<Record<string, unknown>>[] = [],

@@ -1,7 +1,6 @@
 /**
- * The values of the chart helm/spillway: its values.yaml, its values.schema.json and the table in
- * its README are made from this by `npm run chart`. The operator itself never loads it, so it is
- * not in this room's door.
+ * The schema of the chart's values. `npm run chart` generates values.yaml, values.schema.json and
+ * the table in the README of helm/spillway from it.
  */
 import { z } from "zod";
 import { bytes, flag, group, image, interval, port, text, word } from "./chart-fields.ts";
@@ -191,7 +190,6 @@ const discoveryAgent = group(
   },
 );
 
-/** Everything that an installation may be told. */
 export const chartValues = z
   .strictObject({
     operator,

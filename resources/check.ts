@@ -1,4 +1,4 @@
-/** Checks a parsed document against a schema and answers the typed value or every refusal. */
+/** Validates a parsed document against a schema. */
 import type { z } from "zod";
 import { appsFile } from "./apps.ts";
 import { capabilityResource } from "./capability.ts";
@@ -7,12 +7,12 @@ import { type FieldRefusal, refusalsOf } from "./refusal.ts";
 import { type SchemaDocument, schemaDocument, documentAt } from "./schema-document.ts";
 import { sessionTierResource } from "./session-tier.ts";
 
-/** The typed value, or what is wrong with it: at least one refusal, in the order of the schema. */
+/** The typed value, or at least one refusal. Refusals are in the order of the schema. */
 export type Checked<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly refusals: readonly FieldRefusal[] };
 
-/** A schema together with its document, made once. */
+/** A zod schema with its OpenAPI document, which is generated only once. */
 export interface Checkable<T> {
   readonly schema: z.ZodType<T>;
   readonly document: SchemaDocument;
@@ -25,7 +25,6 @@ function checkable<T>(schema: z.ZodType<T>, { isNullAbsent }: { isNullAbsent: bo
   return made;
 }
 
-/** Every schema of the room by what it checks. */
 export const schemas = {
   Demand: checkable(demandResource, { isNullAbsent: true }),
   Capability: checkable(capabilityResource, { isNullAbsent: true }),
@@ -33,15 +32,12 @@ export const schemas = {
   apps: checkable(appsFile, { isNullAbsent: false }),
 } as const;
 
-/**
- * Refusals of one document that are told at most: a wrong file is not a thousand lines of errors.
- */
+/** Limits the refusals of one document, so that a wrong file does not print a thousand errors. */
 const maxRefusals = 20;
 
 /**
- * Checks a value.
- * @param checkable one of `schemas`.
- * @param found as a YAML or JSON parser gave it.
+ * @param checkable One of `schemas`.
+ * @param found The output of a YAML or JSON parser.
  */
 export function check<T>(checkable: Checkable<T>, found: unknown): Checked<T> {
   const { schema, document, isNullAbsent } = checkable;
@@ -53,11 +49,9 @@ export function check<T>(checkable: Checkable<T>, found: unknown): Checked<T> {
 }
 
 /**
- * A field that is null counts as absent, as for the API server: `queue:` with nothing below it is
- * no mistake. Source: Kubernetes, "Defaulting and Nullable".
- * @returns the value without the fields that are null, as far as the document knows them; what is
- *   unknown and what stands in a list stays, to be refused.
- * Cost: a copy of every record.
+ * Returns a deep copy without the known fields that are null. The API server treats them as absent
+ * too, so `queue:` with nothing below it is valid. Unknown fields and null list members are kept,
+ * and are refused later. Source: Kubernetes, "Defaulting and Nullable".
  */
 export function withoutNulls(value: unknown, document: SchemaDocument | undefined): unknown {
   if (document === undefined || typeof value !== "object" || value === null) return value;

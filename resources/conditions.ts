@@ -1,7 +1,8 @@
 /**
- * The words of conditions, as people and programs read them (`kubectl wait --for=condition=Ready`):
- * closed lists, since a reason that is once in an alert is part of the API. A new word gets its row
- * here and nowhere else; docs/resources.md is made from it.
+ * The types and reasons of conditions. People and programs depend on them (alerts, `kubectl wait
+ * --for=condition=Ready`), so they are part of the API. Add new ones only here: docs/resources.md
+ * is generated from these lists.
+ *
  * Source: Kubernetes API conventions, "Typical status properties".
  */
 
@@ -18,7 +19,7 @@ export const conditionTypes = {
     "Sidecars hear every other sidecar they know by multicast, as they measured it. Only for a Capability.",
 } as const;
 
-/** Every reason a condition may carry: when it is given and, if anything is to be done, what. */
+/** Every reason, with when it is set and what the user should do about it. */
 export const conditionReasons = {
   Valid: "The spec is valid. The messages of its contract, if it has one, were found.",
   Serving: "Selected sidecars use this generation of the spec.",
@@ -93,18 +94,14 @@ export const conditionReasons = {
     "Another Capability in this namespace already scales this target, or scales for the same contract. Remove `scale` from one of them.",
 } as const;
 
-/** Type of a condition. */
 export type ConditionType = keyof typeof conditionTypes;
 
-/** Reason of a condition. */
 export type ConditionReason = keyof typeof conditionReasons;
 
-/** Whether a text is one of `conditionTypes`. */
 export function isConditionType(text: string): text is ConditionType {
   return Object.hasOwn(conditionTypes, text);
 }
 
-/** Whether a text is one of `conditionReasons`. */
 export function isConditionReason(text: string): text is ConditionReason {
   return Object.hasOwn(conditionReasons, text);
 }

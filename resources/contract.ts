@@ -1,37 +1,35 @@
-/** What is sent and what is wanted back: the part that Demand and Capability share. */
+/** The contract, which Demand and Capability share: the types of the request and the response. */
 import { z } from "zod";
 import { jsonNameForm } from "../runtime/pure/contract-names.ts";
 import { celRule, immutable, refusedWith } from "./rule.ts";
 import { dnsName, exampleWord, formField, type TextForm } from "./text-form.ts";
 
-/** Full name of a protobuf message: package and name. */
+/** The full name of a protobuf message, including its package. */
 export const messageNameForm: TextForm = {
   pattern: /^[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z_][A-Za-z0-9_]*)*$/,
   form: "a full message name such as images.v1.ThumbnailRequest",
   maxLength: 255,
 };
 
-/** Name of an object of Kubernetes. */
+/** The name of a Kubernetes object. */
 export const objectNameForm: TextForm = {
   pattern: new RegExp(`^${dnsName}$`),
   form: "a name of a to z, 0 to 9, hyphens and dots, such as my-images",
   maxLength: 253,
 };
 
-/** Key in a ConfigMap. */
+/** A key in a ConfigMap. */
 export const dataKeyForm: TextForm = {
   pattern: /^[-._a-zA-Z0-9]+$/,
   form: "a key of letters, digits, dots, hyphens and underscores, such as images.binpb",
   maxLength: 253,
 };
 
-/** Longest encoded descriptor set, bytes. */
 export const maxDescriptorSetBytes = 256 * 1024;
 
-/** The same in base64, characters. */
+/** `maxDescriptorSetBytes` in base64 characters. */
 const maxDescriptorSetText = Math.ceil(maxDescriptorSetBytes / 3) * 4;
 
-/** Bytes as text. */
 export const base64Form: TextForm = {
   pattern: /^[A-Za-z0-9+/]{2,}={0,2}$/,
   form: "bytes in base64",
@@ -90,7 +88,7 @@ const schemaSource = z
     ],
   });
 
-/** Any JSON value, matched by a name. */
+/** Any JSON value. A Demand and a Capability match by this name. */
 export interface JsonContract {
   readonly json: string;
 }
@@ -102,7 +100,6 @@ export interface ProtobufContract {
   readonly schema: z.output<typeof schemaSource>;
 }
 
-/** A contract as it is read from a resource. */
 export type Contract = JsonContract | ProtobufContract;
 
 const protobufFields = ["request", "response", "schema"] as const;

@@ -1,6 +1,7 @@
 /**
- * CustomResourceDefinitions, made from the schemas: the one place that knows what a structural
- * schema looks like. `npm run crds` writes them to crds/, where they are committed.
+ * Generates the CustomResourceDefinitions from the schemas. Only this file knows the rules for
+ * structural schemas. `npm run crds` writes the result to crds/, where it is committed.
+ *
  * Source: Kubernetes, "Extend the Kubernetes API with CustomResourceDefinitions".
  */
 import { schemas } from "./check.ts";
@@ -10,14 +11,13 @@ import type { SchemaDocument } from "./schema-document.ts";
 import { orderWord } from "./order.ts";
 import { exampleWord, formWord, rangeWord } from "./text-form.ts";
 
-/** What names a kind, apart from the kind itself. */
 interface KindNames {
   readonly plural: string;
   readonly singular: string;
   readonly shortName: string;
   /** For `kubectl explain`. */
   readonly description: string;
-  /** Fields that `kubectl get --field-selector` takes; at most 8, none of them in a list. */
+  /** The fields for `kubectl get --field-selector`. At most 8, and none inside a list. */
   readonly selectableFields: readonly string[];
 }
 
@@ -53,20 +53,19 @@ const kinds = {
   },
 } as const satisfies Readonly<Record<string, KindNames>>;
 
-/** Kinds that have a definition. */
+/** The kinds that have a CRD. */
 export type DefinedKind = keyof typeof kinds;
 
-/** Every kind that has a definition. */
 export const definedKinds = [
   "Demand",
   "Capability",
   "SessionTier",
 ] as const satisfies readonly DefinedKind[];
 
-/** What the kinds are called in paths and roles of the API server. */
+/** The names of the kinds in API paths and RBAC rules. */
 export const resourcePlurals = definedKinds.map((kind) => kinds[kind].plural);
 
-/** A definition as `kubectl apply` takes it, a plain value of JSON. */
+/** A CRD as plain JSON for `kubectl apply`. */
 export interface CustomResourceDefinition {
   readonly apiVersion: "apiextensions.k8s.io/v1";
   readonly kind: "CustomResourceDefinition";
@@ -94,7 +93,7 @@ export interface CustomResourceDefinition {
   };
 }
 
-/** @returns the definition of a kind. Cost: a walk of its schema. */
+/** Walks the kind's whole schema on each call. */
 export function customResourceDefinition(kind: DefinedKind): CustomResourceDefinition {
   const { plural, singular, shortName, selectableFields } = kinds[kind];
   return {
@@ -127,11 +126,11 @@ export function customResourceDefinition(kind: DefinedKind): CustomResourceDefin
   };
 }
 
-/** Descriptions of what every object of Kubernetes has, for `kubectl explain`. */
+/** Descriptions of the standard fields, for `kubectl explain`. */
 const versionText = "API version of the object.";
 const kindText = "Kind of the object.";
 
-/** The schema of a whole resource. Of metadata nothing but the name may be restricted. */
+/** The schema of a whole resource. A CRD may restrict only `name` in the metadata. */
 export function resourceSchema(kind: DefinedKind): SchemaDocument {
   const { spec, metadata, status } = properties(schemas[kind].document);
   const { name } = properties(metadata);
@@ -158,16 +157,16 @@ function properties(part: SchemaDocument | undefined): Readonly<Record<string, S
 
 const largestInt32 = 2 ** 31 - 1;
 
-/** Words of a document that stand elsewhere in a definition, or nowhere. */
+/** Keywords that `structural` converts separately or drops. */
 const leftOut: ReadonlySet<string> = new Set([
   ...["properties", "items", "additionalProperties", "default"],
   ...[formWord, rangeWord, exampleWord, orderWord],
 ]);
 
 /**
- * One part in the form that a definition takes: no `additionalProperties: false` (unknown fields
- * are pruned, and refused by strict validation), no pattern where a rule says it in words, and a
- * width for each whole number.
+ * Converts a schema to the form that a CRD requires. It drops `additionalProperties: false`
+ * (unknown fields are pruned, or refused by strict validation) and patterns that a CEL rule checks
+ * with a better message. It gives each integer a `format`.
  */
 function structural(part: SchemaDocument): SchemaDocument {
   const { items, additionalProperties } = part;
@@ -183,7 +182,7 @@ function structural(part: SchemaDocument): SchemaDocument {
     ...Object.fromEntries<unknown>(kept),
     ...(part.default === undefined ? {} : { default: wholeDefault(part) }),
     ...(part.type === "integer" ? { format: widthOf(part) } : {}),
-    // The API server leaves an empty one out, and what it has is compared with this.
+    // The API server drops empty `properties`, and its copy is compared with this one.
     ...(fields.length === 0 ? {} : { properties: Object.fromEntries(fields) }),
     ...(isSchema(items) ? { items: structural(items) } : {}),
     ...(isSchema(additionalProperties)
@@ -192,7 +191,7 @@ function structural(part: SchemaDocument): SchemaDocument {
   };
 }
 
-/** A default with the defaults inside: rules of the API server judge it before it fills them in. */
+/** A default with its nested defaults. The API server validates it before it fills those in. */
 function wholeDefault(part: SchemaDocument): unknown {
   if (part.type !== "object") return part.default;
   const inside = Object.entries(properties(part)).flatMap(([name, field]) =>

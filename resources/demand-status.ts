@@ -1,4 +1,4 @@
-/** What the operator says of a Demand: the sum of what the selected sidecars report. */
+/** The status of a Demand, which the operator aggregates from the sidecars' reports. */
 import { z } from "zod";
 import { itemLossesField } from "./losses.ts";
 import {
@@ -23,7 +23,6 @@ const items = z
     description: "Number of items in each state, in all queues. Updated every 30 s at most.",
   });
 
-/** The status of a Demand. */
 export const demandStatus = z
   .strictObject({
     observedGeneration: generationField.optional(),
@@ -46,5 +45,4 @@ export const demandStatus = z
   })
   .meta({ description: "The state of the resource. Only the operator writes it." });
 
-/** The status of a Demand. */
 export type DemandStatus = WithConditions<z.output<typeof demandStatus>>;

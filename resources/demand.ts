@@ -1,4 +1,4 @@
-/** The Demand: a queue beside its producer, and what it wants from providers. */
+/** The Demand: a queue beside its producer, and what it requires of providers. */
 import { z } from "zod";
 import { contractField } from "./contract.ts";
 import { demandStatus } from "./demand-status.ts";
@@ -137,7 +137,7 @@ const rateLimit = z
       .max(1_000_000)
       .meta({
         description: "Items given to providers per second, on average.",
-        // The API server compares whole numbers with a bound cut to a whole number: 0 would pass.
+        // For an integer value, the API server truncates the minimum too, so 0 would pass.
         "x-kubernetes-validations": [
           celRule(`self >= ${leastRate}`, {
             problem: "is out of range",
@@ -165,7 +165,6 @@ const providers = notAbove(
   "number",
 );
 
-/** What a Demand's author writes. Defaults are filled in on reading. */
 export const demandSpec = z
   .strictObject({
     contract: contractField,
@@ -201,12 +200,11 @@ export const demandSpec = z
     ...providers.meta,
   });
 
-/** The whole resource, as a manifest holds it. */
 export const demandResource = resource({
   kind: "Demand",
   spec: demandSpec,
   status: demandStatus,
 });
 
-/** A Demand as it is read, with every default filled in. */
+/** A parsed Demand, with all defaults filled in. */
 export type Demand = z.output<typeof demandResource>;

@@ -1,39 +1,32 @@
 /**
- * Durations as resources write them: Go's form, `250ms`, `5s`, `1h30m`. Strings, not numbers, so
- * that a reader sees the unit; the same form that Kubernetes' `duration()` reads in CEL.
+ * Durations in resources, in Go's format: `250ms`, `5s`, `1h30m`. They are strings so that the
+ * reader sees the unit. Kubernetes' CEL function `duration()` parses the same format.
+ *
  * Source: https://pkg.go.dev/time#ParseDuration, without signs and units below a millisecond.
  */
 import { durationMsOf } from "../runtime/pure/duration-text.ts";
 import { celRule, refusedWith } from "./rule.ts";
 import { formField, matchesExpression, type TextForm } from "./text-form.ts";
 
-/**
- * What a duration looks like; at most four parts, `ms` before `m` so that 5ms is no five minutes.
- */
+/** At most four parts. `ms` comes before `m`, so that 5ms is not read as five minutes. */
 export const durationForm: TextForm = {
   pattern: /^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$/,
   form: "a duration such as 250ms, 5s or 1h30m",
   maxLength: 32,
 };
 
-/**
- * Reads a duration.
- * @returns whole milliseconds; NaN for a text that is not of `durationForm`.
- */
+/** Parses a duration into whole milliseconds. Returns NaN if it is malformed. */
 export function durationMs(text: string): number {
   return durationForm.pattern.test(text) ? durationMsOf(text) : Number.NaN;
 }
 
-/** Bounds of a duration field, in the form that is written. */
+/** The range of a duration field, as duration strings. */
 export interface DurationBounds {
   readonly min: string;
   readonly max: string;
 }
 
-/**
- * A field that holds a duration.
- * @param description what it means, one sentence; the bounds are added.
- */
+/** @param description One sentence. The range is appended to it. */
 export function durationField(description: string, { min, max }: DurationBounds) {
   const bound = `${min} to ${max}`;
   const words = {

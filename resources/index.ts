@@ -1,10 +1,11 @@
 /**
- * What Demand, Capability, SessionTier and apps.yaml may hold: the one source of validation, types,
- * defaults, CRDs and the reference of resources. A bad document is answered with sentences that
- * name field, value, bound and remedy.
- * Invariant: pure; knows no file, no YAML and no protobuf. Imported by everything in operator/.
- * Every schema stays structural: no unions, every list, map and text bounded, every field
- * described.
+ * The schemas of Demand, Capability, SessionTier and apps.yaml. They are the single source of
+ * validation, types, defaults, CRDs and the resource reference. An invalid document is refused with
+ * messages that name the field, the value, the limit and the remedy.
+ *
+ * Invariants: the module is PURE and reads no files, YAML or descriptors. Every schema is
+ * structural: it has no unions, every list, map and string has a limit, and every field has a
+ * description.
  */
 export { apiGroup, apiVersion, resourceNamePattern } from "./resource.ts";
 export { maxReplicasOfFolder } from "./apps.ts";

@@ -5,7 +5,7 @@ import { sumField, timeField } from "./status.ts";
 /** A loss stays in a status for this long, as an event does in a cluster with default settings. */
 export const lossShownMs = 3_600_000;
 
-/** Losses in the status of one Demand. */
+/** The maximum number of losses in the status of one Demand. */
 export const maxLosses = 50;
 
 const count = (description: string) => sumField(description).unwrap().meta({ description });
@@ -53,10 +53,9 @@ export const lastInSyncField = z
       "The last time that relief pods had all sessions. The operator needs it to notice a loss, also after its own restart.",
   });
 
-/** A queue that was lost. */
 export type ItemLoss = z.output<typeof itemLoss>;
 
-/** All sessions of a tier were lost. */
+/** The loss of all sessions of a tier. */
 export type SessionLoss = z.output<typeof sessionLoss>;
 
 /** Whether a loss is recent enough to be shown. */
@@ -64,7 +63,7 @@ export function isLossShown({ time }: { readonly time: string }, nowEpochMs: num
   return nowEpochMs - Date.parse(time) < lossShownMs;
 }
 
-/** What an event and `spillway status` say of lost items. */
+/** The message about lost items, for an event and for `spillway status`. */
 export function itemLossText(demand: string, loss: Omit<ItemLoss, "start">): string {
   const { pod, cause, items, time } = loss;
   const noun = items === 1 ? "item" : "items";
@@ -83,7 +82,7 @@ export function itemLossText(demand: string, loss: Omit<ItemLoss, "start">): str
   return texts[cause];
 }
 
-/** What an event and `spillway status` say of lost sessions. */
+/** The message about lost sessions, for an event and for `spillway status`. */
 export function sessionLossText(tier: string, { sessions, time }: SessionLoss): string {
   return (
     `The SessionTier ${tier} lost its sessions, about ${sessions.toLocaleString("en")} as last ` +

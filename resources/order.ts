@@ -1,30 +1,29 @@
-/** The rule that one field of a record is not above another. */
 import type { z } from "zod";
 import { durationMs } from "./duration.ts";
 import { celRule } from "./rule.ts";
 
-/** Two fields of one record, of which one must not be above the other. */
+/** Two fields of one object, where `low` must not exceed `high`. */
 export interface Order<Low extends string, High extends string, Value extends string | number> {
   readonly low: Low;
   readonly high: High;
-  /** What `high` is when it is not written, or `low` if that is more. */
+  /** The default of `high`. If `low` is greater, `high` defaults to `low` instead. */
   readonly otherwise?: Value;
   /** Whether `low` may be absent; the rule then holds. @default false */
   readonly isOptional?: boolean;
 }
 
-/** Where a document says of a record which field is not above which. */
+/** The schema keyword that records this constraint. */
 export const orderWord = "x-order";
 
 type Comparable = string | number | undefined;
 
-/** How fields are compared, and the values that they have. */
+/** The value type for each kind of comparison. */
 interface Amounts {
   readonly number: number;
   readonly duration: string;
 }
 
-/** Durations as well as numbers. */
+/** Converts a duration or a number to a comparable number. */
 function amountOf(value: Comparable): number {
   return typeof value === "string" ? durationMs(value) : Number(value);
 }
@@ -39,9 +38,9 @@ function withField(record: object, name: string, value: unknown): object {
 }
 
 /**
- * The rule that `low` is not above `high`.
- * @returns `refine` for zod's superRefine, `fill` for its transform, and `meta` for what describes
- *   the record.
+ * The rule that `low` does not exceed `high`.
+ * @returns `refine` for zod's `superRefine`, `fill` for its `transform`, and `meta` for the
+ *   object's metadata.
  */
 export function notAbove<Low extends string, High extends string, As extends keyof Amounts>(
   order: Order<Low, High, Amounts[As]>,
@@ -63,7 +62,7 @@ export function notAbove<Low extends string, High extends string, As extends key
       const params = { bound: `at most ${String(it[high])}`, remedy: words.remedy, value: it[low] };
       context.addIssue({ code: "custom", path: [low], message: words.problem, params });
     },
-    /** The API server leaves `high` out of what it stores: what it is depends on `low`. */
+    /** Fills in `high`. The API server cannot default it, because the default depends on `low`. */
     fill: <T extends Partial<Record<Low | High, Amounts[As] | undefined>>>(
       it: T,
     ): T & Record<High, Amounts[As]> => {

@@ -1,8 +1,7 @@
-/** What `kubectl get` shows of a resource, in columns; priority 1 only with `-o wide`. */
+/** The columns of `kubectl get`. Those with priority 1 appear only with `-o wide`. */
 
 import type { ConditionType } from "./conditions.ts";
 
-/** A column. */
 export interface PrintedColumn {
   readonly name: string;
   readonly type: "string" | "integer" | "boolean" | "date";
@@ -31,7 +30,6 @@ const contract: readonly PrintedColumn[] = [
   wide(text("Response", ".spec.contract.response", "The response message.")),
 ];
 
-/** Columns by kind. */
 export const printedColumns = {
   Demand: [
     ...first,

@@ -1,43 +1,43 @@
 /**
- * Amounts of bytes: a string such as `256Mi`, `64Ki` or `"1048576"`. Always a string, never a
- * number: "integer or string" is a union, and unions are not structural in a CRD.
+ * Byte quantities are strings, such as `256Mi`, `64Ki` or `"1048576"`. Numbers are not allowed:
+ * "integer or string" is a union, and unions are not structural in a CRD.
  */
 import { quantityBytes } from "./settings/index.ts";
 import { celRule, type CelRule, refusedWith } from "./rule.ts";
 import { formField, matchesExpression, type TextForm } from "./text-form.ts";
 
-/** What an amount of bytes looks like: a whole number, with or without a binary unit. */
+/** An integer with an optional binary unit. */
 export const quantityForm: TextForm = {
   pattern: /^[0-9]{1,15}(Ki|Mi|Gi)?$/,
   form: 'an amount of bytes such as 64Ki, 256Mi or "1048576"',
   maxLength: 18,
 };
 
-/** What an amount of CPU looks like: cores, or thousandths of one. */
+/** Cores or millicores. */
 export const cpuForm: TextForm = {
   pattern: /^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$/,
   form: "an amount of CPU such as 10m or 0.5",
   maxLength: 7,
 };
 
-/** @returns an amount of CPU in thousandths of a core; NaN if it is malformed. */
+/** Parses a CPU quantity. Returns NaN if it is malformed. */
 export function millicores(cpu: string): number {
   if (!cpuForm.pattern.test(cpu)) return Number.NaN;
   return cpu.endsWith("m") ? Number(cpu.slice(0, -1)) : Math.round(Number(cpu) * 1_000);
 }
 
-/** Bounds of a field of bytes, in the form that is written. */
+/** The range of a byte field, as quantity strings. */
 export interface QuantityBounds {
   readonly min: string;
   readonly max: string;
-  /** Besides. @default none */
+  /**
+   * Additional CEL rules.
+   * @default none
+   */
   readonly rules?: readonly CelRule[];
 }
 
-/**
- * A field that holds an amount of bytes.
- * @param description what it means, one sentence; the bounds are added.
- */
+/** @param description One sentence. The range is appended to it. */
 export function quantityField(description: string, { min, max, rules = [] }: QuantityBounds) {
   const bound = `${min} to ${max}`;
   const words = {

@@ -1,6 +1,6 @@
 /**
- * Why a manifest is refused: each thing wrong with it as field, value, bound and remedy, in
- * sentences that do not depend on zod's own words.
+ * Turns zod's issues into refusals with a field, a value, a limit and a remedy. The messages do not
+ * depend on zod's own wording.
  */
 import type { z } from "zod";
 import { jsonNameForm } from "../runtime/pure/contract-names.ts";
@@ -15,32 +15,27 @@ import { hashSeedForm } from "./session-tier.ts";
 import { exampleWord, type TextForm } from "./text-form.ts";
 import { documentAt, type FieldPath, type SchemaDocument } from "./schema-document.ts";
 
-/** One thing wrong. */
+/** One validation error. */
 export interface FieldRefusal {
-  /** Where it is; the place of what is missing or unknown is the name itself. */
+  /** The path of the field. For a missing or unknown field, it ends in that field's name. */
   readonly path: FieldPath;
-  /** The path as it is written: `spec.retry.backoff.initial`, `apps[0].port`. */
+  /** The formatted path: `spec.retry.backoff.initial`, `apps[0].port`. */
   readonly field: string;
-  /**
-   * `key`: point at the name, not at what stands behind it. `parent`: there is nothing to point at.
-   */
+  /** Where in the source to point. `parent` is for a missing field. */
   readonly at: "value" | "key" | "parent";
-  /** What is wrong, a clause that follows the field's name. */
+  /** What is wrong, as a clause that follows the field's name. */
   readonly problem: string;
-  /**
-   * The value found, as JSON, at most 60 characters; absent where there is none or it may be
-   * secret.
-   */
+  /** The value as JSON, at most 60 characters. Absent if there is none or if it may be secret. */
   readonly value?: string;
   /** What is allowed. */
   readonly bound?: string;
-  /** What to do, a sentence. */
+  /** What to do, as a sentence. */
   readonly remedy: string;
 }
 
 /**
- * A refusal without its remedy, a clause: `spec.paused is not true or false (it is 3)`. The bound
- * is left out where the remedy repeats it.
+ * Formats a refusal without its remedy: `spec.paused is not true or false (it is 3)`. The limit is
+ * omitted if the remedy repeats it.
  */
 export function refusalText({ field, problem, value, bound, remedy }: FieldRefusal): string {
   const facts = [
@@ -52,15 +47,14 @@ export function refusalText({ field, problem, value, bound, remedy }: FieldRefus
 
 type Issue = z.core.$ZodIssue;
 
-/** What a refusal is made of. */
 export interface Refused {
-  /** The value as it was checked. */
+  /** The value that was validated. */
   readonly value: unknown;
-  /** The document of the schema it was checked against. */
+  /** The schema that it was validated against. */
   readonly document: SchemaDocument;
 }
 
-/** Puts a zod issue into words. One issue can be several refusals (unknown fields). */
+/** Converts a zod issue. An issue about unknown fields yields one refusal for each. */
 export function refusalsOf(issue: Issue, refused: Refused): FieldRefusal[] {
   const path = issue.path.map((key) => (typeof key === "number" ? key : String(key)));
   switch (issue.code) {
@@ -159,7 +153,7 @@ function wordsFor(issue: Issue, part: SchemaDocument | undefined, value: unknown
   }
 }
 
-/** A rule that compares fields tells the value itself, since a default stands in no manifest. */
+/** A rule that compares fields supplies the value, because a default is not in the manifest. */
 function foundValue(issue: Issue, value: unknown): unknown {
   return issue.code === "custom" ? (issue.params?.["value"] ?? value) : value;
 }
@@ -250,7 +244,7 @@ const forms: readonly TextForm[] = [
   hashSeedForm,
 ];
 
-/** Forms by the text of their pattern, since an issue carries only that. */
+/** The description of each format by its pattern, which is all that an issue carries. */
 const formTexts: ReadonlyMap<string, string> = new Map([
   ...forms.map(({ pattern, form }) => [String(pattern), form] as const),
   [String(resourceNamePattern), "a name of a to z, 0 to 9 and hyphens, such as my-images"],
@@ -266,7 +260,7 @@ function formatRemedy(issue: Issue): string {
   return text.startsWith("/") ? `Write a text that matches ${text}.` : `Write ${text}.`;
 }
 
-/** The path as it is written in sentences: `apps[0].env.NAME`; the whole is `the document`. */
+/** Formats a path for messages: `apps[0].env.NAME`. The empty path is `the document`. */
 export function fieldText(path: FieldPath): string {
   let text = "";
   for (const key of path) {

@@ -1,7 +1,7 @@
 /**
- * `spec.relief.pods` of a SessionTier: the fields of a pod that say where relief pods run and what
- * they reserve. Names and meanings are those of Kubernetes, and so are the rules: a value that the
- * API server would refuse in the StatefulSet is refused in the tier, where its author sees it.
+ * `spec.relief.pods` of a SessionTier: where relief pods run and what they reserve. Names, meanings
+ * and validation are those of Kubernetes. A value that the API server would refuse in the
+ * StatefulSet is refused in the tier, where its author sees the error.
  */
 import { z } from "zod";
 import { cpuForm, millicores, quantityField, quantityForm } from "./quantity.ts";
@@ -10,7 +10,7 @@ import { labelKeyForm, labelMap, labelValueForm } from "./selector.ts";
 import { quantityBytes } from "./settings/index.ts";
 import { dnsName, formField, matchesExpression, type TextForm } from "./text-form.ts";
 
-/** What a relief pod requests unless its tier says otherwise: see docs/sizing.md. */
+/** The default CPU request of a relief pod. See docs/sizing.md. */
 export const reliefCpuRequest = "250m";
 
 /** Priority classes with this prefix are for the cluster's own pods, and preempt all others. */
@@ -129,7 +129,6 @@ const pullSecret = z
   .strictObject({ name: formField(objectName, { description: "Name of the Secret." }) })
   .meta({ description: "A Secret in the tier's namespace." });
 
-/** The schema of `spec.relief.pods`. */
 export const reliefPods = z
   .strictObject({
     resources: resources.optional(),
@@ -152,5 +151,5 @@ export const reliefPods = z
       "Where the relief pods run, and what they reserve. A change replaces them one at a time. `spillway up` ignores it.",
   });
 
-/** `spec.relief.pods` as it is read. */
+/** The parsed `spec.relief.pods`. */
 export type ReliefPodOptions = z.output<typeof reliefPods>;

@@ -1,22 +1,20 @@
-/** What every resource of the API group shares: its version, its kind and its name. */
+/** What all resources of the API group share: version, kind and metadata. */
 import { z } from "zod";
 import { refusedWith, tooMany } from "./rule.ts";
 import { labelKeyForm, labelMap } from "./selector.ts";
 import type { TextForm } from "./text-form.ts";
 
-/** A name that may stand in a path of the API: a DNS label. */
+/** A DNS label, so that the name is safe in a URL path. */
 export const resourceNamePattern = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/;
 
-/** Group of every resource. */
 export const apiGroup = "spillway.dev";
 
-/** Group and version of every resource. */
 export const apiVersion = "spillway.dev/v1alpha1";
 
-/** Labels, or annotations, of one resource. */
+/** The maximum number of labels, and of annotations, on one resource. */
 const maxMetadataEntries = 1_000;
 
-/** Key of an annotation: that of a label, in small or large letters. */
+/** The same as a label's key, but case-insensitive. */
 export const annotationKeyForm: TextForm = {
   pattern: new RegExp(labelKeyForm.pattern.source, "i"),
   form: "an annotation's key such as example.com/note",
@@ -37,7 +35,7 @@ const annotationMap = z
   )
   .meta({ description: "Annotations of the resource.", maxProperties: maxMetadataEntries });
 
-/** Fields of the metadata that the API server owns: an exported resource can be read again. */
+/** A metadata field that the API server owns. Accepted so that an exported resource is valid. */
 const owned = z.unknown().optional();
 
 const metadata = z
@@ -64,15 +62,14 @@ const metadata = z
   })
   .meta({ description: "Metadata, as of every Kubernetes object." });
 
-/** What is a resource's own. */
 interface ResourceParts<Kind extends string, Spec extends z.ZodType, Status extends z.ZodType> {
   readonly kind: Kind;
   readonly spec: Spec;
-  /** Written by the operator; what a manifest holds of it is checked and left. */
+  /** Written by the operator. A status in a manifest is validated and otherwise ignored. */
   readonly status: Status;
 }
 
-/** A whole resource. */
+/** Builds the schema of a whole resource. */
 export function resource<Kind extends string, Spec extends z.ZodType, Status extends z.ZodType>({
   kind,
   spec,

@@ -1,32 +1,32 @@
 /**
- * Rules that a schema's types and bounds cannot say. Each is held twice: by zod, which refuses it
- * in `spillway up`, and in CEL, which the API server runs. Its words stand once, so that both
- * refuse in the same ones.
- * Bounds matter: the API server estimates what a rule may cost from the lengths that the schema
- * allows, and refuses a definition whose rules could cost too much. A `messageExpression` that
- * turns a number into text is always too dear, so messages are fixed texts.
+ * Rules that a schema's types and ranges cannot express. Each is checked twice: by zod for
+ * `spillway up`, and in CEL by the API server. Both use the same message.
+ *
+ * The API server estimates a rule's cost from the lengths that the schema allows, and refuses a CRD
+ * whose rules could cost too much. A `messageExpression` that converts a number to a string always
+ * exceeds that budget, so messages are constant.
  */
-/** Why something is refused, apart from the field and what stands there. */
+/** The parts of a refusal that do not depend on the field or its value. */
 export interface RuleWords {
-  /** What is wrong, a clause that follows the field's name. */
+  /** What is wrong, as a clause that follows the field's name. */
   readonly problem: string;
   /** What is allowed. */
   readonly bound?: string;
-  /** What to do, a sentence. */
+  /** What to do, as a sentence. */
   readonly remedy: string;
 }
 
-/** One row of `x-kubernetes-validations`. */
+/** One entry of `x-kubernetes-validations`. */
 export interface CelRule {
   readonly rule: string;
   readonly message: string;
-  /** The field that is told, relative to where the rule stands; absent: that place itself. */
+  /** The field to report, relative to the rule's position. By default, that position itself. */
   readonly fieldPath?: string;
 }
 
 /**
- * A rule for the API server, in the same words. The bound is left out where the remedy repeats it.
- * @param field that is told, below the place of the rule; absent: that place itself.
+ * Builds a rule for the API server. The message omits the limit if the remedy repeats it.
+ * @param field The field to report, relative to the rule's position.
  */
 export function celRule(rule: string, words: RuleWords, field?: string): CelRule {
   const { problem, bound, remedy } = words;
@@ -35,18 +35,21 @@ export function celRule(rule: string, words: RuleWords, field?: string): CelRule
   return { rule, message, ...(field === undefined ? {} : { fieldPath: `.${field}` }) };
 }
 
-/** Of a field that keeps its first value. */
+/** The rule for a field that cannot be changed. */
 export const immutable = celRule("self == oldSelf", {
   problem: "cannot be changed",
   remedy: "Create a resource with another name, and delete this one when its work is done.",
 });
 
-/** The same words for a zod refinement. */
+/** The same message as options for a zod refinement. */
 export function refusedWith({ problem, bound, remedy }: RuleWords) {
   return { error: problem, params: { remedy, ...(bound === undefined ? {} : { bound }) } };
 }
 
-/** Words of a map with too many entries. @param noun what its entries are, in the plural. */
+/**
+ * The message for a map with too many entries.
+ * @param noun What the entries are, in the plural.
+ */
 export function tooMany(maxEntries: number, noun: string): RuleWords {
   return {
     problem: "has too many entries",

@@ -1,24 +1,23 @@
 /**
- * The OpenAPI v3 form of a zod schema: what CRDs are made of, and where a refusal finds the bounds,
- * names and descriptions it speaks of.
+ * The OpenAPI v3 document of a zod schema. CRDs are generated from it, and refusals look up limits,
+ * field names and descriptions in it.
  */
 import { z } from "zod";
 
-/** An OpenAPI schema. */
 export type SchemaDocument = z.core.JSONSchema.BaseSchema;
 
 /**
- * The document of a schema, as a manifest's author sees it (before defaults are filled in).
- * Cost: a walk of the whole schema; callers keep the result.
+ * Describes the schema's input, before defaults are filled in. This walks the whole schema, so
+ * cache the result.
  */
 export function schemaDocument(schema: z.ZodType): SchemaDocument {
   return z.toJSONSchema(schema, { target: "openapi-3.0", io: "input" });
 }
 
-/** A place in a value: keys and list indexes from the outside in. */
+/** Keys and list indexes, outermost first. */
 export type FieldPath = readonly (string | number)[];
 
-/** The part of a document that describes a place; undefined where it describes none. */
+/** The schema of the field at a path, or undefined if there is no such field. */
 export function documentAt(document: SchemaDocument, path: FieldPath): SchemaDocument | undefined {
   let part: SchemaDocument | undefined = document;
   for (const key of path) {

@@ -1,18 +1,16 @@
-/**
- * Which pods (programs, on one machine) a resource selects: Kubernetes' label selector, bounded.
- */
+/** Kubernetes' label selector, with size limits. It selects pods, or programs in `spillway up`. */
 import { z } from "zod";
 import { celRule, refusedWith, tooMany } from "./rule.ts";
 import { dnsName, exampleWord, formField, matchesExpression, type TextForm } from "./text-form.ts";
 
-/** Key of a label; Kubernetes' own rule. */
+/** As Kubernetes defines it. */
 export const labelKeyForm: TextForm = {
   pattern: new RegExp(`^(${dnsName}/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$`),
   form: "a label's key such as app or example.com/tier",
   maxLength: 317,
 };
 
-/** Value of a label; Kubernetes' own rule. */
+/** As Kubernetes defines it. */
 export const labelValueForm: TextForm = {
   pattern: /^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$/,
   form: "a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores",
@@ -29,10 +27,7 @@ const badKey = {
 
 const keyIsRight = `size(key) <= ${labelKeyForm.maxLength} && ${matchesExpression(labelKeyForm, "key")}`;
 
-/**
- * A bounded map of labels.
- * @param description what the labels mean.
- */
+/** A map of labels with a size limit. */
 export function labelMap(description: string, maxProperties = 16) {
   return z
     .record(labelKey, labelValue)
@@ -83,7 +78,7 @@ const selectsAll = {
   remedy: "Add labels of your pods, for example `matchLabels: { app: web }`.",
 };
 
-/** The `selector` of a resource. @param description which pods are meant. */
+/** @param description Says which pods the selector is for. */
 export function selectorField(description: string) {
   return z
     .strictObject({
@@ -111,7 +106,6 @@ export function selectorField(description: string) {
     });
 }
 
-/** A label selector as it is read from a resource. */
 export type Selector = z.output<ReturnType<typeof selectorField>>;
 
 /**

@@ -1,4 +1,4 @@
-/** What the operator says of a SessionTier: the sum of what the selected sidecars report. */
+/** The status of a SessionTier, which the operator aggregates from the sidecars' reports. */
 import { z } from "zod";
 import { lastInSyncField, sessionLossField } from "./losses.ts";
 import {
@@ -9,7 +9,6 @@ import {
   type WithConditions,
 } from "./status.ts";
 
-/** The status of a SessionTier. */
 export const sessionTierStatus = z
   .strictObject({
     observedGeneration: generationField.optional(),
@@ -33,5 +32,4 @@ export const sessionTierStatus = z
   })
   .meta({ description: "The state of the resource. Only the operator writes it." });
 
-/** The status of a SessionTier. */
 export type SessionTierStatus = WithConditions<z.output<typeof sessionTierStatus>>;

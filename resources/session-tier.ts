@@ -11,7 +11,7 @@ import { sessionTierStatus } from "./session-tier-status.ts";
 import { quantityBytes } from "./settings/index.ts";
 import { exampleWord, formField, matchesExpression, type TextForm } from "./text-form.ts";
 
-/** 64 bits: a text, since a number would lose digits in JSON. */
+/** 64 bits as a string, because a JSON number would lose digits. */
 export const hashSeedForm: TextForm = {
   pattern: /^[0-9a-fA-F]{16}$/,
   form: "16 hex digits such as 5f3a09c2d41b7e86",
@@ -104,7 +104,7 @@ const aging = z
       "stop together, or when `spillway up` stops. Without it they are in memory only.",
   });
 
-/** A field that is there for as long as the tier lives, or never. */
+/** The rule that an optional field cannot be added or removed after creation. */
 const isStaying = (field: string) =>
   celRule(
     `has(self.${field}) == has(oldSelf.${field})`,
@@ -225,7 +225,6 @@ const seedStays = celRule(
   "table.hashSeed",
 );
 
-/** What a SessionTier's author writes. Defaults are filled in on reading. */
 export const sessionTierSpec = z
   .strictObject({
     table: table.prefault({}),
@@ -243,12 +242,11 @@ export const sessionTierSpec = z
     "x-kubernetes-validations": [isStaying("relief"), seedStays],
   });
 
-/** The whole resource, as a manifest holds it. */
 export const sessionTierResource = resource({
   kind: "SessionTier",
   spec: sessionTierSpec,
   status: sessionTierStatus,
 });
 
-/** A SessionTier as it is read, with every default filled in. */
+/** A parsed SessionTier, with all defaults filled in. */
 export type SessionTier = z.output<typeof sessionTierResource>;

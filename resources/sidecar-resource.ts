@@ -1,4 +1,4 @@
-/** A resource as the sidecars that it selects are told it, in a cluster and on one machine. */
+/** Converts a resource to the message that sidecars get, from the operator or `spillway up`. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type QueueRosterSchema,
@@ -18,18 +18,18 @@ import {
   writtenSettings,
 } from "./settings/index.ts";
 
-/** Where a resource comes from. */
+/** What the message needs besides the kind and the spec. */
 export interface ResourceOrigin {
   readonly name: string;
-  /** metadata.uid; on one machine there is none. */
+  /** `metadata.uid`. Absent in `spillway up`. */
   readonly uid?: string;
-  /** metadata.generation; on one machine there is none. */
+  /** `metadata.generation`. Absent in `spillway up`. */
   readonly generation?: number;
-  /** Hash of the DescriptorSet that holds the messages of its contract: SHA-256, hex. */
+  /** The SHA-256, in hex, of the DescriptorSet with the contract's messages. */
   readonly descriptorSet?: string;
   /** How the pods of a SessionTier share their sessions. */
   readonly sharing?: MessageInitShape<typeof SharingSchema> | undefined;
-  /** All queues of a Demand; only on one machine. */
+  /** All queues of a Demand. Only in `spillway up`. */
   readonly roster?: MessageInitShape<typeof QueueRosterSchema> | undefined;
 }
 
@@ -39,7 +39,7 @@ const settingsOf = {
   SessionTier: sessionTierSettings,
 } as const;
 
-/** Leaves out what sidecars do not need: selectors, scaling, where the contract is described. */
+/** Omits what sidecars do not need: selectors, scaling and the source of the contract's schema. */
 export function sidecarResource(
   { kind, spec }: Pick<Demand | Capability | SessionTier, "kind" | "spec">,
   { name, uid = "", generation = 0, descriptorSet = "", sharing, roster }: ResourceOrigin,

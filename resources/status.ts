@@ -1,4 +1,4 @@
-/** What the status of every resource is made of: counts, times and conditions, all bounded. */
+/** The fields that all statuses share: counts, times and conditions, all with limits. */
 import { z } from "zod";
 import {
   type ConditionReason,
@@ -7,28 +7,27 @@ import {
   isConditionType,
 } from "./conditions.ts";
 
-/** Highest count: far above what a cluster holds, and exact in every JSON reader. */
+/** Far above what a cluster holds, and exact in every JSON parser. */
 const maxCount = 1_000_000_000_000;
 
-/** A field that counts. @param description what is counted. */
 export function countField(description: string) {
   return z.int().min(0).max(maxCount).optional().meta({ description });
 }
 
-/** Highest sum of what is counted for years. */
+/** The limit for counters that grow for years. */
 export const maxSum = Number.MAX_SAFE_INTEGER;
 
-/** A field that sums up what many tables count. @param description what is counted. */
+/** A field for the sum of many tables' counters. */
 export function sumField(description: string) {
   return z.int().min(0).max(maxSum).optional().meta({ description });
 }
 
-/** A field that holds a moment, in the form of RFC 3339. @param description which moment. */
+/** A field for an RFC 3339 timestamp. */
 export function timeField(description: string) {
   return z.string().max(64).meta({ description, format: "date-time" });
 }
 
-/** `metadata.generation` as a status refers to it. */
+/** A status's reference to `metadata.generation`. */
 export const generationField = z
   .int()
   .min(0)
@@ -36,8 +35,8 @@ export const generationField = z
   .meta({ description: "metadata.generation of the spec that this describes." });
 
 /**
- * Type and reason are texts here and not lists of words: a newer operator may know one more than
- * the definition that is installed. The lists bind what this operator writes.
+ * Type and reason are strings, not enums, because a newer operator may know more of them than the
+ * installed CRD. The lists in `conditions.ts` only restrict what this operator writes.
  */
 const condition = z
   .strictObject({
@@ -82,19 +81,19 @@ export interface Condition extends z.output<typeof condition> {
   readonly reason: ConditionReason;
 }
 
-/** A status with whatever conditions it was stored with. */
+/** A stored status, which may have unknown conditions. */
 export interface StatusAsStored {
   readonly conditions: readonly z.output<typeof condition>[];
 }
 
-/** A status with the conditions of this version's lists. */
+/** A status with only the conditions that this version knows. */
 export type WithConditions<Status> = Omit<Status, "conditions"> & {
   readonly conditions: readonly Condition[];
 };
 
 /**
- * A status as it was stored, without the conditions that this version does not know: they were
- * written by a newer operator and are written anew.
+ * Drops the conditions that this version does not know. A newer operator wrote them, and the status
+ * will be written again.
  */
 export function withKnownConditions<Status extends StatusAsStored>(
   status: Status,

@@ -1,7 +1,7 @@
 /**
- * Resources as the API server gives them: with the metadata that it keeps, every default filled in
- * and the status of this version's words. What is stored may be older than the rules of today, so
- * that a refusal is an answer here, not an error.
+ * Parses resources as the API server returns them: with server-side metadata, with all defaults,
+ * and with the part of the status that this version knows. A stored resource may predate today's
+ * rules, so a refusal is a result here, not an exception.
  */
 import { z } from "zod";
 import type { Capability } from "./capability.ts";
@@ -16,7 +16,7 @@ import { type StatusAsStored, type WithConditions, withKnownConditions } from ".
 
 const words = z.record(z.string(), z.string()).default({});
 
-/** Metadata of a stored resource, as far as the operator looks at it. */
+/** The metadata that the operator reads. */
 const storedMetadata = z.object({
   name: z.string().min(1),
   namespace: z.string().min(1),
@@ -29,34 +29,30 @@ const storedMetadata = z.object({
   annotations: words,
 });
 
-/** Metadata of a stored resource. */
 export type StoredMetadata = z.output<typeof storedMetadata>;
 
-/** A resource of the API server. */
+/** A resource as the API server stores it. */
 export interface Stored<Resource extends { spec: unknown }, Status> {
   readonly metadata: StoredMetadata;
   readonly spec: Resource["spec"];
   /**
-   * What was written last; undefined before the first time and when it cannot be read, for then it
-   * is written anew.
+   * The last status that was written. Undefined if there is none or it cannot be parsed, in which
+   * case it is written again.
    */
   readonly status: Status | undefined;
 }
 
-/** A Demand of the API server. */
 export type StoredDemand = Stored<Demand, DemandStatus> & { readonly kind: "Demand" };
 
-/** A Capability of the API server. */
 export type StoredCapability = Stored<Capability, CapabilityStatus> & {
   readonly kind: "Capability";
 };
 
-/** A SessionTier of the API server. */
 export type StoredSessionTier = Stored<SessionTier, SessionTierStatus> & {
   readonly kind: "SessionTier";
 };
 
-/** A stored resource, or why its spec is refused; metadata and status are there either way. */
+/** A stored resource, or why its spec is refused. Both variants have metadata and status. */
 export type ReadStored<T extends { readonly spec: unknown }> =
   | { readonly ok: true; readonly resource: T }
   | {
@@ -66,20 +62,19 @@ export type ReadStored<T extends { readonly spec: unknown }> =
       readonly refusals: readonly FieldRefusal[];
     };
 
-/** How resources of one kind are read. */
+/** The parsers for one kind. */
 export interface StoredKind<Kind extends string, Resource extends { spec: unknown }, Status> {
   readonly kind: Kind;
   /**
-   * Reads a resource.
-   * @param value an object of the API server's answers, apiVersion and kind included.
-   * @throws {z.ZodError} when the metadata are not those of a stored object: no server answers so.
+   * @param value An object from the API server, including `apiVersion` and `kind`.
+   * @throws {z.ZodError} If it lacks the metadata of a stored object, which an API server never
+   *   omits.
    */
   readonly read: (value: unknown) => ReadStored<Stored<Resource, Status> & { readonly kind: Kind }>;
-  /** Reads a status. @returns undefined when it cannot be read. */
+  /** Returns undefined if the status cannot be parsed. */
   readonly readStatus: (status: unknown) => Status | undefined;
 }
 
-/** Every kind that the API server stores, and how it is read. */
 export const storedKinds = {
   Demand: storedKind("Demand", schemas.Demand, demandStatus),
   Capability: storedKind("Capability", schemas.Capability, capabilityStatus),
@@ -122,7 +117,7 @@ function read<Kind extends string, Resource extends { spec: unknown }, Status>(
 ): ReadStored<Stored<Resource, Status> & { readonly kind: Kind }> {
   const { metadata, status, ...rest } = outside.parse(value);
   const around = { kind, metadata, status: readStatus(status) };
-  // Metadata that a newer API server knows, or an odd status, is no fault of the spec.
+  // Unknown metadata from a newer API server, or an invalid status, must not invalidate the spec.
   const checked = check(checkable, { ...rest, metadata: { name: metadata.name } });
   return checked.ok
     ? { ok: true, resource: { ...around, spec: checked.value.spec } }

@@ -1,58 +1,57 @@
 /**
- * Texts of a named form (a duration, a label's name): a form is told by its name, not by its
- * regular expression. In a CRD the pattern therefore stands in a rule with words, not as `pattern`.
+ * Named string formats, such as a duration or a label's key. Error messages describe the format
+ * instead of showing its regular expression. So a CRD checks it with a CEL rule, not with
+ * `pattern`.
  */
 import { z } from "zod";
 import { type CelRule, celRule, type RuleWords } from "./rule.ts";
 
-/** A form of texts. */
 export interface TextForm {
-  /** Anchored at both ends; in the syntax that RE2 shares with JavaScript, without quotes. */
+  /** Anchored at both ends, without quotes, and in syntax that RE2 and JavaScript share. */
   readonly pattern: RegExp;
-  /** What is allowed, a noun with an example. */
+  /** What is allowed, as a noun phrase with an example. */
   readonly form: string;
-  /** Longest text, characters. */
+  /** In characters. */
   readonly maxLength: number;
 }
 
 const dnsLabel = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
 
-/** Source of a pattern for a DNS name: labels with dots between them. */
+/** The source of a pattern for a DNS name: labels separated by dots. */
 export const dnsName = `${dnsLabel}(\\.${dnsLabel})*`;
 
-/** Where a document says of which form a text is. */
+/** The schema keyword with the description of a string's format. */
 export const formWord = "x-form";
 
-/** Where a document says within which amounts a text must be. */
+/** The schema keyword with the range of a duration or a quantity. */
 export const rangeWord = "x-range";
 
-/** Where a document says what to add if a field is missing: the end of a sentence, with YAML. */
+/** The schema keyword with what to add for a missing field: the end of a sentence, with YAML. */
 export const exampleWord = "x-example";
 
-/** Why a text is not of a form. */
+/** The message for a string that does not have the format. */
 export function malformed({ form }: TextForm): RuleWords {
   return { problem: "is malformed", bound: form, remedy: `Write ${form}.` };
 }
 
-/** A CEL expression: whether a text (an expression too) is of a form. */
+/** CEL that tests the format of a string, which is given as CEL too. */
 export function matchesExpression({ pattern }: Pick<TextForm, "pattern">, text = "self"): string {
   // JavaScript writes a slash as \/ in a pattern's source; RE2 needs no such escape.
   return `${text}.matches(r'${pattern.source.replaceAll("\\/", "/")}')`;
 }
 
-/** What a field of a form is, besides its form. */
 export interface FormField {
-  /** What it means, a sentence. */
+  /** One sentence. */
   readonly description: string;
-  /** Rules of the API server that hold for it besides. */
+  /** Additional CEL rules. */
   readonly rules?: readonly CelRule[];
-  /** Smallest and largest amount, where the text says one: ms, bytes. */
+  /** The range of a duration in milliseconds, or of a quantity in bytes. */
   readonly range?: readonly [min: number, max: number];
-  /** What to add if it is missing. */
+  /** What to add if the field is missing. */
   readonly example?: string;
 }
 
-/** A field that holds a text of a form. */
+/** A string field with a format. */
 export function formField(form: TextForm, { description, rules = [], range, example }: FormField) {
   return z
     .string()

@@ -1,29 +1,29 @@
-/** Additions to JSON: the one operation of RFC 6902 that injection needs. */
+/** The JSON Patch (RFC 6902) operation `add`, which is the only one that injection needs. */
 import { isObject, type Json, type Path, pointer } from "./json.ts";
 
-/** Something that is put into an object or a list. */
+/** A value to insert into an object or a list. */
 export interface Addition {
-  /** Where; the last step may be `-`, the end of a list. Everything before it is there. */
+  /** The last step may be `-`, the end of a list. All steps before it must exist. */
   readonly at: Path;
   readonly value: Json;
 }
 
-/** An addition in the words of RFC 6902. */
+/** An addition in JSON Patch syntax. */
 export interface AddOperation {
   readonly op: "add";
-  /** RFC 6901. */
+  /** A JSON Pointer (RFC 6901). */
   readonly path: string;
   readonly value: Json;
 }
 
-/** An addition as a patch carries it. */
 export function operationOf({ at, value }: Addition): AddOperation {
   return { op: "add", path: pointer(at), value };
 }
 
 /**
- * JSON with an addition; what it was before is left as it is. Source: RFC 6902 §4.1.
- * @param own objects that earlier additions have made: they are changed, not copied again.
+ * Applies an addition without modifying the input. Source: RFC 6902 §4.1.
+ * @param own Objects that earlier additions have created. These are modified in place, not copied
+ *   again.
  */
 export function added(
   json: Json | undefined,

@@ -1,8 +1,12 @@
 /**
- * A template as one CEL expression of a MutatingAdmissionPolicy: a list of JSON patches.
- * What the API server's form of it asks for, each tried: a patch's value is one typed object, never
- * a list of them; a list is there, be it empty, before members are added, and in the same
- * expression; a map whose values differ in type needs `dyn`.
+ * Renders a template as one CEL expression of a MutatingAdmissionPolicy: a list of JSON patches.
+ *
+ * The API server has these requirements, each found by experiment:
+ * - The value of a patch is one typed object, never a list of objects.
+ * - A list must exist before members are added. If it is missing, the same expression must create
+ *   it.
+ * - A map whose values have different types needs `dyn`.
+ *
  * Source: Kubernetes, "Mutating Admission Policy".
  */
 import {
@@ -20,7 +24,10 @@ import {
 import { maxContainers } from "./injection.ts";
 import { pointer } from "./json.ts";
 
-/** Variables with what expressions and rules look at. @param pod CEL: a pod or pod template. */
+/**
+ * The policy variables that expressions and rules read.
+ * @param pod CEL for a pod or a pod template.
+ */
 export function podVariables(pod: string) {
   return [
     { name: "labels", expression: `${pod}.?metadata.?labels.orValue({})` },
@@ -29,27 +36,27 @@ export function podVariables(pod: string) {
   ];
 }
 
-/** The variable with the places of the application's containers. */
+/** The policy variable with the indexes of the application's containers. */
 export const eachVariable = {
   name: "each",
   expression: `[${[...Array(maxContainers).keys()].join(", ")}].filter(i, i < size(object.spec.containers))`,
 } as const;
 
-/** Where edits act: an object, and how patches of it are written. */
+/** The object that edits apply to, and how its patches are written. */
 interface Root {
-  /** The object. */
+  /** CEL for the object. */
   readonly object: string;
-  /** Its type. */
+  /** The object's CEL type. */
   readonly type: string;
-  /** CEL: pointer of what stands below it. */
+  /** Returns CEL for the JSON Pointer of a path below the object. */
   readonly pointer: (below: string) => string;
-  /** CEL: the step's patch, unless it was done. */
+  /** Returns CEL for the step's patch, or for no patch if the step is already done. */
   readonly unlessDone: (step: Step) => string;
 }
 
-/** One patch. Both in CEL. */
+/** One patch. Both fields are CEL. */
 interface Step {
-  /** Whether what it adds is there. */
+  /** Whether the value that the patch adds already exists. */
   readonly isDone: string;
   readonly patch: string;
 }
@@ -68,7 +75,6 @@ const eachContainer: Root = {
   unlessDone: ({ isDone, patch }) => `variables.each.filter(i, !(${isDone})).map(i, ${patch})`,
 };
 
-/** The patches of a template. */
 export function patchesInCel(template: Template): string {
   return [
     ...template.container.flatMap((edit) => patchesOf(edit, eachContainer)),
@@ -76,7 +82,7 @@ export function patchesInCel(template: Template): string {
   ].join("\n+ ");
 }
 
-/** Whether a pod has everything that a template adds; there would be no patch. */
+/** CEL: whether a pod already has everything that the template adds. */
 export function hasAllInCel(template: Template): string {
   const container = { ...eachContainer, object: "c" };
   const inPod = template.pod.flatMap((edit) => additions(edit, pod));
@@ -89,7 +95,7 @@ function patchesOf(edit: Edit, root: Root): string[] {
   return [...parents(edit, root), ...additions(edit, root)].map((step) => root.unlessDone(step));
 }
 
-/** What an edit's additions stand in, from the outermost on. */
+/** The steps that create an edit's map or list and its missing parents, outermost first. */
 function parents(edit: Edit, root: Root): Step[] {
   const path = pathOf(edit);
   const outer = path.slice(1, -1).map((_, index) => {
@@ -140,14 +146,14 @@ function patchInCel(root: Root, below: readonly (string | number)[], value: stri
   return `JSONPatch{op: 'add', path: ${root.pointer(pointer(below))}, value: ${value}}`;
 }
 
-/** CEL: whether a field is as a member has it. */
+/** CEL: whether a field equals a member's key. Paths are compared without trailing slashes. */
 function isSame(field: string, value: string, isPath: boolean | undefined): string {
   return isPath === true ? `${field}.matches('^${value}/*$')` : `${field} == ${literal(value)}`;
 }
 
-/** CEL: what stands at a path, optional. */
+/** CEL: the optional value at a path. */
 function found({ object }: Root, [first = "", ...rest]: readonly string[]): string {
-  // The first step of a pod (`metadata`, `spec`) is always there; a container's is not.
+  // A pod always has its first step (`metadata`, `spec`). A container may lack it.
   const [head, tail] = rest.length === 0 ? [object, [first]] : [`${object}.${first}`, rest];
   return `${head}${tail.map((step) => `.?${step}`).join("")}`;
 }
@@ -156,7 +162,7 @@ function isThere(root: Root, path: readonly string[]): string {
   return `${found(root, path)}.hasValue()`;
 }
 
-/** A value in CEL. @param type of the object that it is, such as `Object.spec.volumes`. */
+/** @param type The CEL type of the value if it is an object, such as `Object.spec.volumes`. */
 function valueInCel(value: Value, type: string): string {
   if (typeof value !== "object") return literal(value);
   if (isList(value)) return listInCel(value, type);
@@ -193,7 +199,6 @@ function listInCel(list: readonly (Value | When)[], type: string): string {
   return parts.length === 0 ? "[]" : parts.join(" + ");
 }
 
-/** A text or number in CEL. */
 export function expressionInCel(expression: Expression): string {
   switch (expression.$) {
     case "setting":
@@ -225,7 +230,7 @@ function conditionInCel(condition: Condition): string {
   return "is" in condition ? `${value} == ${literal(condition.is)}` : `${value} != ''`;
 }
 
-/** A text, number or truth in CEL. */
+/** A CEL literal. */
 export function literal(value: string | number | boolean): string {
   if (typeof value !== "string") return String(value);
   const escaped = value.replaceAll(/[\\']/g, (it) => `\\${it}`).replaceAll("\n", "\\n");

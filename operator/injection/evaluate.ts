@@ -1,4 +1,4 @@
-/** A template over one pod and the settings: what it adds, and the pod with it. */
+/** Evaluates a template for one pod. Returns the additions and the resulting pod. */
 import { quantityBytes } from "../../resources/index.ts";
 import { added, type Addition } from "./addition.ts";
 import {
@@ -16,20 +16,19 @@ import {
 import { at, type Json, listAt, type Path, textsAt } from "./json.ts";
 import { type InjectionSettings, settingOf } from "./settings.ts";
 
-/** What a template depends on. */
+/** The inputs of a template or a rule. */
 export interface Context {
   readonly pod: Json;
   readonly settings: InjectionSettings;
 }
 
-/** What a template makes of a pod. */
 export interface Evaluated {
-  /** In order; none where everything is there already. */
+  /** In the order in which they apply. Empty if the pod already has everything. */
   readonly additions: readonly Addition[];
   readonly pod: Json;
 }
 
-/** Carries a template out. Every edit sees what those before it have added. */
+/** Applies a template. Each edit sees what earlier edits have added. */
 export function evaluate(template: Template, context: Context): Evaluated {
   const additions: Addition[] = [];
   const own = new WeakSet<object>();
@@ -58,7 +57,7 @@ export function evaluate(template: Template, context: Context): Evaluated {
   return { additions, pod };
 }
 
-/** What of an edit is not in its map or list; paths begin there. */
+/** The parts of an edit that its map or list lacks. Paths are relative to that map or list. */
 function missing(edit: Edit, there: Json | undefined, context: Context): Addition[] {
   if ("map" in edit) {
     const entries = Object.entries(edit.entries)
@@ -74,7 +73,7 @@ function missing(edit: Edit, there: Json | undefined, context: Context): Additio
     return [...entries, ...merged];
   }
   const { by, isPath, members, first } = edit;
-  // Begins only where slashes do: else a long row of them that is not at the end would take hours.
+  // The lookbehind avoids backtracking: a long run of slashes inside a path would take hours.
   const plain = (it: Json | undefined): Json | undefined =>
     isPath === true && typeof it === "string" ? it.replace(/(?<!\/)\/+$/, "") : it;
   const list = listAt(there, []);
@@ -84,7 +83,6 @@ function missing(edit: Edit, there: Json | undefined, context: Context): Additio
     .map((member) => ({ at: [first === true ? 0 : "-"], value: jsonOf(member, context) }));
 }
 
-/** A value as JSON. */
 export function jsonOf(value: Value, context: Context): Json {
   if (typeof value !== "object") return value;
   if (isList(value)) return value.flatMap((member) => membersOf(member, context));
@@ -103,7 +101,6 @@ function membersOf(member: Value | When, context: Context): readonly Json[] {
   return member.members.map((it) => jsonOf(it, context));
 }
 
-/** A text or number of the template. */
 export function expressionOf(expression: Expression, context: Context): string | number {
   const textOf = (part: string | Expression): string =>
     typeof part === "string" ? part : String(expressionOf(part, context));
@@ -130,8 +127,8 @@ export function expressionOf(expression: Expression, context: Context): string |
 }
 
 /**
- * Of a container. The API server refuses longer ones. Anybody can send one to the webhook, and an
- * answer that is not read stays in memory.
+ * The API server refuses longer container names. We truncate because anybody can send one to the
+ * webhook, and a response that is not read stays in memory.
  */
 const maxNameLength = 63;
 

@@ -1,20 +1,18 @@
 /**
- * Forms of values that people write into annotations and settings: held in CEL by the API server
- * and here by the webhook and `spillway inject`.
+ * Formats of the values in annotations and settings. The API server checks them in CEL. The webhook
+ * and `spillway inject` check them in TypeScript.
  */
 import { cpuForm, matchesExpression, quantityBytes, quantityForm } from "../../resources/index.ts";
 
-/** A form of texts. */
 export interface Form {
-  /** What is allowed, a noun with an example. */
+  /** What is allowed, for error messages: a noun phrase with an example. */
   readonly words: string;
-  /** CEL: whether a text (an expression of CEL too) is of this form. */
+  /** Returns CEL that tests a string, which is given as CEL too. */
   readonly cel: (text: string) => string;
-  /** Whether a text is of this form. */
   readonly fits: (text: string) => boolean;
 }
 
-/** Texts that match a pattern, in the syntax that RE2 shares with JavaScript. */
+/** Strings that match a pattern. Use only syntax that RE2 and JavaScript share. */
 export function matching(pattern: RegExp, words: string): Form {
   return {
     words,
@@ -23,13 +21,12 @@ export function matching(pattern: RegExp, words: string): Form {
   };
 }
 
-/** One of a few words. */
 export function oneOf(...words: readonly string[]): Form {
   const last = words.slice(-2).join(" or ");
   return matching(new RegExp(`^(${words.join("|")})$`), [...words.slice(0, -2), last].join(", "));
 }
 
-/** Amounts of bytes between two bounds, which are written as such amounts. */
+/** Byte quantities from `min` to `max`, which are quantities too. */
 export function bytes(min: string, max: string): Form {
   const compared = (text: string, bound: string): string =>
     `quantity(${text}).compareTo(quantity('${bound}'))`;
@@ -42,7 +39,7 @@ export function bytes(min: string, max: string): Form {
   };
 }
 
-/** Ports that a process may listen at without privileges. */
+/** Unprivileged ports. */
 export const port: Form = {
   words: "a port from 1024 to 65535",
   cel: (text) =>
@@ -50,8 +47,8 @@ export const port: Form = {
   fits: (text) => /^[1-9][0-9]{3,4}$/.test(text) && Number(text) >= 1024 && Number(text) <= 65_535,
 };
 
-/** Amounts of CPU: cores, or thousandths of one. */
+/** CPU quantities, in cores or millicores. */
 export const cpu: Form = matching(cpuForm.pattern, cpuForm.form);
 
-/** Levels of a sidecar's log. */
+/** The sidecar's log levels. */
 export const level: Form = oneOf("trace", "debug", "info", "warn", "error", "fatal");

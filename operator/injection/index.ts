@@ -1,7 +1,8 @@
 /**
- * Sidecars for pods. `injection.ts` says once what a pod gets; the API server's policy, the webhook
- * and `spillway inject` are renderings of it. `rules.ts` says once what is refused.
- * Invariant: PURE; no field of the sidecar and no word of a refusal stands twice. Imported by
+ * Sidecar injection, relief pods, and the admission policies for both. The head of `injection.ts`
+ * explains the design.
+ *
+ * Invariant: PURE. Each field of the sidecar and each refusal message is defined once. Imported by
  * `operator/controller`, `cli` and main.
  */
 export type { AddOperation, Addition } from "./addition.ts";

@@ -1,7 +1,10 @@
 /**
- * Injection as a policy of the API server: no webhook, no certificate, nothing that can be down.
- * A pod that is refused is not injected first, so that it is refused in our words and not in those
- * of a check on what injection would have made of it.
+ * Injection as an admission policy, which needs no webhook or certificate and cannot be
+ * unavailable.
+ *
+ * A pod that breaks a rule is not mutated. It is then refused with our message, and not by some
+ * other validation of the mutated pod.
+ *
  * Source: Kubernetes, "Mutating Admission Policy" and "Validating Admission Policy".
  */
 import { type Manifest, ownObjects } from "../manifests/index.ts";
@@ -20,17 +23,17 @@ const createdPods = [
   { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] },
 ];
 
-/** For one of these a pod gets no sidecar. A name that is not known stands in no sidecar's way. */
+/** A pod that breaks one of these gets no sidecar. Unknown keys do not prevent injection. */
 const rules = [...formRules, ...shapeRules, ...settingRules];
 
-/** What other rules refer to. */
+/** The rules that other rules refer to, and that must therefore be variables. */
 const apart = rules.filter(({ name }) =>
   rules.some(({ cel }) => cel.includes(`variables.${name})`)),
 );
 
 const isRefused = isAnyBroken(rules, apart);
 
-/** Injection by the API server: the MutatingAdmissionPolicy and its two bindings. */
+/** The MutatingAdmissionPolicy and its two bindings. */
 export function injectionPolicy(scope: InjectionScope): Manifest[] {
   const spec = {
     failurePolicy: "Fail",
@@ -54,9 +57,9 @@ export function injectionPolicy(scope: InjectionScope): Manifest[] {
 }
 
 /**
- * No pod that opted in is created without its sidecar, whichever way that comes and whatever is
- * lost of it: the ValidatingAdmissionPolicy that says why, and its two bindings. It looks at pods
- * as they come out of injection.
+ * The ValidatingAdmissionPolicy, with its two bindings, that refuses a pod that opted in but has no
+ * sidecar, and says why. It runs after mutation, so it covers every injection mode, even if parts
+ * of the installation are missing.
  */
 export function sidecarPolicy(scope: InjectionScope): Manifest[] {
   const spec = {
@@ -78,7 +81,7 @@ export function sidecarPolicy(scope: InjectionScope): Manifest[] {
   );
 }
 
-/** There is no reason why it has no sidecar: nothing injected it. */
+/** Refuses a pod that breaks no rule and still has no sidecar: injection did not run. */
 const noReason = {
   expression: "variables.isRefused",
   message:
@@ -95,7 +98,7 @@ function createdIn(scope: InjectionScope) {
   };
 }
 
-/** A policy and what puts it in force: a binding for each way to opt in. */
+/** A policy with one binding for each way to opt in. */
 function withBindings(policy: Manifest, { operatorNamespace: namespace }: InjectionScope) {
   const { kind, metadata } = policy;
   const refuses = kind === "ValidatingAdmissionPolicy";

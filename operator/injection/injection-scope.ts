@@ -1,22 +1,21 @@
-/** Which namespaces injection and its refusals look at. */
-
-/** Where injection has a say. */
+/** The namespaces that injection and its validations apply to. */
 export interface InjectionScope {
-  /** Namespace of the operator: the settings are there, and its pods are left alone. */
+  /** The operator's namespace. It holds the settings, and its pods are excluded. */
   readonly operatorNamespace: string;
   /**
-   * Namespaces that the operator watches: in others nothing is injected, since nothing would be
-   * configured, and nothing refused. An empty list is every one. @default []
+   * The namespaces that the operator watches. Elsewhere nothing is injected or refused, because a
+   * sidecar there would get no configuration. An empty list means all namespaces.
+   * @default []
    */
   readonly watchNamespaces?: readonly string[];
 }
 
-/** Namespaces whose pods are left alone. */
+/** The namespaces whose pods never get a sidecar. */
 export function leftAlone(operatorNamespace: string): readonly string[] {
   return ["kube-system", operatorNamespace];
 }
 
-/** Namespaces whose pods are looked at, as expressions of a selector. */
+/** The `matchExpressions` that select the namespaces in scope. */
 export function lookedAt({ operatorNamespace, watchNamespaces = [] }: InjectionScope) {
   const key = "kubernetes.io/metadata.name";
   const isBound = watchNamespaces.length > 0;

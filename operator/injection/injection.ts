@@ -1,6 +1,28 @@
 /**
- * What injection makes of a pod. The policy of the API server, the webhook and `spillway inject`
- * are renderings of it.
+ * The template that says what injection adds to a pod.
+ *
+ * A pod can get its sidecar in three ways, and all three must produce the same pod:
+ * - A MutatingAdmissionPolicy, which the API server evaluates itself (Kubernetes 1.36 and later).
+ * - The operator's webhook, for API servers without such policies.
+ * - `spillway inject`, which rewrites manifests before they are applied.
+ *
+ * The first needs CEL and the other two run TypeScript. So the sidecar is described once, as data
+ * (`template.ts`), with leaves that refer to the pod's annotations and to the settings in the
+ * ConfigMap `spillway-injection`. `cel.ts` renders that data as one CEL expression that returns
+ * JSON patches. `evaluate.ts` evaluates it for a given pod and returns additions, which the webhook
+ * sends as a JSON Patch and `spillway inject` inserts into the YAML.
+ *
+ * Invariants:
+ * - Injection only adds. A key or list member that the pod already has keeps its value, except that
+ *   missing names are appended to the autoscaler's annotation.
+ * - Injection is idempotent. The API server may run it again after other mutations, and may see a
+ *   pod that `spillway inject` has already changed.
+ * - A pod that cannot have a sidecar is refused with a reason. Each rule (`rules.ts`) has a check
+ *   in CEL, a check in TypeScript, and one message.
+ * - Injection fails closed. If the policy or the webhook is in use, a validating policy refuses a
+ *   pod that opted in (`opt-in.ts`) and has no sidecar. Other pods do not depend on injection.
+ *
+ * `test/cluster/injection.test.ts` compares the three results on a real API server.
  */
 import { annotations, labels } from "../manifests/index.ts";
 import { annotation, map, setting, sum, text } from "./expression.ts";
@@ -13,18 +35,18 @@ import {
 } from "./sidecar-program.ts";
 import { type Fields, keyOf, type Template } from "./template.ts";
 
-/** Containers of an application that share a sidecar, at most. */
+/** The maximum number of application containers that share a sidecar. */
 export const maxContainers = 8;
 
 const shmSize = annotation(annotations.shmSize, setting("shmSize"));
 
-/** Memory of the sidecar with its volume. */
+/** The sidecar's memory, including its shared-memory volume. */
 export const sidecarMemory = {
   request: sum(setting("memoryRequest"), shmSize),
   limit: annotation(annotations.memoryLimit, sum(setting("memoryLimit"), shmSize)),
 } as const;
 
-/** Pages of the shared memory are charged to whoever touches them first: mostly the sidecar. */
+/** A shared page is charged to the container that touches it first, which is mostly the sidecar. */
 const resources: Fields = {
   requests: map({
     cpu: annotation(annotations.cpuRequest, setting("cpuRequest")),
@@ -35,17 +57,17 @@ const resources: Fields = {
 
 const sharedMounts = [{ name: "spillway-shm", mountPath: "/dev/shm" }, sidecarMounts.run];
 
-/** A native sidecar: it starts before the application and ends after it. */
+/** A native sidecar: it starts before the application and stops after it. */
 const sidecar: Fields = {
   ...sidecarProgram,
   restartPolicy: "Always",
   volumeMounts: [...sharedMounts, ...sidecarMounts.own, sidecarMounts.queues],
-  // A rollout waits for the new pod's first configuration, instead of replacing one that works.
+  // A rollout waits until the new pod has its configuration before it replaces a working pod.
   readinessProbe: {
     httpGet: { path: "/readyz?configured", port: adminPort },
     periodSeconds: 5,
   },
-  // Runs together with the application's SIGTERM; the sidecar's own comes after its end.
+  // Runs when the application gets SIGTERM. The sidecar gets its own after the application exits.
   lifecycle: {
     preStop: {
       exec: {
@@ -62,17 +84,15 @@ const volumes: readonly Fields[] = [
 ];
 
 /**
- * Names the local volumes in spite of which the cluster autoscaler may evict a pod.
+ * Lists the local volumes that do not prevent the cluster autoscaler from evicting a pod.
  * Source: Cluster Autoscaler FAQ, "What types of pods can prevent CA from removing a node?"
  */
 export const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
 
-/** Names of the `emptyDir` volumes among these. */
 export function emptyDirNames(all: readonly Fields[]): string[] {
   return all.filter((volume) => "emptyDir" in volume).map((volume) => keyOf(volume, "name"));
 }
 
-/** See the head of the file. */
 export const injection: Template = {
   pod: [
     { map: ["metadata", "labels"], entries: { [labels.injected]: "true" } },
@@ -81,7 +101,7 @@ export const injection: Template = {
       entries: { "kubectl.kubernetes.io/default-container": { $: "first-container" } },
       merged: { [safeToEvict]: emptyDirNames(volumes) },
     },
-    // Not fsGroup, which gives the application's own volumes to the group.
+    // Not fsGroup, which would change the group of the application's own volumes.
     { list: ["spec", "securityContext", "supplementalGroups"], members: [sidecarUser] },
     { list: ["spec", "volumes"], by: "name", members: volumes },
     { list: ["spec", "initContainers"], by: "name", members: [sidecar], first: true },

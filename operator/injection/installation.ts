@@ -1,4 +1,4 @@
-/** Everything that stands in a cluster before the operator starts, besides the definitions. */
+/** Everything besides the CRDs that must exist in a cluster before the operator starts. */
 import {
   deputyPolicy,
   type Manifest,
@@ -16,7 +16,7 @@ import {
   operatorReliefPolicy,
 } from "./relief-policies.ts";
 
-/** The admission policies of every installation, each before its binding. */
+/** The admission policies of every installation, each followed by its binding. */
 export function installedPolicies(operator: OperatorIdentity): Manifest[] {
   return [
     ...deputyPolicy(),
@@ -32,7 +32,7 @@ export function installedPolicies(operator: OperatorIdentity): Manifest[] {
 
 /**
  * The manifests in the order in which they are applied.
- * @param operator its namespace exists already.
+ * @param operator Its namespace must already exist.
  */
 export function installation(operator: OperatorIdentity, duties?: OperatorDuties): Manifest[] {
   return [...operatorAccess(operator, duties), ...installedPolicies(operator)];

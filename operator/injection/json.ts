@@ -1,6 +1,5 @@
-/** Plain JSON, as a manifest holds it, and the way into it. */
+/** Types for the JSON of a manifest, and accessors by path. */
 
-/** See the head of the file. */
 export type Json =
   | string
   | number
@@ -9,13 +8,12 @@ export type Json =
   | readonly Json[]
   | { readonly [field: string]: Json };
 
-/** Fields of a JSON object. */
 export type JsonObject = { readonly [field: string]: Json };
 
-/** Fields from the outside inwards; a number is a place in a list. */
+/** Field names and list indexes, outermost first. */
 export type Path = readonly (string | number)[];
 
-/** What stands at a path; undefined where nothing does, or null (an empty field in YAML). */
+/** The value at a path. Returns undefined if it is absent or null (an empty field in YAML). */
 export function at(value: Json | undefined, path: Path): Json | undefined {
   let part = value;
   for (const step of path) {
@@ -25,16 +23,16 @@ export function at(value: Json | undefined, path: Path): Json | undefined {
   return part ?? undefined;
 }
 
-/** The list at a path; empty where there is none. */
+/** The list at a path, or an empty list. */
 export function listAt(value: Json | undefined, path: Path): readonly Json[] {
   const found = at(value, path);
   return isList(found) ? found : [];
 }
 
-/** Of maps that were asked for: each rule asks again, and one may have 100,000 entries. */
+/** Caches `stringsAt`: every rule reads the same maps, and a map may have 100,000 entries. */
 const textsOf = new WeakMap<JsonObject, ReadonlyMap<string, string>>();
 
-/** The texts of a map at a path, such as labels; empty where there is none. */
+/** The string entries of the map at a path, such as labels. Empty if there is no map. */
 export function textsAt(value: Json | undefined, path: Path): ReadonlyMap<string, string> {
   const found = at(value, path);
   if (!isObject(found)) return new Map();
@@ -47,7 +45,7 @@ export function textsAt(value: Json | undefined, path: Path): ReadonlyMap<string
   return texts;
 }
 
-/** A path as RFC 6901 writes it. */
+/** Formats a path as a JSON Pointer (RFC 6901). */
 export function pointer(path: Path): string {
   return path
     .map((step) => `/${String(step).replaceAll("~", "~0").replaceAll("/", "~1")}`)
@@ -58,7 +56,6 @@ function isList(value: Json | undefined): value is readonly Json[] {
   return Array.isArray(value);
 }
 
-/** Whether JSON is an object with fields. */
 export function isObject(value: Json | undefined): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

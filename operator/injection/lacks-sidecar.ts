@@ -1,10 +1,9 @@
-/** Pods that should have a sidecar and have none: the operator and `spillway check` ask here. */
+/** Detects pods that should have a sidecar and do not, for the operator and `spillway check`. */
 import { labels } from "../manifests/index.ts";
 import { mirrorAnnotation } from "./marks.ts";
 import { leftAlone } from "./injection-scope.ts";
 import { isSidecar } from "./own-parts.ts";
 
-/** What of an object's metadata is asked. */
 interface Marked {
   readonly metadata: {
     readonly namespace?: string;
@@ -20,7 +19,7 @@ interface SeenContainer {
   readonly args?: readonly string[];
 }
 
-/** A pod as the API has it, as far as it is asked. */
+/** The fields of a Pod that are read here. */
 export interface SeenPod extends Marked {
   readonly spec?: {
     readonly initContainers?: readonly SeenContainer[];
@@ -29,27 +28,25 @@ export interface SeenPod extends Marked {
   readonly status?: { readonly phase?: string };
 }
 
-/** Where a pod is. */
 export interface PodSurroundings {
-  /** Whether its namespace opted in. */
   readonly namespaceOptedIn: boolean;
-  /** Pods there are the operator's own. */
+  /** Pods in this namespace never get a sidecar. */
   readonly operatorNamespace: string;
 }
 
-/** Whether a namespace opted in, or a pod by its own word. */
+/** Whether a namespace or a pod has the opt-in label itself. */
 export function optedIn({ metadata }: Marked): boolean {
   return metadata.labels?.[labels.inject] === "true";
 }
 
-/** Whether a pod has the label that injection sets: only those are known to the operator. */
+/** Whether a pod has the label that injection sets. The operator watches only such pods. */
 export function isMarkedInjected({ metadata }: Marked): boolean {
   return metadata.labels?.[labels.injected] === "true";
 }
 
 /**
- * Whether a pod has its sidecar: the container, since anybody may write the label. Where sessions
- * are kept it is the only one.
+ * Whether a pod has the sidecar container. The label proves nothing, because anybody can set it. In
+ * a relief pod the sidecar is the only container, not an init container.
  */
 export function hasSidecar({ spec }: SeenPod): boolean {
   const alone = (spec?.containers ?? []).map((it) => ({ ...it, restartPolicy: "Always" }));
@@ -59,8 +56,8 @@ export function hasSidecar({ spec }: SeenPod): boolean {
 }
 
 /**
- * Whether a pod opted in, itself or by its namespace, and has no sidecar. One that has ended, or is
- * being deleted, lacks nothing.
+ * Whether a pod opted in, itself or through its namespace, and has no sidecar. False for a pod that
+ * has finished or is terminating.
  */
 export function lacksSidecar(
   pod: SeenPod,

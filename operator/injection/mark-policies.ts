@@ -1,9 +1,10 @@
 /**
- * The closed list of our labels and annotations as policies of the API server, so that
- * `kubectl apply` itself fails for a misspelt one. Refused is what people write. What a controller
- * makes of it (pods, ReplicaSets, Jobs of CronJobs) is warned about: nobody would hear the refusal,
- * and a workload that stands must get its pods again after a rollback to a version of this policy
- * that knows less.
+ * Admission policies that validate Spillway's labels and annotations, so that `kubectl apply` fails
+ * on a misspelt key.
+ *
+ * Objects that people write are refused. Objects that a controller creates from them (pods,
+ * ReplicaSets, the Jobs of a CronJob) cause at most a warning. Nobody would see the refusal, and an
+ * existing workload must still get its pods after a rollback to a version that knows fewer keys.
  */
 import { labels, type Manifest } from "../manifests/index.ts";
 import { apiGroup, resourcePlurals } from "../../resources/index.ts";
@@ -28,7 +29,7 @@ import { shapeRules } from "./shape-rules.ts";
 const isControlled = { name: "has-controller", expression: controlled };
 const isWritten = { name: "no-controller", expression: `!${controlled}` };
 
-/** What is refused whatever the way of injection. */
+/** The policies that apply in every injection mode. */
 export function markPolicies(scope: InjectionScope): Manifest[] {
   return [
     ...podPlaces.flatMap((place) => placePolicy(place, scope)),
@@ -39,8 +40,8 @@ export function markPolicies(scope: InjectionScope): Manifest[] {
 }
 
 /**
- * On pods and templates that people write: our marks, and shapes that cannot have a sidecar where
- * they opt in.
+ * Validates pods and pod templates that people write: Spillway's labels and annotations, and, if
+ * the pod opts in, whether its spec allows a sidecar.
  */
 function placePolicy(place: PodPlace, scope: InjectionScope): Manifest[] {
   const { name, path, kinds } = place;
@@ -49,7 +50,7 @@ function placePolicy(place: PodPlace, scope: InjectionScope): Manifest[] {
   const rules = [...markRules, ...shapeRules];
   const misplaced = isTemplate ? [misplacedRule(place)] : [];
   const old = ["oldObject", ...path].join(".");
-  // What stands already may be scaled and labelled whatever is in it.
+  // An existing workload can always be scaled and labelled, even if its template is invalid.
   const isSame = isTemplate ? `request.operation == 'UPDATE' && ${pod} == ${old}` : "false";
   const policy = {
     name: `${name}.${apiGroup}`,
@@ -70,7 +71,7 @@ function placePolicy(place: PodPlace, scope: InjectionScope): Manifest[] {
   return inForce(policy, ["Deny"]);
 }
 
-/** Where a pod cannot have its sidecar, `injection-settings` refuses it whoever made it. */
+/** Only warns. The policy `injection-settings` refuses any pod that cannot have its sidecar. */
 function controlledPodPolicy(scope: InjectionScope): Manifest[] {
   const pods = [{ group: "", resource: "pods" }];
   const policy = {
@@ -83,7 +84,7 @@ function controlledPodPolicy(scope: InjectionScope): Manifest[] {
   return inForce(policy, ["Warn", "Audit"]);
 }
 
-/** Rules on the marks of our resources. A definition's own rules see no annotations. */
+/** Rules for the metadata of Spillway's resources. A CRD's own rules cannot read annotations. */
 export const resourceRules: readonly Rule[] = [
   noStrangers("annotations", Object.keys(resourceAnnotations)),
   noStrangers("labels", Object.values(labels)),
@@ -111,14 +112,14 @@ function resourcePolicy(scope: InjectionScope): Manifest[] {
   return inForce(policy, ["Deny"]);
 }
 
-/** Rules on the marks of namespaces. */
+/** Rules for the metadata of namespaces. */
 export const namespaceRules: readonly Rule[] = [
   noStrangers("labels", Object.keys(namespaceLabels)),
   noStrangers("annotations", []),
   ...Object.entries(namespaceLabels).map(([name, form]) => wellFormed("labels", name, form)),
 ];
 
-/** A namespace is the cluster's: a word that is not known there is told, and not refused. */
+/** Namespaces belong to the cluster, so an unknown key causes a warning, not a refusal. */
 function namespacePolicy(): Manifest[] {
   const policy = {
     name: `namespaces.${apiGroup}`,
@@ -152,5 +153,5 @@ function resourceRule({ group, resource }: Kind, operations: readonly string[]) 
 
 const ofNamespace = `namespaceObject.metadata.?labels[?'${labels.inject}'].orValue('false')`;
 
-/** The pod's own word counts, else its namespace's. */
+/** The pod's own label takes precedence over that of its namespace. */
 const optedIn = `variables.labels[?'${labels.inject}'].orValue(${ofNamespace}) == 'true' && !('${mirrorAnnotation}' in variables.annotations)`;

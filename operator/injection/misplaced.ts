@@ -1,4 +1,4 @@
-/** Labels and annotations that stand on a workload and belong on its template. */
+/** Detects labels and annotations that are on a workload but belong on its pod template. */
 import { marksInCel, marksOf } from "./found-marks.ts";
 import { at, type Json, textsAt } from "./json.ts";
 import type { PodPlace } from "./pod-places.ts";
@@ -8,8 +8,9 @@ import type { Rule } from "./rules.ts";
 const kinds = ["labels", "annotations"] as const;
 
 /**
- * Refuses those that the template lacks: nothing reads them. What is on both does no harm (tools
- * write a label everywhere), and what stood there before has been accepted.
+ * Refuses keys that the workload has and its template lacks, because nothing reads them. A key on
+ * both is harmless (tools put labels everywhere), and a key that was there before an update stays
+ * allowed.
  */
 export function misplacedRule({ path }: PodPlace): Rule {
   const template = path.join(".");
@@ -30,7 +31,7 @@ export function misplacedRule({ path }: PodPlace): Rule {
   };
 }
 
-/** What is misplaced on a workload, a sentence each; nothing on a pod itself. */
+/** One message for misplaced keys on a workload. Empty for a bare pod. */
 export function misplacedIn(workload: Json, place: PodPlace): string[] {
   if (place.path.length === 0) return [];
   return sentencesOf([misplacedRule(place)], { pod: workload, settings: {} });

@@ -1,7 +1,7 @@
 /**
- * Which pods get a sidecar: those of a namespace with `spillway.dev/inject: "true"` that do not say
- * "false" themselves, and those that say "true" themselves; never those of `kube-system` or of the
- * operator's own namespace, and no mirror pod.
+ * Which pods get a sidecar. A pod opts in with the label `spillway.dev/inject: "true"`, or inherits
+ * that label from its namespace unless its own says "false". Mirror pods and pods in `kube-system`
+ * or in the operator's namespace never get one.
  */
 import { labels } from "../manifests/index.ts";
 import { hasAllInCel } from "./cel.ts";
@@ -12,9 +12,9 @@ import { hasSidecar, isSidecar } from "./own-parts.ts";
 import { isShortInCel } from "./shape-rules.ts";
 
 /**
- * The two ways in, as selectors of a binding or webhook; no pod is selected by both. Selectors, and
- * not conditions: the API server looks for the settings before it looks at conditions, so that
- * their loss would refuse pods that have nothing to do with this.
+ * The two ways to opt in, as selectors of a binding or a webhook. No pod matches both. They must be
+ * selectors, not match conditions: the API server loads the settings before it evaluates
+ * conditions, so missing settings would block unrelated pods.
  */
 export const optInSelectors = [
   {
@@ -29,45 +29,46 @@ export const optInSelectors = [
   },
 ] as const;
 
-/** Condition: the pod is no mirror pod. */
+/** Match condition: the pod is not a mirror pod. */
 export const noMirror = {
   name: "no-mirror",
   expression: `!('${mirrorAnnotation}' in object.metadata.?annotations.orValue({}))`,
 } as const;
 
 /**
- * Condition: something of injection is missing. The API server asks again once a pod was changed;
- * this answers it in the place of a patch of nothing, which would cost as much as the first.
+ * Match condition: the pod lacks something that injection adds. The API server invokes injection
+ * again after a pod has changed. This condition skips that call, which would produce an empty patch
+ * and take as long as the first.
  */
 export const lacksParts = {
   name: "lacks-parts",
   expression: `${isShortInCel("object.spec")} && !(${hasAllInCel(injection)})`,
 } as const;
 
-/** Condition: the pod has no sidecar. */
+/** Match condition: the pod has no sidecar. */
 export const withoutSidecar = { name: "no-sidecar", expression: `!${hasSidecar}` } as const;
 
 function notLabelled(value: string) {
   return { matchExpressions: [{ key: labels.inject, operator: "NotIn", values: [value] }] };
 }
 
-/** Whether a pod that was asked for a sidecar, by whatever way, gets one. */
+/** Whether a pod that was submitted for injection gets a sidecar, that is, has not opted out. */
 export function wantsSidecar(pod: Json): boolean {
   const isOut = textsAt(pod, ["metadata", "labels"]).get(labels.inject) === "false";
   return !isOut && !textsAt(pod, ["metadata", "annotations"]).has(mirrorAnnotation);
 }
 
-/** Whether a pod has its sidecar: the container, whatever its labels say. */
+/** Whether a pod has the sidecar container, regardless of its labels. */
 export function isInjected(pod: Json): boolean {
   return listAt(pod, ["spec", "initContainers"]).some(isSidecar);
 }
 
-/** Whether a controller made a pod or workload; the person who wrote its template hears nothing. */
+/** Whether a controller created the object. If so, the author of its template sees no refusal. */
 export function isControlled(object: Json): boolean {
   const owners = listAt(object, ["metadata", "ownerReferences"]);
   return owners.some((it) => at(it, ["controller"]) === true);
 }
 
-/** The same in CEL. */
+/** `isControlled` in CEL. */
 export const controlled =
   "object.metadata.?ownerReferences.orValue([]).exists(o, o.?controller.orValue(false))";

@@ -1,12 +1,11 @@
 /**
- * What of a pod injection made, by more than its name: somebody else's container or volume of the
- * same name must not pass for ours.
+ * Recognizes the container and the volumes that injection adds. It checks more than their names, so
+ * that a user's container or volume with the same name is not mistaken for ours.
  */
 import { literal } from "./cel.ts";
 import { at, type Json, listAt } from "./json.ts";
 import { sidecarArgument, sidecarName } from "./sidecar-program.ts";
 
-/** Whether an init container is the sidecar. */
 export function isSidecar(container: Json): boolean {
   return (
     at(container, ["name"]) === sidecarName &&
@@ -15,14 +14,16 @@ export function isSidecar(container: Json): boolean {
   );
 }
 
-/** The same in CEL. @param c CEL: the container. */
+/**
+ * `isSidecar` in CEL.
+ * @param c CEL for the container.
+ */
 export function isSidecarInCel(c: string): string {
   return `(${c}.name == ${literal(sidecarName)} && ${c}.?restartPolicy.orValue('') == 'Always' && ${literal(sidecarArgument)} in ${c}.?args.orValue([]))`;
 }
 
 /**
- * A pod with longer lists gets no sidecar: injection looks through them, for which the API server
- * would take seconds.
+ * A pod with a longer list gets no sidecar, because the API server would need seconds to search it.
  */
 export const maxListed = 2_000;
 
@@ -31,12 +32,15 @@ const initContainers = "object.spec.?initContainers.orValue([])";
 /** CEL: whether the pod has its sidecar. */
 export const hasSidecar = `(size(${initContainers}) <= ${maxListed} && ${initContainers}.exists(c, ${isSidecarInCel("c")}))`;
 
-/** A volume of the sidecar, by what it is. */
+/** How to recognize one of the sidecar's volumes. */
 interface OwnVolume {
   readonly name: string;
-  /** What a volume of this name must have … */
+  /** A field that the volume must have. */
   readonly path: readonly [string, ...string[]];
-  /** … and with which value. @default any */
+  /**
+   * The value that the field must have.
+   * @default any
+   */
   readonly value?: string;
 }
 
@@ -47,7 +51,7 @@ const ownVolumes: readonly OwnVolume[] = [
   { name: "spillway-token", path: ["projected"] },
 ];
 
-/** Whether a volume has a name of ours and is another one. */
+/** Whether a volume has the name of one of the sidecar's volumes but is a different one. */
 export function isStrangeVolume(volume: Json): boolean {
   const own = ownVolumes.find(({ name }) => name === at(volume, ["name"]));
   if (own === undefined) return false;
@@ -55,7 +59,10 @@ export function isStrangeVolume(volume: Json): boolean {
   return own.value === undefined ? found === undefined : found !== own.value;
 }
 
-/** The same in CEL. @param v CEL: the volume. */
+/**
+ * `isConflictingVolume` in CEL.
+ * @param v CEL for the volume.
+ */
 export function isStrangeVolumeInCel(v: string): string {
   const strange = ownVolumes.map(({ name, path, value }) => {
     const found = `${v}${path.map((step) => `.?${step}`).join("")}`;

@@ -1,18 +1,20 @@
 /**
- * Keeps the API server reading ConfigMaps, of which the settings are one. It stops when the last
- * binding with parameters of that kind goes, and does not begin again before it is started anew:
- * after an uninstallation the next installation would find no settings, or inject by those of
- * before. So these policies and their bindings stay, as the definitions do. They look at nothing.
+ * No-op policies that keep the API server's informer for ConfigMap parameters running.
  *
- * Policies that refuse and policies that mutate have their parameters read apart, each by whoever
- * of the two came first: there is one of each kind.
+ * The API server stops that informer when the last binding with such parameters is deleted, and
+ * does not start it again until it restarts itself. After an uninstall, the next installation would
+ * find no settings, or inject with stale ones. So these policies and their bindings are never
+ * uninstalled, like the CRDs. They match no request.
+ *
+ * Validating and mutating policies load their parameters separately, so each kind needs one.
+ *
  * Source: Kubernetes issue 130887.
  */
 import { type InjectionWay, type Manifest, ownObjects } from "../manifests/index.ts";
 import { apiGroup } from "../../resources/index.ts";
 import { admissionApi, paramKind } from "./policy.ts";
 
-/** A resource that there is none of. */
+/** Matches a resource that does not exist. */
 const matchConstraints = {
   resourceRules: [
     { apiGroups: [apiGroup], apiVersions: ["v1"], operations: ["CREATE"], resources: ["nothing"] },
@@ -22,22 +24,22 @@ const matchConstraints = {
 const metadata = { name: `parameters.${apiGroup}` };
 const shared = { failurePolicy: "Ignore", paramKind, matchConstraints } as const;
 
-/** Keeps them read for policies that refuse: needed with every way of injection. */
+/** For validating policies, which both the policy mode and the webhook mode use. */
 export function refusalParamKeeper(operatorNamespace: string): Manifest[] {
   const spec = { ...shared, validations: [{ expression: "true" }] };
   return bound("ValidatingAdmissionPolicy", spec, operatorNamespace);
 }
 
-/** Keeps them read for injection by the API server. */
+/** For the mutating policy. */
 export function injectionParamKeeper(operatorNamespace: string): Manifest[] {
-  // Of an empty list alone the API server does not see that it is one of patches.
+  // The API server cannot infer the element type of a bare empty list.
   const expression = "false ? [JSONPatch{op: 'remove', path: '/none'}] : []";
   const mutations = [{ patchType: "JSONPatch", jsonPatch: { expression } }];
   const spec = { ...shared, reinvocationPolicy: "Never", mutations };
   return bound("MutatingAdmissionPolicy", spec, operatorNamespace);
 }
 
-/** What keeps parameters read with a way of injection. */
+/** The keepers that an injection mode needs. */
 export function paramKeepers(way: InjectionWay, operatorNamespace: string): Manifest[] {
   return [
     ...(way === "none" ? [] : refusalParamKeeper(operatorNamespace)),

@@ -1,12 +1,9 @@
-/** Where pods stand: on their own, and as templates inside of workloads. */
-
-/** Kinds whose pods stand at the same place. */
+/** A group of kinds that have their pod, or pod template, at the same path. */
 export interface PodPlace {
-  /** What the policy on them is called. */
+  /** The name of the policy for these kinds. */
   readonly name: string;
-  /** From the object inwards to the pod: its `metadata` and `spec`. */
+  /** The path from the object to the pod's `metadata` and `spec`. */
   readonly path: readonly string[];
-  /** Kinds by group, with the name of their resource. */
   readonly kinds: readonly {
     readonly group: string;
     readonly kind: string;
@@ -14,7 +11,7 @@ export interface PodPlace {
   }[];
 }
 
-/** Every place that is looked at. */
+/** All kinds that are validated. */
 export const podPlaces: readonly PodPlace[] = [
   { name: "pods", path: [], kinds: [{ group: "", kind: "Pod", resource: "pods" }] },
   {

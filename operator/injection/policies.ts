@@ -1,4 +1,3 @@
-/** Everything of this room that stands in the API server, for each way of injection. */
 import type { InjectionWay, Manifest } from "../manifests/index.ts";
 import { injectionPolicy, sidecarPolicy } from "./injection-policy.ts";
 import { markPolicies } from "./mark-policies.ts";
@@ -7,8 +6,8 @@ import { paramKeepers } from "./param-keepers.ts";
 import { mutatingWebhook } from "./webhook.ts";
 
 /**
- * The manifests of an installation. Without a way of injection pods get their sidecar from
- * `spillway inject` alone: none is refused for want of one, since a label is then a wish only.
+ * The admission objects for an injection mode. In the mode `none`, only `spillway inject` adds
+ * sidecars. A pod without one is then not refused, even if it has the opt-in label.
  */
 export function admissionOf(way: InjectionWay, scope: InjectionScope): Manifest[] {
   return [

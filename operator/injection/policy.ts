@@ -1,15 +1,12 @@
-/**
- * What the policies of this room have in common. Source: Kubernetes, "Validating Admission Policy".
- */
+/** Shared parts of this module's policies. Source: Kubernetes, "Validating Admission Policy". */
 import type { Manifest } from "../manifests/index.ts";
 
-/** API of the policies. */
 export const admissionApi = "admissionregistration.k8s.io/v1";
 
-/** The settings; without them pods that opted in are refused, and no others. */
+/** The kind of the settings. If they are missing, only pods that opted in are refused. */
 export const paramKind = { apiVersion: "v1", kind: "ConfigMap" } as const;
 
-/** What of a ValidatingAdmissionPolicy differs. */
+/** The variable parts of a ValidatingAdmissionPolicy. */
 export interface Refusing {
   readonly name: string;
   readonly matchConstraints: object;
@@ -18,10 +15,10 @@ export interface Refusing {
   readonly validations: readonly object[];
 }
 
-/** `Warn` tells whoever asks, and `Audit` the log of the API server; both let the request pass. */
+/** `Warn` notifies the client and `Audit` writes to the audit log. Both admit the request. */
 export type Actions = readonly ["Deny"] | readonly ["Warn", "Audit"];
 
-/** A policy without parameters, and the binding that puts it in force. */
+/** A policy without parameters, and its binding. */
 export function inForce({ name, ...spec }: Refusing, validationActions: Actions): Manifest[] {
   return [
     {

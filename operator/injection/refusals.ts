@@ -1,4 +1,4 @@
-/** The refusals of `rules.ts` in words, as the API server and this program tell them. */
+/** Formats the messages of broken rules (`rules.ts`), in TypeScript and in CEL. */
 import { nearestName } from "../../resources/index.ts";
 import { literal } from "./cel.ts";
 import type { Context } from "./evaluate.ts";
@@ -9,13 +9,13 @@ import { settingRules } from "./setting-rules.ts";
 import { shapeRules } from "./shape-rules.ts";
 import type { InjectionSettings } from "./settings.ts";
 
-/** Characters of what is wrong that are told. */
+/** The maximum number of characters of an offending value in a message. */
 const maxTold = 60;
 
 /**
- * Why a pod is refused: a sentence each, with the known name that is nearest to an unknown one. A
- * pod that a controller made is not refused for a name that is not known: whoever wrote that does
- * not hear it, and the pods of a workload that stands must come back after a rollback of ours.
+ * Returns one message for each rule that a pod breaks. For an unknown key, it suggests the nearest
+ * known one. A pod that a controller created is not refused for unknown keys: its author would not
+ * see the message, and existing workloads must still get their pods after a rollback of Spillway.
  */
 export function refusalsOf(pod: Json, settings: InjectionSettings): string[] {
   const gets = wantsSidecar(pod);
@@ -29,7 +29,7 @@ export function refusalsOf(pod: Json, settings: InjectionSettings): string[] {
   return sentencesOf(rules, { pod, settings });
 }
 
-/** What rules say, a sentence each; nothing where none is broken. */
+/** One message for each broken rule. */
 export function sentencesOf(rules: readonly Rule[], context: Context): string[] {
   return rules.flatMap((rule) => {
     const [wrong] = rule.wrong(context);
@@ -44,8 +44,8 @@ function sentence({ words, known = [] }: Rule, wrong: string): string {
 }
 
 /**
- * The API server's side of the same: a validation of a policy.
- * @param unless CEL: what makes the rule say nothing. @default never
+ * A rule as a validation of an admission policy.
+ * @param unless CEL for when the rule is skipped. By default it never is.
  */
 export function validationOf(rule: Rule, unless = "false") {
   const [before, after] = around(rule.words);
@@ -53,14 +53,14 @@ export function validationOf(rule: Rule, unless = "false") {
   const isFine = `size(variables.${rule.name}) == 0`;
   return {
     expression: unless === "false" ? isFine : `${unless} || ${isFine}`,
-    // Said where the expression cannot be: where what is wrong is no single line, for example.
+    // The fallback if `messageExpression` fails, for example if its result has several lines.
     message: `${before}…${after}`,
     messageExpression: [literal(before), wrong, literal(after)].join(" + "),
     reason: "Forbidden",
   } as const;
 }
 
-/** What stands before and after what is wrong. */
+/** The parts of the message before and after the offending value. */
 function around({ problem, bound, remedy }: Rule["words"]): readonly [string, string] {
   const isTold = bound === undefined || remedy.includes(bound);
   const text = `${problem}${isTold ? "" : ` (allowed: ${bound})`}. ${remedy}`;
@@ -69,13 +69,13 @@ function around({ problem, bound, remedy }: Rule["words"]): readonly [string, st
 }
 
 function told(text: string): string {
-  // Cut first: a list of millions of characters takes 100 MB. A character has at most two units.
+  // Slice first: an array of millions of characters takes 100 MB. A character is 1 or 2 units.
   const line = text.slice(0, 2 * maxTold + 1).replaceAll("\n", " ");
   const characters = [...line];
   return characters.length <= maxTold ? line : `${characters.slice(0, maxTold).join("")}…`;
 }
 
-/** CEL has no names for parts of an expression; a list of one stands in for one. */
+/** CEL has no local variables, so this maps over a list of one element. */
 function toldInCel(text: string): string {
   const cut = `t.size() <= ${maxTold} ? t : t.substring(0, ${maxTold}) + '…'`;
   return `[${text}.replace('\\n', ' ')].map(t, ${cut})[0]`;

@@ -1,6 +1,7 @@
 /**
- * Policies on the pods that the operator makes to keep sessions. Who may make StatefulSets may run
- * anything with anybody's rights; the operator may run its own sidecars, without any.
+ * Policies that restrict the operator's writes to relief pods. The right to create StatefulSets
+ * allows running any program under any ServiceAccount. These policies reduce it to running the
+ * sidecar, without privileges.
  */
 import { apiGroup, systemPriorityPrefix } from "../../resources/index.ts";
 import {
@@ -20,7 +21,7 @@ const operations = ["CREATE", "UPDATE"] as const;
 const mark = (object: string): string =>
   `'${labels.relief}' in ${object}.metadata.?labels.orValue({})`;
 
-/** Neither of a person, nor taken from one. */
+/** The object belongs to a SessionTier. An update may not take over a user's object. */
 const ownObject = {
   expression:
     `${mark("object")} && (oldObject == null || ${mark("oldObject")}) && ` +
@@ -42,7 +43,7 @@ const placeholders = new Map([
   ...Object.entries(settings).map(([name, it]) => [it, `params.data.${name}`] as const),
 ]);
 
-/** The spec of every kind of StatefulSet that the operator writes, with placeholders. */
+/** The spec of every variant of StatefulSet that the operator writes, with placeholders. */
 function samples(): Json[] {
   const tier = { namespace: "", name: "<tier>", uid: "", memory: "1Mi", pods: 1, ring: "" };
   const kinds = [
@@ -60,9 +61,10 @@ function samples(): Json[] {
 }
 
 /**
- * Fields that may have any value: amounts, how pods are replaced, the `value` of the trust bundle,
- * which the operator writes anyway, and what a tier says in `spec.relief.pods`. The last gives a
- * namespace nothing that its own StatefulSets lack: quotas and admission apply to these pods too.
+ * Fields that may have any value: quantities, the update policy, the `value` of the trust bundle
+ * (which the operator writes anyway), and the fields of `spec.relief.pods`. The last give a
+ * namespace nothing that its own StatefulSets cannot do, because quotas and admission apply to
+ * these pods too.
  */
 const freeFields = [
   ...["replicas", "cpu", "memory", "storage", "sizeLimit", "value"],
@@ -70,7 +72,7 @@ const freeFields = [
   ...["priorityClassName", "nodeSelector", "tolerations", "imagePullSecrets"],
 ];
 
-/** What the API server adds before a policy sees the object. Source: Kubernetes, `defaults.go`. */
+/** Defaults that the API server fills in before admission. Source: Kubernetes, `defaults.go`. */
 const defaults = {
   ...{ dnsPolicy: "ClusterFirst", restartPolicy: "Always", schedulerName: "default-scheduler" },
   ...{ terminationMessagePath: "/dev/termination-log", terminationMessagePolicy: "File" },
@@ -81,9 +83,9 @@ const defaults = {
 };
 
 /**
- * CEL: each part of a value is as in one of the samples, and it has no other parts.
- * @param place CEL: the value.
- * @param old CEL: the value before an update. Fields that people added to it may stay.
+ * CEL: each part of a value matches one of the samples, and the value has no other parts.
+ * @param target CEL for the value.
+ * @param old CEL for the value before an update. Fields that users have added to it may stay.
  */
 function isLike(place: string, all: readonly Json[], old?: string): string {
   if (all.every(isObject)) return hasFieldsLike(place, all, old);
@@ -122,7 +124,7 @@ function partsAt(all: readonly Json[], key: string | number): Json[] {
   return all.map((it) => at(it, [key])).filter((it) => it !== undefined);
 }
 
-/** CEL: a value of a sample, with its placeholders replaced. */
+/** CEL for a value of a sample, with its placeholders replaced. */
 function filled(value: string | number | boolean): string {
   if (typeof value !== "string") {
     const port = placeholders.get(String(value));
@@ -135,7 +137,7 @@ function filled(value: string | number | boolean): string {
     .join(" + ");
 }
 
-/** Parts of different samples can be mixed, so this needs a rule. */
+/** `matchesSamples` allows a mix of different samples, so the Secret's mount path needs a rule. */
 const secretInItsPlace = `object.spec.template.spec.volumes.all(v, !has(v.secret) || object.spec.template.spec.containers[0].volumeMounts.all(m, m.name != v.name || m.mountPath == '${sidecarMounts.secrets.mountPath}'))`;
 
 /** CEL: a field of the pod is absent or unchanged, or its value `v` meets a condition. */
@@ -146,13 +148,13 @@ function podField(name: string, condition: string): string {
   return `(${now} == ${before} || ${now}.optMap(v, ${condition}).orValue(true))`;
 }
 
-/** The same limits as in the schema of a tier, for somebody who has the operator's token. */
+/** The limits of the SessionTier schema, repeated for an attacker with the operator's token. */
 const schedulingIsModest = [
   podField("priorityClassName", `!v.startsWith('${systemPriorityPrefix}')`),
   podField("tolerations", "v.all(t, 'key' in t && t['key'] != '')"),
 ].join(" && ");
 
-/** Of StatefulSets the operator may write those that keep sessions, with nothing else in them. */
+/** The operator may write only the StatefulSets of relief pods, with nothing added to them. */
 export function operatorReliefPolicy(operator: OperatorIdentity): Manifest[] {
   const resources = ["statefulsets"];
   const added = Object.entries(defaults).map(
@@ -181,7 +183,7 @@ export function operatorReliefPolicy(operator: OperatorIdentity): Manifest[] {
   });
 }
 
-/** Of budgets the operator may write those of such pods. */
+/** The operator may write only the PodDisruptionBudgets of relief pods. */
 export function operatorBudgetPolicy(operator: OperatorIdentity): Manifest[] {
   const resources = ["poddisruptionbudgets"];
   return inForce({
@@ -191,7 +193,7 @@ export function operatorBudgetPolicy(operator: OperatorIdentity): Manifest[] {
     validations: [
       ownObject,
       {
-        // With one for other pods nobody could drain their nodes.
+        // A budget for other pods could block the draining of their nodes.
         expression: `object.spec.?selector.?matchLabels[?'${labels.relief}'].hasValue()`,
         message: `a PodDisruptionBudget that the operator creates may select only pods with the label ${labels.relief}`,
         reason: "Forbidden",
@@ -200,7 +202,7 @@ export function operatorBudgetPolicy(operator: OperatorIdentity): Manifest[] {
   });
 }
 
-/** Of pods the operator may delete only relief pods without a claim that are terminating. */
+/** The operator may delete only relief pods that are terminating and have no volume claim. */
 export function operatorDeletionPolicy(operator: OperatorIdentity): Manifest[] {
   return inForce({
     name: `operator-deletions.${apiGroup}`,

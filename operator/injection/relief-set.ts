@@ -1,6 +1,6 @@
 /**
- * Who keeps the sessions of a SessionTier that its pods share: a StatefulSet of sidecars without an
- * application, each with a copy of all sessions that fall to it.
+ * The relief pods of a SessionTier: a StatefulSet of sidecars without an application. Each stores a
+ * replica of the shared sessions that the ring assigns to it.
  */
 import { annotations, labels, type Manifest } from "../manifests/index.ts";
 import {
@@ -25,21 +25,20 @@ import {
 import type { Expression, Fields } from "./template.ts";
 
 /**
- * What a pod may take besides the room for sessions. Node lets its heap grow to 259 MiB where there
- * are 512 in all, however little of it is in use.
+ * The memory limit of a pod, not counting its sessions. Under a limit of 512 MiB, Node lets its
+ * heap grow to 259 MiB even if little of it is live.
  */
 const ownMemory = text("352Mi");
 
-/** A tier, as far as names follow from it. */
+/** The fields of a tier from which object names are derived. */
 export interface NamedTier {
   readonly name: string;
   readonly uid: string;
 }
 
-/** Longest name of a StatefulSet: its pods bear it in a label, with a hash. */
+/** The longest name of a StatefulSet. Its pods carry the name plus a hash in a label. */
 const maxSetName = 52;
 
-/** Name of the StatefulSet of a tier. */
 export function reliefSetName({ name, uid }: NamedTier): string {
   const whole = `${name}-relief`;
   if (whole.length <= maxSetName) return whole;
@@ -47,24 +46,26 @@ export function reliefSetName({ name, uid }: NamedTier): string {
   return `${name.slice(0, maxSetName - end.length)}${end}`;
 }
 
-/** Names of its first pods. */
+/** The names of the first `length` pods of a tier's StatefulSet. */
 export function reliefPodNames(tier: NamedTier, length: number): readonly string[] {
   return Array.from({ length }, (_, index) => `${reliefSetName(tier)}-${String(index)}`);
 }
 
-/** Name of the Secret with what a tier's Valkey wants to see; there need not be one. */
+/** The name of the optional Secret with the credentials for a tier's Valkey. */
 function secretName(tier: string): string {
   return `${tier}-valkey`;
 }
 
-/** Where a pod has its sessions, or what lets it in where they are. A claim gives a disk itself. */
+/**
+ * The volume for the sessions, or for the Valkey credentials. A disk comes from a claim instead.
+ */
 function volumesOfSessions({ memory, storage, isElsewhere }: SharedMemory, tier: string): Fields[] {
   const { name } = sidecarMounts.kept;
   if (isElsewhere) return [{ name, secret: { secretName: secretName(tier), optional: true } }];
   return storage === undefined ? [{ name, emptyDir: { medium: "Memory", sizeLimit: memory } }] : [];
 }
 
-/** A default gives way to a value that the tier has, so that no request is above its limit. */
+/** Defaults adapt to the values that the tier sets, so that no request exceeds its limit. */
 function resourcesOf(tier: SharedTier, settings: InjectionSettings): Fields {
   const { requests = {}, limits = {} } = tier.podOptions?.resources ?? {};
   const sessions = text(tier.isElsewhere ? "0" : tier.memory);
@@ -84,10 +85,10 @@ function resourcesOf(tier: SharedTier, settings: InjectionSettings): Fields {
   };
 }
 
-/** Only what the tier has, so that the operator does not take over fields that others wrote. */
+/** Only the fields that the tier sets, so that the operator does not take over those of others. */
 function schedulingOf(options: ReliefPodOptions = {}): JsonObject {
   const { priorityClassName, nodeSelector, tolerations, imagePullSecrets } = options;
-  // Server-side apply refuses a list that has a name twice.
+  // Server-side apply refuses a list with duplicate names.
   const secrets = [...new Set(imagePullSecrets?.map(({ name }) => name))];
   return {
     ...(priorityClassName !== undefined && { priorityClassName }),
@@ -133,21 +134,21 @@ function podTemplate(tier: SharedTier, settings: InjectionSettings): Json {
           ...sidecarMounts.own,
           tier.isElsewhere ? sidecarMounts.secrets : sidecarMounts.kept,
         ],
-        // Ready = it has all that it is to have: so a rollout replaces one after the other.
+        // A pod is ready once it has all its replicas, so a rollout replaces one pod at a time.
         readinessProbe: { httpGet: { path: "/readyz", port: adminPort }, periodSeconds: 2 },
         resources: resourcesOf(tier, settings),
       },
     ],
     volumes,
-    // Disks are the system's user's at first.
+    // A new disk belongs to root.
     securityContext: { fsGroup: sidecarUser, fsGroupChangePolicy: "OnRootMismatch" },
   };
-  // The operator names everybody that they have to do with.
+  // No multicast: the operator tells relief pods all their peers.
   const spec = jsonOf(pod, { pod: {}, settings: { ...settings, multicast: "false" } });
   return {
     metadata: {
       labels: { ...marks, [labels.injected]: "true", [labels.inject]: "false" },
-      // Also the sessions: the budget allows no eviction until every other pod has its replicas.
+      // Includes the session volume: the budget blocks eviction until all other pods are in sync.
       annotations: { [safeToEvict]: emptyDirNames(volumes).join(",") },
     },
     spec: {
@@ -158,29 +159,29 @@ function podTemplate(tier: SharedTier, settings: InjectionSettings): Json {
   };
 }
 
-/** Room for the sessions of a pod, amounts of bytes. */
+/** Where a relief pod stores sessions. Sizes are byte quantities. */
 export interface SharedMemory {
   readonly memory: string;
-  /** On a disk; undefined: they are in memory alone. */
+  /** The size of the disk. Undefined if sessions are only in memory. */
   readonly storage: string | undefined;
-  /** A server that somebody else runs keeps them. */
+  /** Whether an external Valkey stores the sessions. */
   readonly isElsewhere: boolean;
 }
 
-/** How many pods there are, and which of them keep sessions, as an annotation has it. */
+/** The number of relief pods, and the value of the annotation with the ring's membership. */
 export interface ReliefPods {
   readonly pods: number;
   readonly ring: string;
 }
 
-/** A tier that gets them. */
+/** A tier with relief pods. */
 export interface SharedTier extends NamedTier, SharedMemory, ReliefPods {
   readonly namespace: string;
   /** `spec.relief.pods` of the tier. */
   readonly podOptions?: ReliefPodOptions | undefined;
 }
 
-/** The StatefulSet, and the budget that keeps drains of nodes from taking two pods at once. */
+/** The StatefulSet, and the budget that prevents node drains from evicting two pods at once. */
 export function reliefObjects(
   shared: SharedTier,
   settings: InjectionSettings,
@@ -198,7 +199,7 @@ export function reliefObjects(
     {
       ...{ apiVersion: "apps/v1", kind: "StatefulSet" },
       metadata: { ...metadata, annotations: { [annotations.ring]: ring } },
-      // They find each other by the operator: no Service has this name.
+      // No Service has this name. The pods find each other through the operator.
       spec: {
         ...{ replicas: pods, serviceName: metadata.name, selector, template },
         podManagementPolicy: "Parallel",
@@ -212,7 +213,7 @@ export function reliefObjects(
   ];
 }
 
-/** A disk for each pod, which it keeps when it is made anew; they go with the tier. */
+/** A disk for each pod. It survives the pod's replacement, and is deleted with the tier. */
 function claimed(storage: string) {
   const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage } } };
   return {

@@ -1,6 +1,7 @@
 /**
- * What is refused about pods. A rule finds what is wrong twice, in CEL for the API server and here
- * for the webhook and `spillway inject`; its words stand once. These are on labels and annotations.
+ * Validation rules for pods. Each rule has two checks and one message: a check in CEL for the API
+ * server, and one in TypeScript for the webhook and `spillway inject`. This file has the rules for
+ * labels and annotations.
  */
 import type { RuleWords } from "../../resources/index.ts";
 import { literal } from "./cel.ts";
@@ -10,21 +11,22 @@ import { textsAt } from "./json.ts";
 import { type Marks, marksInCel, marksOf } from "./found-marks.ts";
 import { madePodLabels, markPrefix, podAnnotations, podLabels } from "./marks.ts";
 
-/** A rule. */
 export interface Rule {
-  /** Name of the CEL variable. */
+  /** The name of the CEL variable. */
   readonly name: string;
-  /** CEL: a list with what is wrong, over `variables.labels`, `.annotations`, `.spec`. */
+  /**
+   * CEL for the list of offending values. It reads `variables.labels`, `.annotations` and `.spec`.
+   */
   readonly cel: string;
-  /** The same of a pod, or of another object where the rule is on one. */
+  /** The same check in TypeScript. `context.pod` is the object that the rule applies to. */
   readonly wrong: (context: Context) => readonly string[];
-  /** `{}` in the problem stands for what is wrong. */
+  /** `{}` in `problem` is replaced by the first offending value. */
   readonly words: RuleWords;
-  /** Names of which one may have been meant. */
+  /** Candidates for a "did you mean" suggestion. */
   readonly known?: readonly string[];
 }
 
-/** Names of ours that are not known are refused. */
+/** Refuses keys with Spillway's prefix that are not in `known`. */
 export function noStrangers(kind: Marks, known: readonly string[]): Rule {
   const singular = kind.slice(0, -1);
   const list = known.map(literal).join(", ");
@@ -41,7 +43,7 @@ export function noStrangers(kind: Marks, known: readonly string[]): Rule {
   };
 }
 
-/** A value of another form is refused. */
+/** Refuses a value that does not have the format. */
 export function wellFormed(kind: Marks, name: string, form: Form): Rule {
   const found = `variables.${kind}[?${literal(name)}]`;
   const value = `${found}.orValue('')`;
@@ -65,37 +67,35 @@ function variableName(name: string): string {
   return `bad-${name}`.replaceAll(/-./g, ([, letter = ""]) => letter.toUpperCase());
 }
 
-/** Labels and annotations of ours that pods do not know. */
 export const strangerRules: readonly Rule[] = [
   noStrangers("labels", Object.keys(podLabels)),
   noStrangers("annotations", Object.keys(podAnnotations)),
 ];
 
-/** Values of those that they know. */
 export const formRules: readonly Rule[] = [
   ...Object.entries(podLabels).map(([name, form]) => wellFormed("labels", name, form)),
   ...Object.entries(podAnnotations).map(([name, form]) => wellFormed("annotations", name, form)),
 ];
 
-/** Both, for every pod that a person writes. */
+/** The rules for pods that a person writes. */
 export const markRules: readonly Rule[] = [...strangerRules, ...formRules];
 
-/** The same for pods that controllers make. */
+/** The rules for pods that a controller creates. */
 export const madeMarkRules: readonly Rule[] = [
   noStrangers("labels", Object.keys(madePodLabels)),
   noStrangers("annotations", Object.keys(podAnnotations)),
   ...formRules,
 ];
 
-/** The variables of a policy with what rules find. */
+/** One policy variable for each rule, with its offending values. */
 export function ruleVariables(rules: readonly Rule[]) {
   return rules.map(({ name, cel }) => ({ name, expression: cel }));
 }
 
 /**
  * CEL: whether any rule is broken.
- * @param asVariables rules that the policy has variables of; the others stand in the expression. A
- *   variable is a program of its own to the API server, which costs more than most rules do.
+ * @param asVariables The rules that the policy has variables for. The others are inlined, because
+ *   the API server runs each variable as a separate program, which takes longer than most rules.
  */
 export function isAnyBroken(rules: readonly Rule[], asVariables: readonly Rule[] = rules): string {
   return rules

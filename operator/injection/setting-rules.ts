@@ -1,4 +1,4 @@
-/** What is refused about the settings, and about a pod in their light; see `rules.ts`. */
+/** Rules for the settings, and for conflicts between a pod and the settings. See `rules.ts`. */
 import { annotations, ownObjects } from "../manifests/index.ts";
 import { quantityBytes } from "../../resources/index.ts";
 import { expressionInCel, literal } from "./cel.ts";
@@ -9,7 +9,7 @@ import type { Rule } from "./rules.ts";
 import { listensInCel, portsOf } from "./shape-rules.ts";
 import { type InjectionSettings, settingForms, type SettingName, settingOf } from "./settings.ts";
 
-/** A setting in CEL; empty where it is missing. */
+/** CEL for a setting, or for an empty string if it is missing. */
 const settingInCel = (name: string): string => `params.?data[?${literal(name)}].orValue('')`;
 
 const configMap = `ConfigMap ${ownObjects.injection}`;
@@ -84,7 +84,7 @@ const applicationPortTaken: Rule = {
   },
 };
 
-/** Rules on the settings, for pods that get a sidecar. */
+/** These apply only to pods that get a sidecar. */
 export const settingRules: readonly Rule[] = [
   badSettings,
   noTrustBundle,
@@ -93,7 +93,7 @@ export const settingRules: readonly Rule[] = [
   applicationPortTaken,
 ];
 
-/** Names of the settings that are missing or malformed. */
+/** The names of the settings that are missing or malformed. */
 function unusable(settings: InjectionSettings): string[] {
   return Object.entries(settingForms)
     .filter(([name, form]) => !form.fits(settingOf(settings, name)))

@@ -1,58 +1,53 @@
-/** What an installation says of every sidecar: the ConfigMap that injection reads. */
+/** The settings for all sidecars of an installation: the ConfigMap that injection reads. */
 import { injectionWays } from "../manifests/index.ts";
 import { bytes, cpu, type Form, level, matching, oneOf, port } from "./form.ts";
 
-/** Amounts of memory of a sidecar, and what its volume may hold. */
+/** The format of a sidecar's memory sizes, including its shared-memory volume. */
 export const memory: Form = bytes("1Mi", "64Gi");
 
-/** Keys of the ConfigMap that the chart writes, and their forms. */
+/** The keys that the chart writes into the ConfigMap, and their formats. */
 export const settingForms = {
-  /** Image of the sidecar. */
   image: matching(/^[^ ]+$/, "an image"),
-  /** As the kubelet takes it. */
   imagePullPolicy: oneOf("Always", "IfNotPresent", "Never"),
-  /** Size of the shared-memory volume. */
+  /** The size of the shared-memory volume. */
   shmSize: memory,
-  /** Memory that the sidecar requests besides its volume. */
+  /** The sidecar's memory request, not counting that volume. */
   memoryRequest: memory,
-  /** Memory that the sidecar may take besides its volume. */
+  /** The sidecar's memory limit, not counting that volume. */
   memoryLimit: memory,
-  /** CPU that the sidecar requests. */
   cpuRequest: cpu,
-  /** Level of the sidecar's log. */
   logLevel: level,
-  /** Host and port of the control stream. */
+  /** The host and port of the control stream. */
   control: matching(/^[^ ]+:[0-9]{1,5}$/, "a host and a port"),
-  /** Port for peers, on the pod's address. */
+  /** The port for peers, on the pod's address. */
   peerPort: port,
-  /** Port for probes and metrics, on the pod's address. */
+  /** The port for probes and metrics, on the pod's address. */
   adminPort: port,
-  /** Port for operations, on loopback. */
+  /** The port for the command `spillway`, on loopback. */
   opsPort: port,
   /** Whether sidecars announce themselves by multicast. */
   multicast: oneOf("true", "false"),
-  /** Port of the node's discovery agent; empty: there is none. */
+  /** The port of the discovery agent on the Kubernetes node. Empty if there is no agent. */
   discoveryAgentPort: matching(/^[0-9]{0,5}$/, "a port, or nothing"),
 } as const satisfies Readonly<Record<string, Form>>;
 
-/** What the ConfigMap says of the installation besides, for `spillway check`. */
+/** Further keys of the ConfigMap, which describe the installation for `spillway check`. */
 export const installationForms = {
   /** How pods get a sidecar. */
   injection: oneOf(...injectionWays),
-  /** Namespaces that the operator watches, between commas; empty: every one. */
+  /** The namespaces that the operator watches, comma-separated. Empty means all. */
   watchNamespaces: matching(/^([a-z0-9-]+(,[a-z0-9-]+)*)?$/, "names of namespaces, or nothing"),
 } as const satisfies Readonly<Record<string, Form>>;
 
 /**
- * Name of a setting. `trustBundle` is the leading operator's: PEM of the authorities that sidecars
- * trust.
+ * `trustBundle` is written by the leading operator. It holds the CAs that sidecars trust, as PEM.
  */
 export type SettingName = keyof typeof settingForms | "trustBundle";
 
-/** The ConfigMap's data, as it is read: a key may be missing, and there may be others. */
+/** The ConfigMap's data, not validated: keys may be missing or unknown. */
 export type InjectionSettings = Readonly<Record<string, string>>;
 
-/** A setting; empty where it is missing, which most forms refuse. */
+/** Returns an empty string for a missing setting, which most formats refuse. */
 export function settingOf(settings: InjectionSettings, name: string): string {
   return Object.hasOwn(settings, name) ? (settings[name] ?? "") : "";
 }

@@ -1,4 +1,4 @@
-/** What is refused about what a pod is, where it gets a sidecar; see `rules.ts`. */
+/** Rules for pod specs that cannot have a sidecar. See `rules.ts`. */
 import { annotations, labels } from "../manifests/index.ts";
 import { literal } from "./cel.ts";
 import { maxContainers } from "./injection.ts";
@@ -15,7 +15,10 @@ import { sidecarName } from "./sidecar-program.ts";
 
 const optOut = `label the pod ${labels.inject}: "false"`;
 
-/** CEL: whether no list of a pod is too long. @param spec CEL: the pod's. */
+/**
+ * CEL: whether all lists of a pod are within `maxListLength`.
+ * @param spec CEL for the pod's spec.
+ */
 export function isShortInCel(spec: string): string {
   const all = [`${spec}.containers`, `${spec}.?initContainers.orValue([])`];
   const lists = [...all, `${spec}.?volumes.orValue([])`];
@@ -126,10 +129,10 @@ const ownPartRules: readonly Rule[] = [
   },
 ];
 
-/** Rules on what a pod is, for those that get a sidecar. */
+/** These apply only to pods that get a sidecar. */
 export const shapeRules: readonly Rule[] = [...machineRules, ...ownPartRules];
 
-/** Ports for TCP that containers of the application have, init containers too. */
+/** The TCP ports of the application's containers, including init containers. */
 export function portsOf(pod: Json): ReadonlySet<Json | undefined> {
   if (!isShort(pod)) return new Set();
   const all = [...listAt(pod, ["spec", "containers"]), ...initContainers(pod)];
@@ -138,7 +141,10 @@ export function portsOf(pod: Json): ReadonlySet<Json | undefined> {
   return new Set(ofTcp.map((it) => at(it, ["containerPort"])));
 }
 
-/** The same in CEL. @param port CEL: a text. */
+/**
+ * CEL: whether one of the application's containers declares a TCP port.
+ * @param port CEL for the port as a string.
+ */
 export function listensInCel(port: string): string {
   const isIt = `string(p.containerPort) == ${port} && p.?protocol.orValue('TCP') == 'TCP'`;
   const has = `c.?ports.orValue([]).exists(p, ${isIt})`;
@@ -149,7 +155,7 @@ function initContainers(pod: Json): readonly Json[] {
   return listAt(pod, ["spec", "initContainers"]);
 }
 
-/** CEL: names of containers that are called as the sidecar and are another one. */
+/** CEL: the names of containers that have the sidecar's name but are not the sidecar. */
 function strangersIn(list: string): string {
   return `${list}.filter(c, c.name == ${literal(sidecarName)} && !${isSidecarInCel("c")}).map(c, c.name)`;
 }

@@ -1,28 +1,27 @@
-/** The sidecar's container as it is in whatever pod, and what it needs around it. */
+/** The parts of the sidecar's container and volumes that application pods and relief pods share. */
 import { annotations } from "../manifests/index.ts";
 import { annotation, number, setting, text, when } from "./expression.ts";
 import type { Expression, Fields } from "./template.ts";
 
-/** Name of the sidecar's container. */
 export const sidecarName = "spillway-sidecar";
 
-/** User and group of the sidecar; the application's processes get the group besides. */
+/** The sidecar's user and group id. The application gets it as a supplemental group. */
 export const sidecarUser = 65_532;
 
 const socketFolder = "/run/spillway";
 const tokenFolder = "/var/run/secrets/spillway.dev";
 const stateFolder = "/var/lib/spillway";
 const queueFolder = `${stateFolder}/queues`;
-/** What may lie there: above it the pod would be evicted. */
+/** The size limit of the state folder. The kubelet evicts a pod that exceeds it. */
 const stateSize = "256Mi";
 
-/** By this argument a container is the sidecar that the operator wanted, of whatever version. */
+/** This argument identifies a container as the sidecar, in every version. */
 export const sidecarArgument = `--token-file=${tokenFolder}/token`;
 
-/** Of the sidecar: PEM of the authorities that it trusts until the operator tells it others. */
+/** Holds the CAs, as PEM, that the sidecar trusts until the operator sends it others. */
 export const trustBundleVariable = "SPILLWAY_TRUST_BUNDLE";
 
-/** Name of the port of probes. */
+/** The name of the port for probes. */
 export const adminPort = "spillway-admin";
 
 const args = [
@@ -56,7 +55,6 @@ const env = [
   when({ setting: "discoveryAgentPort" }, ofPod("HOST_IP", "status.hostIP")),
 ];
 
-/** The program as a container has it, in whatever pod. */
 export const sidecarProgram: Fields = {
   name: sidecarName,
   image: setting("image"),
@@ -68,8 +66,8 @@ export const sidecarProgram: Fields = {
     listening(adminPort, setting("adminPort")),
     listening("spillway-ops", setting("opsPort")),
   ],
-  // The listener opens with the first configuration, or 5 s later without one: the application
-  // starts also while no operator runs.
+  // The listener opens with the first configuration, or after 5 s without one, so the application
+  // starts even if no operator runs.
   startupProbe: {
     httpGet: { path: "/healthz", port: adminPort },
     periodSeconds: 1,
@@ -81,7 +79,7 @@ export const sidecarProgram: Fields = {
     timeoutSeconds: 5,
     failureThreshold: 6,
   },
-  // What Pod Security `restricted` asks of each container.
+  // What the Pod Security level `restricted` requires of each container.
   securityContext: {
     runAsNonRoot: true,
     runAsUser: sidecarUser,
@@ -93,7 +91,7 @@ export const sidecarProgram: Fields = {
   },
 };
 
-/** Volumes that it has in every pod. */
+/** The volumes that the sidecar has in every pod. */
 export const sidecarVolumes: readonly Fields[] = [
   { name: "spillway-state", emptyDir: { sizeLimit: stateSize } },
   { name: "spillway-run", emptyDir: { sizeLimit: "16Mi" } },
@@ -113,13 +111,13 @@ export const sidecarVolumes: readonly Fields[] = [
   },
 ];
 
-/** Where whoever is beside it finds its sockets, and what it alone reads and writes. */
+/** `run` holds the sockets and is shared with the application. `own` is private to the sidecar. */
 export const sidecarMounts = {
-  /** Sessions that it keeps for other pods. */
+  /** The sessions that a relief pod stores. */
   kept: { name: "spillway-sessions", mountPath: `${stateFolder}/sessions` },
-  /** What lets it in where others keep them. */
+  /** The credentials for a Valkey. */
   secrets: { name: "spillway-sessions", mountPath: `${stateFolder}/valkey`, readOnly: true },
-  /** A volume of the application's pod, for queues that outlive it. */
+  /** One of the pod's own volumes, for queues that outlive the pod. */
   queues: when(
     { annotation: annotations.stateVolume },
     { name: annotation(annotations.stateVolume, text()), mountPath: queueFolder },
@@ -128,8 +126,8 @@ export const sidecarMounts = {
   own: [
     { name: "spillway-state", mountPath: stateFolder },
     { name: "spillway-token", mountPath: tokenFolder, readOnly: true },
-    // Where something is mounted already, the API server mounts no token of its own: the
-    // application's rights are not for the sidecar.
+    // The API server mounts no ServiceAccount token over an existing mount. This keeps the
+    // application's permissions away from the sidecar.
     {
       name: "spillway-token",
       mountPath: "/var/run/secrets/kubernetes.io/serviceaccount",

@@ -1,25 +1,24 @@
 /**
- * What an injection is written in: plain data whose leaves may depend on the settings and on the
- * pod. Rendered twice, as CEL (`cel.ts`) and as JSON (`evaluate.ts`).
+ * The template language of injection: plain data whose leaves may depend on the settings and on the
+ * pod. `cel.ts` renders it as CEL, and `evaluate.ts` as JSON.
  */
 import type { SettingName } from "./settings.ts";
 
-/** A text or number that depends on the settings or the pod. */
+/** A string or number that depends on the settings or the pod. */
 export type Expression =
-  /** A setting as it stands. */
   | { readonly $: "setting"; readonly name: SettingName }
-  /** An annotation of the pod, or something else where it has none. */
+  /** An annotation of the pod, or `otherwise` if the pod does not have it. */
   | { readonly $: "annotation"; readonly name: string; readonly otherwise: Expression }
-  /** Texts behind each other. */
+  /** String concatenation. */
   | { readonly $: "text"; readonly parts: readonly (string | Expression)[] }
-  /** A text of digits as a number. */
+  /** A string of digits, parsed. */
   | { readonly $: "number"; readonly of: Expression }
-  /** A sum of amounts of bytes, as such an amount. */
+  /** The sum of byte quantities, as a quantity. */
   | { readonly $: "sum"; readonly of: readonly Expression[] }
-  /** Name of the pod's first container. */
+  /** The name of the pod's first container. */
   | { readonly $: "first-container" };
 
-/** Whether something is there at all. */
+/** The condition of a `When`. The first variant holds if the pod has the annotation. */
 export type Condition =
   | { readonly annotation: string }
   /** The setting is not empty. */
@@ -27,25 +26,24 @@ export type Condition =
   /** The setting has this value. */
   | { readonly setting: SettingName; readonly is: string };
 
-/** A map with free keys, such as labels: not an object with fields. */
+/** A map with arbitrary keys, such as labels. CEL distinguishes it from an object with fields. */
 export interface FreeMap {
   readonly $: "map";
   readonly entries: Readonly<Record<string, Value>>;
 }
 
-/** Members of a list that are there under a condition. */
+/** List members that are included only if the condition holds. */
 export interface When {
   readonly $: "when";
   readonly condition: Condition;
   readonly members: readonly Value[];
 }
 
-/** An object of the API with its fields. */
+/** An object of the Kubernetes API. */
 export interface Fields {
   readonly [field: string]: Value;
 }
 
-/** Anything that a manifest holds. */
 export type Value =
   | string
   | number
@@ -61,46 +59,45 @@ export type Value =
  */
 export const maxMergedLength = 2_048;
 
-/** A change of an object that looks first: what is there already stays as it is. */
+/** An idempotent change: it adds only what is missing. */
 export type Edit =
-  /** Entries of a map, each unless there is one of its key. */
+  /** Adds each entry whose key the map lacks. */
   | {
       readonly map: readonly string[];
       readonly entries: Readonly<Record<string, Value>>;
       /** Entries whose values are comma-separated names: the missing names are appended. */
       readonly merged?: Readonly<Record<string, readonly string[]>>;
     }
-  /** Members of a list, each unless it is there. */
+  /** Adds each member that the list lacks. */
   | {
       readonly list: readonly string[];
-      /** Field by which members are the same; absent: the whole. */
+      /** The field that identifies a member. If absent, whole members are compared. */
       readonly by?: string;
-      /** That field is a path of files: slashes at its end mean nothing. */
+      /** That field is a file path, so trailing slashes are ignored. */
       readonly isPath?: true;
       readonly members: readonly Value[];
-      /** Put in front in the place of at the end. */
+      /** Prepends instead of appending. */
       readonly first?: true;
     };
 
-/** Everything that is done to a pod. */
+/** All edits of a pod. */
 export interface Template {
-  /** Paths begin at the pod. */
+  /** Paths are relative to the pod. */
   readonly pod: readonly Edit[];
-  /** For each container of the application; paths begin at it. */
+  /** Applied to each application container. Paths are relative to the container. */
   readonly container: readonly Edit[];
 }
 
-/** Whether a value is no plain data. */
+/** Whether a value is a template node rather than plain data. */
 export function isNode(value: Value | When): value is Expression | FreeMap | When {
   return typeof value === "object" && "$" in value;
 }
 
-/** Whether a value is a list. */
 export function isList(value: Value): value is readonly (Value | When)[] {
   return Array.isArray(value);
 }
 
-/** Value of the field by which a member is known; a template gives it as a text. */
+/** The value of the field that identifies a member. It must be a constant string. */
 export function keyOf(member: Value, by: string): string {
   const isFields = typeof member === "object" && !isList(member) && !isNode(member);
   const key = isFields ? member[by] : undefined;

@@ -1,24 +1,22 @@
-/** Injection by a webhook, for API servers that have no MutatingAdmissionPolicy (before 1.36). */
+/** The webhook configuration, for API servers without MutatingAdmissionPolicy (before 1.36). */
 import type { Manifest } from "../manifests/index.ts";
 import { apiGroup } from "../../resources/index.ts";
 import { type InjectionScope, lookedAt } from "./injection-scope.ts";
 import { lacksParts, noMirror, optInSelectors } from "./opt-in.ts";
 
-/** Where the webhook is. */
 export interface WebhookOptions extends InjectionScope {
   /** Name of the Service. @default "spillway-webhook" */
   readonly service?: string;
 }
 
-/** Path of the webhook. */
 export const webhookPath = "/inject";
 
-/** How long the API server waits for it, s. A pod that opted in is refused after that. */
+/** How long the API server waits for the webhook before it refuses a pod that opted in. */
 const timeoutSeconds = 5;
 
 /**
- * The webhooks: for pods of namespaces that opted in, and for pods that did so themselves. No other
- * pod depends on them. The operator fills in `caBundle`.
+ * Two webhooks: one for pods whose namespace opted in, and one for pods that opted in themselves.
+ * No other pod depends on them. The operator fills in `caBundle`.
  */
 export function mutatingWebhook(options: WebhookOptions): Manifest {
   const { operatorNamespace, service = "spillway-webhook" } = options;

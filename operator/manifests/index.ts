@@ -1,8 +1,9 @@
 /**
- * What an installation puts into a cluster besides the definitions in `crds/`, as values: labels,
- * names, roles, policies. The chart and the cluster tests render them; nothing is written by hand
- * twice.
- * Invariant: PURE; knows no API server. Imported by `operator/controller`, `cli` and main.
+ * The objects of an installation besides the CRDs, as values: labels, names, roles and policies.
+ * The chart and the cluster tests both render them, so nothing is written twice.
+ *
+ * Invariant: PURE, with no access to an API server. Imported by `operator/controller`, `cli` and
+ * main.
  */
 export {
   annotations,

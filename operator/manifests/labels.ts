@@ -1,61 +1,61 @@
 /**
- * Every label, annotation and field manager of this project: what others select by, write, and see
- * in `kubectl get -o yaml`. A change here is a change of the API; `docs/` names them.
+ * All of Spillway's labels, annotations and field managers. Users select by them, write them, and
+ * see them in `kubectl get -o yaml`, so a change here is an API change. `docs/` lists them.
  */
 
-/** Labels of objects that are ours or that opted in. */
 export const labels = {
-  /** `"true"` on a namespace or pod: pods get a sidecar. */
+  /** `"true"` on a namespace or a pod opts in to injection. */
   inject: "spillway.dev/inject",
-  /** Set by injection on every pod that carries a sidecar; only those are watched. */
+  /** Set by injection on every pod with a sidecar. The operator watches only these pods. */
   injected: "spillway.dev/injected",
-  /** On what keeps the sessions of a SessionTier that pods share: name of the tier. */
+  /** On relief pods and their objects. The value is the name of the SessionTier. */
   relief: "spillway.dev/relief",
   /**
-   * `"true"` on a ConfigMap with descriptor sets: a change is seen at once. One without it is read
-   * again every few minutes.
+   * `"true"` on a ConfigMap with descriptor sets makes the operator watch it. A ConfigMap without
+   * the label is polled every few minutes.
    */
   contract: "spillway.dev/contract",
 } as const;
 
-/** Annotations that are ours. */
 export const annotations = {
-  /** `paused` on a resource: the operator leaves it alone. */
+  /** `paused` on a resource stops its reconciliation. */
   reconcile: "spillway.dev/reconcile",
-  /** Size of a pod's shared-memory volume, an amount of bytes. */
+  /** The size of a pod's shared-memory volume, as a byte quantity. */
   shmSize: "spillway.dev/shm-size",
-  /** Port of the application's API on loopback, for languages without unix sockets. */
+  /** The loopback port of the application API, for languages without unix sockets. */
   httpPort: "spillway.dev/http-port",
-  /** Level of the sidecar's log. */
+  /** The sidecar's log level. */
   logLevel: "spillway.dev/log-level",
-  /** Memory limit of the sidecar. */
+  /** The sidecar's memory limit. */
   memoryLimit: "spillway.dev/memory-limit",
-  /** CPU request of the sidecar. */
+  /** The sidecar's CPU request. */
   cpuRequest: "spillway.dev/cpu-request",
-  /** Name of the pod's volume in which queues with durability `Disk` outlive it. */
+  /**
+   * The name of the pod's volume that stores queues with durability `Disk` beyond the pod's life.
+   */
   stateVolume: "spillway.dev/state-volume",
-  /** On what keeps shared sessions: the epoch, and how many pods keep them, do next, and run. */
+  /** On a relief StatefulSet: the epoch, the current and next ring size, and the number of pods. */
   ring: "spillway.dev/ring",
-  /** On the Lease: uid of the ServiceAccount by which its holder writes. */
+  /** On the Lease: the uid of the ServiceAccount that the holder uses. */
   account: "spillway.dev/service-account-uid",
 } as const;
 
-/** Value of `annotations.reconcile` that stops the operator for one object. */
+/** The value of `annotations.reconcile` that pauses one object. */
 export const reconcilePaused = "paused";
 
 /**
- * Kubernetes' own annotation: a Deployment's pods with lower cost are removed first.
+ * A Kubernetes annotation: a Deployment removes its pods with the lowest cost first.
  * Source: Kubernetes, "Pod deletion cost".
  */
 export const podDeletionCost = "controller.kubernetes.io/pod-deletion-cost";
 
-/** The one value that the operator writes there. */
+/** The only deletion cost that the operator writes. */
 export const removedFirst = "-1000";
 
-/** The event of a namespace that has no room in the operator. It comes at most once in `gapMs`. */
+/** The event for a namespace that exceeds its quota in the operator. At most one per `gapMs`. */
 export const namespaceFull = { reason: "NamespaceFull", gapMs: 60_000 } as const;
 
-/** Field managers, one per controller and one for its status. */
+/** Field managers for server-side apply: one for each controller and for each kind of status. */
 export const fieldManagers = {
   demandStatus: "spillway-demand-status",
   capabilityStatus: "spillway-capability-status",

@@ -1,6 +1,4 @@
-/** What every manifest of this room has, and who the operator is in a cluster. */
-
-/** An object as `kubectl apply` takes it. */
+/** An object for `kubectl apply`. */
 export interface Manifest {
   readonly apiVersion: string;
   readonly kind: string;
@@ -13,10 +11,8 @@ export interface Manifest {
   readonly [field: string]: unknown;
 }
 
-/** Who the operator is. */
+/** The operator's ServiceAccount. */
 export interface OperatorIdentity {
-  /** Namespace it runs in. */
   readonly namespace: string;
-  /** Name of its ServiceAccount. */
   readonly serviceAccount: string;
 }

@@ -1,6 +1,6 @@
 /**
- * Policies that take from the operator what its role gives it beyond its work: RBAC names objects,
- * not their fields, and grants the scale of all targets or none.
+ * Policies that narrow the operator's permissions where RBAC is too coarse. RBAC can name objects
+ * but not their fields, and grants `scale` on all targets or on none.
  */
 import { apiGroup } from "../../resources/index.ts";
 import type { Manifest, OperatorIdentity } from "./manifest.ts";
@@ -9,12 +9,12 @@ import { inForce, isOperator } from "./policy-in-force.ts";
 
 const { authority, discoveryTrust, injection } = ownObjects;
 
-/** What the operator writes into the ConfigMap of injection; the chart has the rest of it. */
+/** The keys that the operator writes into the injection ConfigMap. The chart owns the others. */
 const injectionKeys = ["trustBundle", "operatorVersion"] as const;
-/** What it writes into the one of the discovery agents. */
+/** The keys that the operator writes into the ConfigMap of the discovery agents. */
 const discoveryKeys = ["trustBundle"] as const;
 
-/** Fields of a ConfigMap besides `data` that are of use to anybody. */
+/** The fields of a ConfigMap, besides `data`, that an attacker could make use of. */
 const otherFields = [
   "binaryData",
   "immutable",
@@ -25,8 +25,8 @@ const otherFields = [
 ] as const;
 
 /**
- * Of the ConfigMaps that it keeps the operator may write its own keys alone: the image of every
- * sidecar stands beside them.
+ * The operator may write only its own keys of a ConfigMap. The same ConfigMap names the image of
+ * every sidecar.
  */
 export function operatorConfigMapPolicy(operator: OperatorIdentity): Manifest[] {
   const isInjection = `request.namespace == '${operator.namespace}' && object.metadata.name == '${injection}'`;
@@ -75,8 +75,8 @@ export function operatorConfigMapPolicy(operator: OperatorIdentity): Manifest[] 
 }
 
 /**
- * The operator may make the Secret with its authority, and no other: one of another type would be
- * filled by the cluster, with a token of any ServiceAccount of the namespace.
+ * The operator may write only the Secret with its CA. With a Secret of another type, it could have
+ * the cluster fill in a token for any ServiceAccount of the namespace.
  */
 export function operatorSecretPolicy(operator: OperatorIdentity): Manifest[] {
   return inForce({
@@ -100,12 +100,15 @@ export function operatorSecretPolicy(operator: OperatorIdentity): Manifest[] {
   });
 }
 
-/** Namespaces in which the operator scales nothing. @param own its own. */
+/**
+ * The namespaces in which the operator scales nothing.
+ * @param own The operator's namespace.
+ */
 export function unscaledNamespaces(own: string): readonly string[] {
   return ["kube-system", own];
 }
 
-/** The operator may not scale the cluster's own parts, nor itself, whatever a Capability says. */
+/** The operator may not scale system components or itself, whatever a Capability says. */
 export function operatorScalePolicy(operator: OperatorIdentity): Manifest[] {
   return inForce({
     name: `operator-scale.${apiGroup}`,
@@ -133,7 +136,7 @@ function celList(texts: readonly string[]): string {
   return `[${texts.map((text) => `'${text}'`).join(", ")}]`;
 }
 
-/** CEL: a field is as it was; of a new object: it is absent. */
+/** CEL: a field is unchanged, or absent if the object is new. */
 function asItWas(field: string): string {
   const [after, before] = [`object.${field}`, `oldObject.${field}`];
   const was = `oldObject != null && has(${before})`;

@@ -1,8 +1,8 @@
-/** What the operator may do besides, where an installation has a webhook or discovery agents. */
+/** Additional RBAC rules for installations with a webhook or with discovery agents. */
 import { ownObjects } from "./own-objects.ts";
 import type { PolicyRule } from "./rules.ts";
 
-/** What the webhook needs of the cluster: the authorities that the API server checks it by. */
+/** Lets the operator write the `caBundle` with which the API server verifies the webhook. */
 export const webhookRules: readonly PolicyRule[] = [
   {
     apiGroups: ["admissionregistration.k8s.io"],
@@ -12,18 +12,18 @@ export const webhookRules: readonly PolicyRule[] = [
   },
 ];
 
-/** What it needs in the namespace of the discovery agents: to give them the trust bundle. */
+/** Lets the operator write the trust bundle in the namespace of the discovery agents. */
 export const discoveryAgentRules: readonly PolicyRule[] = [
   {
     apiGroups: [""],
     resources: ["configmaps"],
     resourceNames: [ownObjects.discoveryTrust],
-    // Applied: the first one creates it, under this name.
+    // The first server-side apply creates the ConfigMap under this name.
     verbs: ["get", "create", "patch"],
   },
 ];
 
-/** The same where it does not watch every namespace: which pods they are. */
+/** Lets the operator find the agents' pods if it does not watch all namespaces. */
 export const discoveryAgentWatchRules: readonly PolicyRule[] = [
   { apiGroups: [""], resources: ["pods"], verbs: ["list", "watch"] },
 ];

@@ -1,29 +1,27 @@
-/** What of an installation the operator itself knows by name, and how pods get a sidecar. */
 import { apiGroup } from "../../resources/index.ts";
 
 /**
- * Names of the objects that the operator keeps or looks for: in its own namespace, unless another
- * place is named.
+ * The names of the objects that the operator maintains or reads. They are in its own namespace
+ * unless noted.
  */
 export const ownObjects = {
-  /** The Lease of the leader. */
+  /** The Lease for leader election. */
   lease: "spillway-operator",
-  /** The Secret with the authority's key. */
+  /** The Secret with the CA's key. */
   authority: "spillway-authority",
   /** The ConfigMap that injection reads, with the key `trustBundle`. */
   injection: "spillway-injection",
-  /** The Service by which the API server reaches the webhook of injection. */
+  /** The Service through which the API server reaches the injection webhook. */
   webhookService: "spillway-webhook",
-  /** DaemonSet and ServiceAccount of the discovery agent, in a namespace of its own … */
+  /** The DaemonSet and ServiceAccount of the discovery agent, in the agent's namespace. */
   discoveryAgent: "spillway-discovery-agent",
-  /** … and there the ConfigMap with the key `trustBundle`. */
+  /** The ConfigMap with the key `trustBundle`, in the agent's namespace. */
   discoveryTrust: "spillway-trust-bundle",
-  /** The MutatingWebhookConfiguration, which belongs to no namespace. */
+  /** The MutatingWebhookConfiguration, which is cluster-scoped. */
   webhookConfiguration: `inject.${apiGroup}`,
 } as const;
 
-/** How pods get a sidecar, besides `spillway inject`. */
+/** How pods get a sidecar. `spillway inject` works in every mode. */
 export const injectionWays = ["policy", "webhook", "none"] as const;
 
-/** One of `injectionWays`. */
 export type InjectionWay = (typeof injectionWays)[number];

@@ -1,6 +1,8 @@
 /**
- * Admission policies of the API server itself: no webhook, so nothing that can be down. Those that
- * need no pods of ours. An empty selector is refused by the definitions of the resources.
+ * Admission policies for the scale of Capabilities and for the operator's writes to pods. The API
+ * server evaluates them itself, so they do not depend on a pod of ours. (Empty selectors are
+ * refused by the CRDs.)
+ *
  * Source: Kubernetes, "Validating Admission Policy".
  */
 import { apiGroup } from "../../resources/index.ts";
@@ -12,8 +14,8 @@ const target = "object.spec.scale.targetRef";
 const targetResource = `${target}.kind == 'StatefulSet' ? 'statefulsets' : 'deployments'`;
 
 /**
- * Who gives a Capability `scale` must be allowed to update the target's scale: otherwise the
- * operator would scale for people who may not, with its own rights (a confused deputy).
+ * A user who sets `scale` in a Capability must be allowed to update the target's scale. Otherwise
+ * the operator would lend its own permissions to that user (a confused deputy).
  */
 export function deputyPolicy(): Manifest[] {
   return inForce({
@@ -47,8 +49,8 @@ export function deputyPolicy(): Manifest[] {
 const ownKey = `'${podDeletionCost}'`;
 
 /**
- * The operator may change one annotation of a pod and nothing else, whatever its role says: RBAC
- * cannot name fields.
+ * The operator may change one annotation of a pod and nothing else. Its role allows more, because
+ * RBAC cannot name fields.
  */
 export function operatorPodPolicy(operator: OperatorIdentity): Manifest[] {
   return inForce({

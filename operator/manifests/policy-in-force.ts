@@ -1,33 +1,38 @@
-/** The form of an admission policy, and expressions that several of them have. */
+/** Builds a ValidatingAdmissionPolicy, and has the expressions that several policies share. */
 import type { Manifest, OperatorIdentity } from "./manifest.ts";
 import { ownObjects } from "./own-objects.ts";
 
-/** A rule in CEL with the refusal that it gives. */
+/** A CEL rule and its refusal message. */
 interface Validation {
   readonly expression: string;
   readonly message?: string;
-  /** CEL that makes the refusal. */
+  /** CEL that computes the message. */
   readonly messageExpression?: string;
   readonly reason: "Forbidden" | "Invalid";
 }
 
-/** A policy of the API server. */
 export interface Policy {
-  /** Of the policy and of its binding. */
+  /** The name of both the policy and its binding. */
   readonly name: string;
-  /** NamedRuleWithOperations: which requests are looked at. */
+  /** The requests that the policy matches, each a NamedRuleWithOperations. */
   readonly resourceRules: readonly object[];
-  /** CEL: whether a request of those is judged. */
+  /** CEL conditions that narrow those requests. */
   readonly matchConditions: readonly { readonly name: string; readonly expression: string }[];
-  /** CEL that the validations share, each may use those before it. @default none */
+  /**
+   * CEL that the validations share. Each may use the ones before it.
+   * @default none
+   */
   readonly variables?: readonly { readonly name: string; readonly expression: string }[];
   /** All must hold. */
   readonly validations: readonly Validation[];
-  /** Namespace of the ConfigMap of injection, which CEL sees as `params`. @default it sees none */
+  /**
+   * The namespace of the injection ConfigMap, which CEL sees as `params`.
+   * @default no parameters
+   */
   readonly settingsIn?: string;
 }
 
-/** A policy and the binding that puts it in force for the whole cluster. */
+/** A policy and the binding that enforces it in the whole cluster. */
 export function inForce({ name, resourceRules, settingsIn, ...rules }: Policy): Manifest[] {
   const paramKind = { apiVersion: "v1", kind: "ConfigMap" };
   const param = { name: ownObjects.injection, namespace: settingsIn };
@@ -58,13 +63,13 @@ export function inForce({ name, resourceRules, settingsIn, ...rules }: Policy): 
   ];
 }
 
-/** Holds for what the operator asks for. */
+/** Match condition: the request comes from the operator. */
 export function isOperator({ namespace, serviceAccount }: OperatorIdentity) {
   const user = `system:serviceaccount:${namespace}:${serviceAccount}`;
   return { name: "is-the-operator", expression: `request.userInfo.username == '${user}'` };
 }
 
-/** CEL: a field of the metadata that may be absent is as it was. For an update. */
+/** CEL: an update leaves an optional metadata field unchanged. */
 export function sameOptional(field: string): string {
   const [after, before] = [`object.metadata.${field}`, `oldObject.metadata.${field}`];
   return `has(${after}) == has(${before}) && (!has(${after}) || ${after} == ${before})`;

@@ -1,4 +1,4 @@
-/** What of a pod's metadata tells who makes it. */
+/** The fields of a pod's metadata that identify its controller. */
 export interface OwnedPod {
   readonly name: string;
   readonly namespace?: string;
@@ -10,10 +10,12 @@ export interface OwnedPod {
   }[];
 }
 
-/** The API server takes any text as the name of an owner, and this one ends in a shell. */
+/**
+ * The API server accepts any string as an owner's name, and users paste our command into a shell.
+ */
 const dnsName = /^[a-z0-9][-a-z0-9.]{0,252}$/;
 
-/** What replaces a pod, to be typed: its owner's rollout. */
+/** The command that restarts a pod's workload, or a hint if there is no such command. */
 export function restartCommand(pod: OwnedPod): string {
   const { name, namespace = "", labels = {} } = pod;
   const owner = pod.ownerReferences?.find((it) => it.controller === true && dnsName.test(it.name));

@@ -1,4 +1,3 @@
-/** Who the operator is to the API server: its ServiceAccount, roles and bindings. */
 import type { Manifest, OperatorIdentity } from "./manifest.ts";
 import type { InjectionWay } from "./own-objects.ts";
 import { discoveryAgentRules, discoveryAgentWatchRules, webhookRules } from "./optional-rules.ts";
@@ -11,17 +10,23 @@ import {
   watchedRules,
 } from "./rules.ts";
 
-/** What an operator is to do in a cluster. */
+/** The options of an installation that determine the operator's permissions. */
 export interface OperatorDuties {
   /** @default "policy" */
   readonly injection?: InjectionWay;
-  /** Namespaces that it watches; an empty list is every one. @default [] */
+  /**
+   * The namespaces that the operator watches. An empty list means all.
+   * @default []
+   */
   readonly watchNamespaces?: readonly string[];
-  /** Namespace of the discovery agents. @default there are none */
+  /**
+   * The namespace of the discovery agents.
+   * @default no agents
+   */
   readonly discoveryAgentNamespace?: string;
 }
 
-/** ServiceAccount, roles and bindings of an operator. */
+/** The operator's ServiceAccount, roles and bindings. */
 export function operatorAccess(
   operator: OperatorIdentity,
   duties: OperatorDuties = {},
@@ -53,7 +58,7 @@ export function operatorAccess(
   ];
 }
 
-/** A role and its binding; without a namespace they are the cluster's. */
+/** A role and its binding. They are cluster-scoped if `metadata` has no namespace. */
 function granted(
   { namespace, serviceAccount }: OperatorIdentity,
   metadata: Manifest["metadata"],

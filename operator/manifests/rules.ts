@@ -1,11 +1,10 @@
 /**
- * What the operator may do: each verb that it uses and no other. No wildcard; Secrets in its own
- * namespace only, and there by name.
+ * The operator's RBAC rules: exactly the verbs that it uses, without wildcards. It can read Secrets
+ * only in its own namespace, and only by name.
  */
 import { apiGroup, resourcePlurals } from "../../resources/index.ts";
 import { ownObjects } from "./own-objects.ts";
 
-/** A rule of RBAC. */
 export interface PolicyRule {
   readonly apiGroups: readonly string[];
   readonly resources: readonly string[];
@@ -13,7 +12,7 @@ export interface PolicyRule {
   readonly resourceNames?: readonly string[];
 }
 
-/** What it needs in every namespace that it watches. */
+/** The rules for each watched namespace. */
 export const watchedRules: readonly PolicyRule[] = [
   {
     apiGroups: [apiGroup],
@@ -25,41 +24,41 @@ export const watchedRules: readonly PolicyRule[] = [
     resources: resourcePlurals.map((plural) => `${plural}/status`),
     verbs: ["patch"],
   },
-  // patch: the annotation pod-deletion-cost and nothing else; operatorPodPolicy sees to it.
-  // delete: relief pods that are terminating already; operatorDeletionPolicy sees to it.
+  // patch: only the annotation pod-deletion-cost, which operatorPodPolicy enforces. delete: only
+  // terminating relief pods, which operatorDeletionPolicy enforces.
   { apiGroups: [""], resources: ["pods"], verbs: ["list", "watch", "patch", "delete"] },
-  // Contracts. Watched by label, read by name where the label is missing.
+  // Contracts. They are watched by label, or read by name if the label is missing.
   { apiGroups: [""], resources: ["configmaps"], verbs: ["get", "list", "watch"] },
   {
     apiGroups: ["apps"],
     resources: ["deployments/scale", "statefulsets/scale"],
     verbs: ["get", "patch"],
   },
-  // Pods that keep sessions: operatorReliefPolicy sees to it that it makes no others.
+  // Only for relief pods, which operatorReliefPolicy enforces.
   { apiGroups: ["apps"], resources: ["statefulsets"], verbs: ["list", "watch", "create", "patch"] },
   { apiGroups: ["policy"], resources: ["poddisruptionbudgets"], verbs: ["create", "patch"] },
   { apiGroups: ["events.k8s.io"], resources: ["events"], verbs: ["create", "patch"] },
 ];
 
-/** What belongs to the cluster and to no namespace. */
+/** The rules for cluster-scoped resources. */
 export const clusterRules: readonly PolicyRule[] = [
   { apiGroups: ["authentication.k8s.io"], resources: ["tokenreviews"], verbs: ["create"] },
 ];
 
 /**
- * Besides `watchedRules` where it watches every namespace: which ones opted in. Nothing else tells;
- * those that did not are not read.
+ * Added to `watchedRules` if the operator watches all namespaces. A list is its only way to learn
+ * which namespaces opted in. It does not read the others.
  */
 export const everyNamespaceRules: readonly PolicyRule[] = [
   { apiGroups: [""], resources: ["namespaces"], verbs: ["list"] },
 ];
 
-/** The same in each of a few namespaces: whether it opted in. A Role holds for its own only. */
+/** Lets the operator read whether a watched namespace opted in. A Role covers only its own. */
 export const oneNamespaceRules: readonly PolicyRule[] = [
   { apiGroups: [""], resources: ["namespaces"], verbs: ["get"] },
 ];
 
-/** What it needs in its own namespace. RBAC cannot bind `create` to a name. */
+/** The rules for the operator's own namespace. RBAC cannot restrict `create` to a name. */
 export const ownRules: readonly PolicyRule[] = [
   { apiGroups: ["coordination.k8s.io"], resources: ["leases"], verbs: ["create"] },
   {
@@ -79,7 +78,7 @@ export const ownRules: readonly PolicyRule[] = [
     apiGroups: [""],
     resources: ["configmaps"],
     resourceNames: [ownObjects.injection],
-    // Followed, and applied: the first one creates it, under this name.
+    // Watched and applied. The first server-side apply creates it under this name.
     verbs: ["get", "list", "watch", "create", "patch"],
   },
 ];

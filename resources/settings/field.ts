@@ -1,15 +1,16 @@
-/** What a setting may be, as a sidecar and the SDK check it. */
-
-/** A setting of a resource, or a group of them. Amounts: ms, bytes. */
+/**
+ * Describes a setting, or a group of settings, for validation by a sidecar and by the SDK.
+ * Durations are in milliseconds and sizes in bytes.
+ */
 export type Field = {
   readonly name: string;
-  /** It must be written. @default false */
+  /** @default false */
   readonly isRequired?: true;
 } & (
   | (Amount & { readonly is: "number"; readonly isWhole: boolean })
-  /** A text such as `5s` in a manifest, ms in settings, where its name ends in `Ms`. */
+  /** A string such as `5s` in a manifest. In settings it is a number, and its name ends in `Ms`. */
   | (Amount & { readonly is: "duration" })
-  /** A text such as `64Mi` in a manifest, a number in settings. */
+  /** A string such as `64Mi` in a manifest, and a number in settings. */
   | (Amount & { readonly is: "bytes" })
   /** `Refuse` in a manifest, `refuse` in settings. */
   | { readonly is: "choice"; readonly of: readonly string[]; readonly otherwise?: string }
@@ -26,15 +27,15 @@ export type Field = {
 interface Amount {
   readonly min: number;
   readonly max: number;
-  /** When it is not written. Absent: there is none. */
+  /** The default, if there is one. */
   readonly otherwise?: number;
-  /** Another field of its group that it is never below; what is not written is at least as much. */
+  /** A sibling field that this one must not be less than. A default is raised to that value. */
   readonly notBelow?: string;
 }
 
-/** Settings of one kind: what may be written, and the type that they have when they are read. */
+/** The fields of one kind of resource, and the type that they are parsed into. */
 export interface Settings<T> {
   readonly fields: readonly Field[];
-  /** Never there: it only carries the type. */
+  /** Never set. It only carries the type. */
   readonly type?: T;
 }

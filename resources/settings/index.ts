@@ -1,6 +1,8 @@
 /**
- * What a resource says to a sidecar, as plain types, and how it is read. Made from the schemas of
- * the folder above, for programs that should not load them. Invariant: no library.
+ * The settings that a sidecar takes from a resource, as plain types, and their parser. They are
+ * generated from the schemas in the parent folder, for programs that should not load zod.
+ *
+ * Invariant: no library is imported.
  */
 export type { Settings } from "./field.ts";
 export {

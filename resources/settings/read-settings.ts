@@ -1,12 +1,12 @@
 /**
- * Reads settings: the `spec` of a resource, or the options of the SDK. Unlike the schemas of the
- * folder above it needs no library, which would take a tenth of a sidecar's memory.
+ * Parses settings from the `spec` of a resource or from the options of the SDK. Unlike the schemas
+ * in the parent folder it does not use zod, which would take a tenth of a sidecar's memory.
  */
 import { durationMsOf, durationText } from "../../runtime/pure/duration-text.ts";
 import type { Field, Settings } from "./field.ts";
 import { quantityBytes } from "./quantity-bytes.ts";
 
-/** How settings are written: as texts with units, or as numbers of ms and bytes. */
+/** A manifest has strings with units. Options have numbers of milliseconds and bytes. */
 export type SettingsForm = "manifest" | "options";
 
 /** Complete settings, or why they are refused. */
@@ -14,10 +14,10 @@ export type ReadSettings<T> =
   | {
       readonly ok: true;
       readonly value: T;
-      /** Paths of fields that are not known here: a newer version has them. */
+      /** The paths of unknown fields, which may come from a newer version. */
       readonly ignored: readonly string[];
     }
-  /** One clause that names field, value and bound. */
+  /** `problem` is one clause that names the field, the value and the limit. */
   | { readonly ok: false; readonly problem: string };
 
 interface Reading {
@@ -26,7 +26,7 @@ interface Reading {
   readonly problems: string[];
 }
 
-/** Checks what is written, and fills in what is not. */
+/** Validates the input and fills in defaults. */
 export function readSettings<T>(
   { fields }: Settings<T>,
   written: unknown,
@@ -46,12 +46,12 @@ function isGroup(value: unknown): value is Group {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** What a field is called in settings. */
+/** The field's name in the parsed settings. */
 function keyOf(field: Field): string {
   return field.is === "duration" ? `${field.name}Ms` : field.name;
 }
 
-/** What a field is called in what is written. */
+/** The field's name in the input. */
 function nameOf(field: Field, { form }: Reading): string {
   return form === "manifest" ? field.name : keyOf(field);
 }
@@ -98,14 +98,14 @@ function valueOf(field: Field, written: unknown, path: string, reading: Reading)
   return undefined;
 }
 
-/** A value as a refusal tells it. */
+/** Formats a value for an error message. */
 function shown(value: unknown): string {
   const text = typeof value === "string" ? JSON.stringify(value) : String(value);
   return text.length > 100 ? `${text.slice(0, 100)}…` : text;
 }
 
 function ofManifest(field: Field, written: unknown): unknown {
-  // 15000 says no unit.
+  // A bare number is not a duration, because it has no unit.
   if (typeof written !== "string") return field.is === "duration" ? Number.NaN : written;
   switch (field.is) {
     case "duration":
@@ -121,7 +121,7 @@ function ofManifest(field: Field, written: unknown): unknown {
 
 const unitOf = { number: "", duration: " ms", bytes: " bytes" } as const;
 
-/** What a value must be; undefined when it is. */
+/** Describes what the value must be. Returns undefined if it is valid. */
 function expectedOf(
   field: Exclude<Field, { is: "group" }>,
   value: unknown,
@@ -152,7 +152,7 @@ function expectedOf(
   }
 }
 
-/** Raises what is not written to the field that it must not be below; refuses what is written. */
+/** Enforces `notBelow`: raises a default that is too low, and refuses an explicit value. */
 function keepOrder(
   field: Field,
   {
@@ -183,7 +183,7 @@ function keepOrder(
   reading.problems.push(`${path}${name} is ${shown(written[name])}; it must be at least ${bound}`);
 }
 
-/** What of a spec belongs to the settings, as it is written. */
+/** Picks the fields of a spec that are settings, without parsing them. */
 export function writtenSettings(
   { fields }: Pick<Settings<unknown>, "fields">,
   spec: object,

@@ -1,5 +1,5 @@
 /**
- * AdmissionReview `admission.k8s.io/v1`: bytes in, bytes out.
+ * Parses and encodes an AdmissionReview of `admission.k8s.io/v1`.
  * Source: Kubernetes, "Dynamic Admission Control".
  */
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
@@ -8,29 +8,26 @@ import { webhookLimits } from "./webhook-limits.ts";
 
 /** A pod that is about to be created. */
 export interface AskedPod {
-  /** Where it will be; the object itself may not say. */
+  /** The namespace of the request. The pod's own metadata may lack it. */
   readonly namespace: string;
-  /** The Pod as it stands in the request. */
   readonly pod: JsonObject;
 }
 
-/** What is read of a request. */
 export type ReadReview =
   | { readonly type: "pod"; readonly uid: string; readonly asked: AskedPod }
-  /** Something that injection has nothing to say about: it is let through as it is. */
+  /** A request that does not create a pod. It is admitted unchanged. */
   | { readonly type: "other"; readonly uid: string }
   | { readonly type: "malformed"; readonly sentence: string };
 
-/** What a pod is answered. */
 export type Verdict =
-  /** RFC 6902 operations; an empty list changes nothing. */
+  /** JSON Patch operations. An empty list changes nothing. */
   | { readonly type: "allowed"; readonly patch: readonly object[] }
   | { readonly type: "refused"; readonly sentence: string };
 
 const apiVersion = "admission.k8s.io/v1";
 const kind = "AdmissionReview";
 
-/** Reads a request. @param body anything. */
+/** @param body Untrusted input. */
 export function readReview(body: Uint8Array): ReadReview {
   const excess = jsonExcess(body, webhookLimits);
   if (excess !== undefined) return malformed(`it ${excess}`);
@@ -51,7 +48,7 @@ export function readReview(body: Uint8Array): ReadReview {
   return { type: "pod", uid, asked: { namespace, pod } };
 }
 
-/** @returns the JSON of the answer. */
+/** @returns The response as JSON. */
 export function reviewAnswer(uid: string, verdict: Verdict): string {
   return JSON.stringify({ apiVersion, kind, response: { uid, ...responseOf(verdict) } });
 }
@@ -90,7 +87,7 @@ function parsed(body: Uint8Array): Json | undefined {
   }
 }
 
-/** Of what was parsed from JSON. */
+/** Valid only for a result of `JSON.parse`. */
 function isJson(value: unknown): value is Json {
   return value !== undefined;
 }

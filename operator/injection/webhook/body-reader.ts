@@ -1,7 +1,8 @@
 /**
- * Bodies of requests, within bounds: of one, of all at once, and of the time that one takes. A body
- * that has come whole takes nobody's place; one that is still on its way gives it up, the oldest
- * of the network with most bytes first, so that who sends slowly or much keeps nobody out.
+ * Reads request bodies with limits on the size of each, on their total size, and on the time that
+ * each takes. If the total is exceeded, the oldest body of the network that holds the most bytes is
+ * dropped, incomplete bodies first. So a client that sends slowly or too much cannot lock others
+ * out.
  */
 import type { IncomingMessage } from "node:http";
 import { setImmediate as nextTurn, setTimeout as rest } from "node:timers/promises";
@@ -10,47 +11,45 @@ import { networkOf } from "../../../runtime/pure/client-network.ts";
 import { JoinedBytes } from "../../../runtime/pure/joined-bytes.ts";
 import { FairLines } from "../../../runtime/pure/fair-lines.ts";
 
-/** An ordinary pod is judged in less, ms. */
+/** A review that takes longer is followed by a pause. An ordinary pod takes less. */
 const longMs = 2;
 
-/** Bounds of a reader. How many bodies there are is bounded by the listener's connections. */
+/** The number of bodies is limited by the listener's connection limit. */
 export interface BodyBounds {
-  /** Of one body. */
+  /** The limit for one body. */
   readonly maxBodyBytes: number;
-  /** Of all the bodies that are on their way. */
+  /** The limit for all buffered bodies together. */
   readonly maxBytesAtOnce: number;
-  /** From a request's headers to its last byte. */
+  /** The time from a request's headers to its last byte. */
   readonly bodyTimeoutMs: number;
 }
 
-/** What became of a body. */
 export type ReadBody =
   | { readonly type: "whole"; readonly bytes: Uint8Array }
   | { readonly type: "tooLong" | "late" | "busy"; readonly sentence: string }
-  /** The connection ended first: nobody waits for an answer. */
+  /** The connection closed first, so nobody waits for a response. */
   | { readonly type: "broken" };
 
-/** A body on its way. */
+/** A body that is being received, or that waits to be dispatched. */
 interface Arriving {
   readonly bytes: JoinedBytes;
   readonly network: string;
-  /** Only the first call counts. */
+  /** Only the first call has an effect. */
   readonly end: (read: ReadBody) => void;
 }
 
-/** A place in the line. It is empty once its body has ended, and so keeps no request. */
+/** A queue entry. It is cleared when its body ends, so that it does not retain the request. */
 interface Place {
   body?: Arriving;
 }
 
-/** Reads bodies. */
 export class BodyReader {
   readonly #bounds: BodyBounds;
   readonly #timers: Timers;
-  /** In the order in which they began. */
+  /** In eviction order: by start time, or by completion time for complete bodies. */
   readonly #arriving = new Set<Arriving>();
   #heldBytes = 0;
-  /** Whole bodies that have not been handed out. */
+  /** Complete bodies that wait to be dispatched. */
   readonly #whole = new FairLines<Place>();
   #isHandingOut = false;
 
@@ -60,14 +59,15 @@ export class BodyReader {
   }
 
   /**
-   * Reads one to its end, or says why not. Never rejects. Hundreds may be whole at once, and each
-   * takes a while to judge: they are handed out a turn each, so that all else goes on in between,
-   * and those of one network wait for each other.
-   * @param address whose it is.
+   * Reads a whole body, or returns why it could not. Never rejects.
+   *
+   * Hundreds of bodies may complete at once, and each takes a while to review. So one is dispatched
+   * in each tick of the event loop, round-robin by network, and other work continues in between.
+   * @param address The client's IP address.
    */
   async read(request: IncomingMessage, address = ""): Promise<ReadBody> {
     return await new Promise((resolve) => {
-      // It holds the promise, and so the body. Node keeps the last request of an idle connection.
+      // Cleared after use: it retains the body, and Node keeps an idle connection's last request.
       let settle: typeof resolve | undefined = resolve;
       const place: Place = {};
       const { socket } = request;
@@ -82,10 +82,10 @@ export class BodyReader {
           place.body = undefined;
           socket.off("close", broken);
           this.#heldBytes -= body.bytes.length;
-          // Whoever listens for the connection's end keeps the body until then.
+          // Otherwise a listener for the connection's end would retain the bytes until then.
           body.bytes.clear();
           cancel();
-          // What still comes is dropped: kept unread, it would take a hundred times its size.
+          // Discard the rest. Left unread, it could take a hundred times its size in memory.
           request.off("data", take).resume();
           settle?.(read);
           settle = undefined;
@@ -96,11 +96,11 @@ export class BodyReader {
       const broken = (): void => {
         body.end({ type: "broken" });
       };
-      // Without an encoding set, a request gives bytes.
+      // No encoding is set, so the chunks are bytes.
       request.on("data", take);
       request.once("end", () => {
         if (!this.#arriving.delete(body)) return;
-        // Behind those that are still on their way: they give up their places first.
+        // Move it to the end, so that incomplete bodies are evicted first.
         this.#arriving.add(body);
         cancel();
         request.off("close", broken);
@@ -108,9 +108,9 @@ export class BodyReader {
         this.#whole.add(body.network, place);
         if (!this.#isHandingOut) void this.#handOut();
       });
-      // Without a listener the error of a connection that breaks later would end the process.
+      // Without a listener, a later connection error would crash the process.
       request.on("error", broken).on("close", broken);
-      // A whole request does not hear of the end of its connection.
+      // A complete request gets no event when its connection closes.
       socket.on("close", broken);
     });
   }
@@ -121,7 +121,7 @@ export class BodyReader {
       await nextTurn();
       const beganMs = performance.now();
       this.#handOutNext();
-      // By then it is judged. Node accepts one connection in a turn, so there must be short turns.
+      // The review has run by then. Node accepts one connection per tick, so keep ticks short.
       await new Promise((resolve) => process.nextTick(resolve));
       const tookMs = performance.now() - beganMs;
       if (tookMs > longMs) await rest(tookMs);
@@ -159,8 +159,8 @@ export class BodyReader {
   }
 
   /**
-   * In two halves: after a moment in which this process stood still, what has come meanwhile is
-   * read before the second half is over.
+   * The timeout runs in two halves. If the process was paused, data that arrived meanwhile is read
+   * before the second half expires.
    */
   #limitTime(body: Arriving): () => void {
     const { bodyTimeoutMs } = this.#bounds;

@@ -1,8 +1,8 @@
 /**
- * Injection for API servers without MutatingAdmissionPolicy: an HTTPS listener that is asked about
- * each pod of an opted-in namespace, and answers with a patch or a refusal.
- * Invariant: nothing that is sent to it ends the process, and it writes nothing to the cluster.
- * What a pod gets is `operator/injection`'s decision.
+ * Injection for API servers without MutatingAdmissionPolicy: an HTTPS server that reviews each pod
+ * that opted in, and responds with a patch or a refusal. `operator/injection` decides which.
+ *
+ * Invariant: no request can crash the process, and this module never writes to the cluster.
  */
 export type { AskedPod, Verdict } from "./admission-review.ts";
 export { webhookMetrics } from "./metrics.ts";

@@ -1,6 +1,5 @@
 import { declareMetrics, type Handles } from "../../../runtime/index.ts";
 
-/** Metrics of injection by webhook. */
 export const webhookMetrics = declareMetrics("operator/injection/webhook", {
   reviews: {
     kind: "counter",
@@ -27,11 +26,10 @@ export const webhookMetrics = declareMetrics("operator/injection/webhook", {
   },
 });
 
-/** The registered metrics of `webhookMetrics`. */
 export type WebhookHandles = Handles<(typeof webhookMetrics)["declarations"]>;
 
-/** What became of a review: a label's value. */
+/** The values of the label `result`. */
 export type ReviewResult = "injected" | "unchanged" | "refused" | "failed";
 
-/** Why a request was not read, or what was above a bound: a label's value. */
+/** The values of the label `reason`. */
 export type RejectedReason = "malformed" | "path" | "late" | "tooLong" | "busy" | "connections";

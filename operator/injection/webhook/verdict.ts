@@ -1,10 +1,9 @@
-/** What `operator/injection` says of a pod, as the webhook answers it. */
 import { injectionPatch, type InjectionSettings, refusalsOf } from "../index.ts";
 import type { AskedPod, Verdict } from "./admission-review.ts";
 
 /**
- * Decides about a pod that opted in.
- * @param settings of the installation; undefined while there are none.
+ * Decides whether a pod that opted in is patched or refused.
+ * @param settings Undefined until the installation's settings have been loaded.
  */
 export function verdictOn({ pod }: AskedPod, settings: InjectionSettings = {}): Verdict {
   const refusals = refusalsOf(pod, settings);

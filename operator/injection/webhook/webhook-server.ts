@@ -1,4 +1,3 @@
-/** The webhook's listener: HTTPS, since the API server speaks HTTP/1.1 to webhooks. */
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
@@ -14,35 +13,36 @@ import { WebhookError } from "./webhook-error.ts";
 import { webhookLimits } from "./webhook-limits.ts";
 import { errorText } from "../../../runtime/error-text.ts";
 
-/** What a webhook works with. */
 export interface WebhookServerComponents {
   /**
-   * Decides about a pod. What it throws is logged and answered with 500: the webhook's
-   * `failurePolicy` says what becomes of the pod.
+   * Decides about a pod. An exception is logged and results in status 500. The webhook's
+   * `failurePolicy` then determines what happens to the pod.
    */
   readonly judge: (asked: AskedPod) => Verdict;
   /** Monotonic. */
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Logger;
-  /** Takes `webhookMetrics`. One webhook for each. */
+  /** Registers `webhookMetrics`, so each registry can serve only one webhook. */
   readonly metrics: Metrics;
 }
 
-/** Where to listen. */
 export interface WebhookListen {
   /** An IP address. */
   readonly host: string;
-  /** 0 takes a free one. */
+  /** 0 picks a free port. */
   readonly port: number;
 }
 
-/** Longest wait for connections that are in use, once the listener is closed, ms. */
+/** How long `close` waits for active connections. */
 const closeMs = 1_000;
 
-/** The listener. Every replica has one; who leads does not matter. */
+/**
+ * The webhook's HTTPS server, for HTTP/1.1 as the API server speaks it. Every replica of the
+ * operator runs one, leader or not.
+ */
 export class WebhookServer {
-  /** Names that the API server checks it by: of its Service. */
+  /** The names of the Service, which the API server expects in the certificate. */
   readonly dnsNames: readonly string[];
   readonly #components: WebhookServerComponents;
   readonly #server: Server;
@@ -51,7 +51,7 @@ export class WebhookServer {
   readonly #connections: ConnectionAdmission;
   #isEnding = false;
 
-  /** @param dnsNames one or more. */
+  /** @param dnsNames At least one. */
   constructor(components: WebhookServerComponents, dnsNames: readonly string[]) {
     this.#components = components;
     this.dnsNames = dnsNames;
@@ -64,10 +64,10 @@ export class WebhookServer {
         ALPNProtocols: ["http/1.1"],
         handshakeTimeout: headersTimeoutMs,
         headersTimeout: headersTimeoutMs,
-        // Of a body, the reader's own time is the shorter one.
+        // For the body, the reader's own timeout expires first.
         requestTimeout: headersTimeoutMs + webhookLimits.bodyTimeoutMs,
         keepAliveTimeout: idleConnectionMs,
-        // How soon a late request is noticed.
+        // How often Node checks these timeouts.
         connectionsCheckingInterval: 1_000,
       },
       (request, response) => {
@@ -77,7 +77,7 @@ export class WebhookServer {
     this.#connections = guardListener(this.#server, {
       max: webhookLimits.maxConnections,
       isPublic: true,
-      // Go's client sends the next request after the answer.
+      // Go's client does not pipeline requests.
       maxUnanswered: 1,
       onEnding: () => {
         this.#handles.rejected.inc({ reason: "connections" });
@@ -87,8 +87,8 @@ export class WebhookServer {
   }
 
   /**
-   * Opens the listener; it has a certificate by then.
-   * @returns the port.
+   * Starts listening. The certificate must have been set.
+   * @returns The port.
    * @throws {WebhookError} `LISTEN_FAILED`.
    */
   async listen({ host, port }: WebhookListen): Promise<number> {
@@ -108,16 +108,16 @@ export class WebhookServer {
     return typeof address === "object" && address !== null ? address.port : port;
   }
 
-  /** From now on new connections see this certificate; open ones stay. */
+  /** New connections get this certificate. Open connections are not affected. */
   updateCertificate({ certificatePem: cert, privateKeyPem: key }: IssuedCertificate): void {
     this.#server.setSecureContext({ cert, key, minVersion: "TLSv1.3" });
   }
 
   /**
-   * The process will end soon: everybody is answered still, and each connection ends with its
-   * answer, so that the next request goes to another replica. An idle connection that is closed may
-   * have a request on its way; one that is used no more does not.
-   * @returns after `lingerMs`: `close` cuts nothing off then.
+   * Drains connections before shutdown. Requests are still served, but each response closes its
+   * connection, so that the next request goes to another replica. Idle connections are left open
+   * for now, because closing one races with a request in flight.
+   * @returns After `lingerMs`, when `close` no longer interrupts a request.
    */
   async leave(lingerMs: number): Promise<void> {
     this.#isEnding = true;
@@ -126,12 +126,12 @@ export class WebhookServer {
     });
   }
 
-  /** Listens no more; what is being answered has a second to end. */
+  /** Stops listening. Requests in flight have one second to finish. */
   async close(): Promise<void> {
     this.#isEnding = true;
     if (!this.#server.listening) return;
     const closed = once(this.#server, "close");
-    // Idle connections end with it.
+    // This also closes idle connections.
     this.#server.close();
     const cancel = this.#components.timers.after(closeMs, () => {
       this.#server.closeAllConnections();
@@ -144,7 +144,7 @@ export class WebhookServer {
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (this.#isEnding) response.setHeader("connection", "close");
     try {
-      // The API server adds a query with its own timeout.
+      // The API server appends its timeout as a query parameter.
       const [path] = (request.url ?? "").split("?", 1);
       if (path !== webhookPath || request.method !== "POST") {
         this.#reject(response, "path", `there is POST ${webhookPath} only`);
@@ -189,13 +189,13 @@ export class WebhookServer {
 
   #reject(response: ServerResponse, reason: keyof typeof statusOf, sentence: string): void {
     this.#handles.rejected.inc({ reason });
-    // What is left of the body is not read.
+    // The rest of the body is not read.
     response.setHeader("connection", "close");
     if (reason === "busy") response.setHeader("retry-after", "1");
     send(response, statusOf[reason], `${sentence}\n`);
   }
 
-  /** Nothing that a client does on a connection may end the process. */
+  /** Handles all connection errors, so that no client can crash the process. */
   #watch(): void {
     const { log } = this.#components;
     this.#server.on("tlsClientError", (err) => {
