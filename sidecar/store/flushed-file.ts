@@ -1,19 +1,22 @@
 /**
- * Whether a file that is written without waiting for the disk can be used. A process that is killed
- * leaves it whole, since the kernel has what was written. A machine that fails leaves a part of it.
+ * Decides whether a file that is written without fsync can be trusted. It stays intact if the
+ * process is killed, because the kernel has all writes. If the machine crashes, it may be torn. So
+ * a marker file holds the boot id while the file is in use, and `flushed` after a clean close.
  */
 import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 
 const flushed = "flushed";
 
-/** Changes with each start of the machine. */
+/** Changes each time the machine boots. */
 export function bootId(): string {
   return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
 }
 
 /**
- * Forgets a file that the machine may not have kept whole, before it is opened for writing.
- * @param boot of the machine. @returns whether it was forgotten.
+ * Deletes the file if it may be torn, and marks it as in use. Call it before the file is opened for
+ * writing.
+ * @param boot the current boot id.
+ * @returns whether the file was discarded.
  */
 export function forgetTornFile(file: string, boot = bootId()): boolean {
   const mark = markOf(file);
@@ -21,7 +24,7 @@ export function forgetTornFile(file: string, boot = bootId()): boolean {
   try {
     known = readFileSync(mark, "utf8");
   } catch {
-    // There was none, or it says nothing of the file.
+    // Without a readable marker, the file cannot be trusted.
   }
   const isWhole = known === flushed || known === boot;
   if (!isWhole) rmSync(file, { force: true });
@@ -29,7 +32,7 @@ export function forgetTornFile(file: string, boot = bootId()): boolean {
   return !isWhole;
 }
 
-/** After it was closed: what was written is on the disk, whatever becomes of the machine. */
+/** Syncs a closed file and marks it as flushed, so that it is trusted after a reboot. */
 export function flushFile(file: string): void {
   const handle = openSync(file, "r+");
   try {

@@ -1,26 +1,27 @@
 /**
- * Changes of queues as bytes, in groups with a length and a checksum: what a power cut or a kill
- * left in part is told from what is whole. Numbers are little-endian.
+ * The format of the write-ahead log. Each frame has a length and a checksum, so that recovery can
+ * detect a frame that a power cut or a kill has torn. Numbers are little-endian.
  *
- *     group:  u32 length of the body · u32 CRC-32 of the body · body
- *     body:   u8 1: the queue has nothing else · u16 length · queue · entries
- *     entry:  u16 length of the key · u32 length of the value, or `gone` · f64 time · key · value
+ *     frame:  u32 length of the body · u32 CRC-32 of the body · body
+ *     body:   u8 1 for a snapshot · u16 length of the queue's name · name · entries
+ *     entry:  u16 length of the key · u32 length of the value, or `tombstone` · f64 time
+ *             · key · value
  */
 import { crc32 } from "node:zlib";
 
-/** An item of a queue as it was written. */
+/** One entry of a frame. */
 export interface WrittenItem {
   readonly key: string;
-  /** Absent: the item is not kept any more. */
+  /** Undefined for a tombstone. */
   readonly bytes: Uint8Array | undefined;
-  /** Ms since 1970. */
+  /** Unix time. */
   readonly writtenAtMs: number;
 }
 
-/** Changes of one queue. */
+/** Changes of one queue that are written atomically. */
 export interface Frame {
   readonly queue: string;
-  /** What is not in it goes. */
+  /** The frame is a snapshot: all other items of the queue are deleted. */
   readonly isWhole: boolean;
   readonly items: readonly WrittenItem[];
 }
@@ -29,7 +30,7 @@ const headBytes = 8;
 const entryHeadBytes = 14;
 const gone = 0xffff_ffff;
 
-/** @returns where each item begins, bytes from the start, and what it takes there. */
+/** @returns the offset of each entry from the start of the frame, and its size. */
 export function placesOf({
   queue,
   items,
@@ -42,7 +43,6 @@ export function placesOf({
   });
 }
 
-/** A group as it is written. */
 export function bytesOfFrame(frame: Frame): Buffer {
   const { queue, isWhole, items } = frame;
   const places = placesOf(frame);
@@ -65,20 +65,22 @@ export function bytesOfFrame(frame: Frame): Buffer {
   return group;
 }
 
-/** A group that was read. */
 export interface ReadFrame extends Frame {
-  /** Where it begins and ends in what was read, bytes. */
+  /** The offsets of the frame in its segment. */
   readonly start: number;
   readonly end: number;
 }
 
-/** All groups that are whole, up to the first wrong length. Values are views of `file`. */
+/**
+ * Yields the frames with a valid checksum, up to the first impossible length. Values are views of
+ * `file`.
+ */
 export function* framesOf(file: Buffer): Iterable<ReadFrame> {
   let start = 0;
   while (start + headBytes <= file.length) {
     const end = start + headBytes + file.readUInt32LE(start);
     const body = file.subarray(start + headBytes, end);
-    // A stretch of zeros is no group, though its checksum is right.
+    // A run of zeros has a valid checksum, but is not a frame.
     if (end > file.length || body.length === 0) return;
     if (crc32(body) === file.readUInt32LE(start + 4)) yield { ...bodyOf(body), start, end };
     start = end;

@@ -1,8 +1,53 @@
 /**
- * Queues that outlive their process: the items of all Demands of a node, as a log. Each change is
- * written at the end, without waiting for the disk, which has it a second later: a process that is
- * killed loses nothing, a power cut the last second. What still counts of the oldest file is
- * written again at the end, before that file is removed.
+ * The write-ahead log of the queues with `durability: Disk`. All Demands of a node share one log.
+ *
+ * **The problem.** A queue lives in memory, and its acknowledged items must survive a crash of the
+ * sidecar. Each item changes several times and is soon deleted, so writes must be cheap and the
+ * space must be reclaimed. The volume must never fill up, because that would end the pod.
+ *
+ * **Layout.** The log is a series of *segments*, the files `queues.00000001` and so on. Only the
+ * *active* segment is appended to. It is *sealed* (synced and closed) when it reaches 16 MiB or the
+ * log closes, and each process starts a new one. A segment consists of checksummed *frames*
+ * (queue-frames.ts), each with changes of one queue. An entry is the complete new state of an item,
+ * or a tombstone. A *snapshot* frame first deletes all items of its queue. The last entry of an
+ * item is *live*, and all earlier ones are garbage. An index in memory has the location of each
+ * live entry.
+ *
+ * **Commit.** `write` resolves when the kernel has the frames, and the queue holds back its replies
+ * until then. A timer syncs the active segment a second later. Changes that happen during a write
+ * go into the next one (group commit). A write of more than 1 MiB is split into several frames.
+ * Each frame is atomic, but such a write is not.
+ *
+ * **Compaction.** When there is too much garbage, or too many small segments, the live entries of
+ * the oldest segment are appended again. The active segment is then synced, and the oldest one
+ * deleted. Writes continue between the frames of a compaction.
+ *
+ * **Capacity.** The log may use its volume except for 64 MiB. An add reserves its size first, and
+ * is refused if live entries would exceed 75 % of the capacity. The rest is for garbage and for
+ * changes of existing items. A frame that only deletes is never refused.
+ *
+ * **Invariants.**
+ * - Replaying all segments in order gives the last written state of each item.
+ * - Segments are deleted oldest first, so a tombstone or snapshot outlives the entries that it
+ *   deletes.
+ * - A segment is only deleted after the new copies of its live entries are synced.
+ * - Compaction checks that an entry is live and appends it under one lock, so it never overwrites a
+ *   newer state.
+ *
+ * **Failures.**
+ * - The process is killed: no completed write is lost. A kill during compaction leaves duplicates,
+ *   of which the later one wins.
+ * - The machine loses power: the writes of about the last second may be lost.
+ * - A frame is torn or corrupt: recovery skips a frame with a wrong checksum, and stops reading a
+ *   segment at an impossible length. It saves the segment as `NAME.unreadable`, logs an error, and
+ *   truncates it after its last valid frame.
+ * - An append fails: the partial frame is truncated, or else the segment is sealed, and `write`
+ *   rejects. A failed background sync makes the next append fail. The queue then refuses adds, and
+ *   retries the write (sidecar/work/queue-on-disk.ts).
+ * - Compaction fails: it is logged, and tried again after the next write.
+ *
+ * The design is that of a log-structured store. See M. Rosenblum, J. Ousterhout, "The Design and
+ * Implementation of a Log-Structured File System", 1992; J. Sheehy, D. Smith, "Bitcask", 2010.
  */
 import {
   copyFileSync,
@@ -24,81 +69,79 @@ import {
   type WrittenItem,
 } from "./queue-frames.ts";
 
-/** The volume has other files too, and one that is full would end the pod. */
+/** Space that the log leaves free. The volume has other files, and a full one would end the pod. */
 const leftFreeBytes = 64 * 1_048_576;
 /**
- * Items may take this part of the room before nothing is added: what is there can still change, and
- * room is left for what does not count any more.
+ * Adds are refused when live entries take this share of the capacity. The rest is for garbage and
+ * for changes of existing items.
  */
 const fullShare = 0.75;
-/** Of one file, where the room has eight of them at least. */
+/** A segment is also limited to an eighth of the capacity. */
 const longestFileBytes = 16 * 1_048_576;
-/** Of one group: others write between two of them. */
+/** A frame is closed at this size. Writes and compaction can alternate between frames. */
 const groupBytes = 1_048_576;
-/** The disk is to have what was written after this, ms. */
+/** The delay between a write and its sync. */
 const syncMs = 1_000;
 
-/** Files that are not full, such as those of earlier starts; more are cleaned. */
+/** More partly filled segments than this trigger a compaction. Each restart leaves one. */
 const mostShortFiles = 16;
-/** The log is cleaned before its files take more than this part of the room. */
+/** Compaction starts before the segments take more than this share of the capacity. */
 const cleanedShare = 0.9;
-/** Of a file's name. */
+/** The digits in a segment's file name. */
 const numberDigits = 8;
 const fileName = /^queues\.\d{8}$/;
 
-/** Changed items of a queue, by their keys. */
 interface Changed {
-  /** Without bytes: the item is not kept any more. */
+  /** An item without bytes is deleted. */
   readonly items: readonly Omit<WrittenItem, "writtenAtMs">[];
-  /** What is not among them goes. */
+  /** The items are a snapshot: all other items of the queue are deleted. */
   readonly isWhole: boolean;
 }
 
-/** A file of the log. */
 interface LogFile {
   readonly path: string;
   bytes: number;
 }
 
-/** Where an item was written last. */
+/** The location of an item's live entry. */
 interface Place {
   readonly file: LogFile;
   readonly at: number;
   readonly bytes: number;
 }
 
-/** See the head of the file. */
+/** The write-ahead log in one folder. The constructor recovers it. */
 export class QueueLog {
   readonly #folder: string;
   readonly #logger: Logger;
   readonly #roomBytes: number;
   readonly #longestFileBytes: number;
   readonly #queues = new Map<string, Map<string, Place>>();
-  /** The oldest first. */
+  /** Oldest first. */
   readonly #files: LogFile[] = [];
   #fileBytes = 0;
-  /** Of items that are kept. */
   #liveBytes = 0;
   #lastNumber: number;
-  /** Where changes are written; undefined: the next one begins a file. */
+  /** If undefined, the next append starts a new segment. */
   #end: { readonly file: LogFile; readonly handle: FileHandle } | undefined;
   readonly #writes = new OneByOne();
-  /** Those of a write, and of the cleaning that it may wait for. */
+  /**
+   * Held for one frame. It is separate from `#writeLock`, because a write may wait for compaction.
+   */
   readonly #groups = new OneByOne();
   #cleaning: Promise<void> | undefined;
   #isClosed = false;
-  /** Of items that room is kept for. */
   #askedBytes = 0;
   #syncTimer: NodeJS.Timeout | undefined;
-  /** How often the disk is being waited for now. */
+  /** The number of background syncs in flight. */
   #syncs = 0;
-  /** The disk has not taken what it was given. */
+  /** The error of a background sync, which the next append throws. */
   #syncError: Error | undefined;
 
   /**
-   * @param folder has to be there. Nobody else may write there.
-   * @param volumeBytes what the volume may hold. Absent: what it is made for.
-   * @throws Node's errors of the file system.
+   * @param folder must exist. No other process may write a log there.
+   * @param volumeBytes the size limit of the volume. The default is the size of its file system.
+   * @throws Node's file system errors.
    */
   constructor(folder: string, logger: Logger, volumeBytes?: number) {
     this.#folder = folder;
@@ -112,7 +155,7 @@ export class QueueLog {
     for (const name of names) this.#read(join(folder, name));
   }
 
-  /** Whether an item of this size may be added. The room is kept until `release`. */
+  /** Reserves space for an item until `release`. @returns false if there is not enough. */
   hasRoomFor(sizeBytes: number): boolean {
     const neededBytes = this.#liveBytes + this.#askedBytes + sizeBytes;
     if (neededBytes > fullShare * this.#roomBytes) return false;
@@ -120,14 +163,16 @@ export class QueueLog {
     return true;
   }
 
-  /** The item was added, or is none: once what is being written is there, others have the room. */
+  /**
+   * Releases a reservation after the pending writes, so that an added item counts as live by then.
+   */
   async release(sizeBytes: number): Promise<void> {
     await this.#writes.run(async () => {
       this.#askedBytes -= sizeBytes;
     });
   }
 
-  /** Items of a queue, in whatever order. */
+  /** The items of a queue, in any order. */
   *list(queue: string): Iterable<WrittenItem & { readonly bytes: Uint8Array }> {
     const places = [...(this.#queues.get(queue)?.values() ?? [])];
     for (const file of new Set(places.map((place) => place.file))) {
@@ -143,7 +188,7 @@ export class QueueLog {
 
   /**
    * Writes changed items, after those of earlier calls.
-   * @throws Node's errors of the file system, or that the volume is full.
+   * @throws Node's file system errors, or an error if the volume is full.
    */
   async write(queue: string, { items, isWhole }: Changed, nowEpochMs: number): Promise<void> {
     await this.#writes.run(async () => {
@@ -156,7 +201,7 @@ export class QueueLog {
     });
   }
 
-  /** Ends once the disk has everything, also what earlier calls are still writing. */
+  /** Resolves when everything is synced, including the writes that are still pending. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#writes.run(async () => {
@@ -178,7 +223,7 @@ export class QueueLog {
     this.#files.push(file);
     this.#fileBytes += file.bytes;
     if (lostBytes === 0) return;
-    // Also at the end of the log: a wrong length looks like a write that a power cut ended.
+    // Even if only the tail is unreadable: a corrupt length looks just like a torn write.
     const aside = `${path}.unreadable`;
     copyFileSync(path, aside);
     this.#logger.error({ aside, lostBytes }, "a part of a queue file cannot be read");
@@ -201,11 +246,11 @@ export class QueueLog {
     const { file, handle } = await this.#endFor(bytes.length);
     try {
       this.#throwSyncError();
-      // The kernel takes it at once, unless its disk is busy: then nobody else is to wait.
+      // A write to the page cache is fast. During a sync it could block the event loop.
       const written = this.#syncs > 0 ? 0 : writeSync(handle.fd, bytes);
       if (written < bytes.length) await handle.appendFile(bytes.subarray(written));
     } catch (error) {
-      // A part of it may be there.
+      // A part of the frame may have been written.
       await handle.truncate(file.bytes).catch(() => this.#endFile());
       throw error;
     }
@@ -232,7 +277,7 @@ export class QueueLog {
     if (error !== undefined) throw error;
   }
 
-  /** Where so many bytes can be written. */
+  /** The active segment. A new one is started if the frame would not fit. */
   async #endFor(
     sizeBytes: number,
   ): Promise<{ readonly file: LogFile; readonly handle: FileHandle }> {
@@ -247,7 +292,7 @@ export class QueueLog {
     this.#files.push(file);
     const folder = await open(this.#folder);
     try {
-      // So that the disk knows its name too.
+      // Makes the directory entry of the new file durable.
       await folder.sync();
     } finally {
       await folder.close();
@@ -255,7 +300,7 @@ export class QueueLog {
     return end;
   }
 
-  /** All before the last file is on the disk. */
+  /** Syncs and closes the active segment. */
   async #endFile(): Promise<void> {
     const handle = this.#end?.handle;
     this.#end = undefined;
@@ -285,7 +330,7 @@ export class QueueLog {
     }
   }
 
-  /** What still counts of a group. */
+  /** The entries of a frame that are still live. */
   #liveOf(file: LogFile, frame: ReadFrame): readonly WrittenItem[] {
     const places = placesOf(frame);
     const known = this.#queues.get(frame.queue);
@@ -296,8 +341,8 @@ export class QueueLog {
   }
 
   /**
-   * As much as counts may lie there that does not, and less where there is little room. Each start
-   * begins a file, however short the one before is.
+   * The log tolerates as much garbage as live data, plus two segments, and less if capacity is
+   * short. It also limits the number of segments, because each restart starts a new one.
    */
   get #isTooLong(): boolean {
     if (this.#isClosed) return false;
@@ -315,12 +360,14 @@ export class QueueLog {
     try {
       while (this.#isTooLong) await this.#moveOldest();
     } catch (error) {
-      // The next write tries again, and is told if it fails too.
+      // The next write tries again, and fails itself if the volume is full.
       this.#logger.warn({ err: error }, "cannot remove an old queue file");
     }
   }
 
-  /** Others write in between. */
+  /**
+   * Moves the live entries of the oldest segment to the end of the log, and deletes the segment.
+   */
   async #moveOldest(): Promise<void> {
     const [oldest] = this.#files;
     if (oldest === undefined) return;
@@ -340,8 +387,8 @@ export class QueueLog {
 
 /**
  * Reads the log in a folder without changing it.
- * @returns the items of each wanted queue, by their keys.
- * @throws Node's errors of the file system.
+ * @returns the items of each wanted queue, by key.
+ * @throws Node's file system errors.
  */
 export function readQueues(
   folder: string,
@@ -363,7 +410,7 @@ export function readQueues(
   return queues;
 }
 
-/** Runs jobs in the order in which they come, also after one that fails. */
+/** Runs jobs one at a time, in order. A job that fails does not affect the next. */
 class OneByOne {
   #last: Promise<unknown> = Promise.resolve();
 
@@ -374,7 +421,7 @@ class OneByOne {
   }
 }
 
-/** Changes that are written together; at least one group. */
+/** Splits changes into the contents of frames. It yields at least one, which may be empty. */
 function* groupsOf(items: Changed["items"]): Iterable<Changed["items"]> {
   let [first, sizeBytes] = [0, 0];
   for (const [index, { bytes }] of items.entries()) {
@@ -386,7 +433,7 @@ function* groupsOf(items: Changed["items"]): Iterable<Changed["items"]> {
   if (first < items.length || items.length === 0) yield items.slice(first);
 }
 
-/** Made with the first queue that is to be on the disk. */
+/** Opens the log only when the first queue needs it. */
 export class LateQueueLog {
   readonly #place: { readonly stateFolder: string; readonly stateBytes: bigint };
   readonly #logger: Logger;
@@ -400,12 +447,15 @@ export class LateQueueLog {
     this.#logger = logger;
   }
 
-  /** The volume of a pod goes with it, and says how large it is. */
+  /**
+   * Whether the folder outlives this process. Only a volume that is deleted with its pod has a
+   * size.
+   */
   get isStateKept(): boolean {
     return this.#place.stateBytes === 0n;
   }
 
-  /** @throws where nothing is kept, and Node's errors of the file system. */
+  /** @throws if there is no state folder, and Node's file system errors. */
   readonly open = (): QueueLog => {
     const { stateFolder, stateBytes } = this.#place;
     if (stateFolder === "") {

@@ -1,4 +1,3 @@
-/** All Capabilities of this node: the provider's half of the API. */
 import { type Result, refusal } from "../http/refusal.ts";
 import type {
   ApplicationObstacle,
@@ -15,15 +14,14 @@ import type { HostComponents } from "./host-components.ts";
 import { capabilityViewOf } from "./item-view.ts";
 import type { PreparedCapability } from "./work-options.ts";
 
-/** What the capabilities need beside what every host needs. */
 export interface CapabilitiesComponents extends HostComponents {
-  /** All nodes that any pool wants a session with. */
+  /** Receives all nodes to which any pool wants a connection. */
   readonly onWanted: (nodeIds: ReadonlySet<string>) => void;
-  /** A pool began: it has to be told of demands and sessions. */
+  /** Called for a new pool, which must be told about the known Demands and connections. */
   readonly onBegun: (host: CapabilityHost) => void;
 }
 
-/** Keeps one host for each configured capability. */
+/** The provider's side of the API. It has one host for each configured Capability. */
 export class Capabilities implements ProviderService {
   readonly #components: CapabilitiesComponents;
   readonly #hosts = new Map<string, CapabilityHost>();
@@ -33,12 +31,12 @@ export class Capabilities implements ProviderService {
     this.#components = components;
   }
 
-  /** Hosts by name. */
+  /** The hosts by name. */
   get hosts(): ReadonlyMap<string, CapabilityHost> {
     return this.#hosts;
   }
 
-  /** Takes over a list of capabilities: new ones begin, changed ones go on, missing ones end. */
+  /** Applies a configuration: starts new Capabilities, updates existing ones, closes the rest. */
   configure(capabilities: readonly PreparedCapability[]): void {
     const named = new Set(capabilities.map((capability) => capability.name));
     for (const [name, host] of this.#hosts) {
@@ -104,19 +102,22 @@ export class Capabilities implements ProviderService {
     return this.#holderOf(lease)?.onLeaseEnded(lease, listener) ?? (() => undefined);
   }
 
-  /** These take nothing new from now on, all others do; those that come later are told again. */
+  /**
+   * Stops the named Capabilities from taking new items, and resumes all others. It does not affect
+   * Capabilities that are configured later.
+   */
   quiesce(names: ReadonlySet<string>): void {
     for (const [name, host] of this.#hosts) {
       host.tell({ type: "quiesce", quiesced: names.has(name) });
     }
   }
 
-  /** Takes nothing new; resolves when nothing is held. */
+  /** Stops taking items. Resolves when no leases are held. */
   async drain(): Promise<void> {
     await Promise.all([...this.#hosts.values()].map((host) => host.drain()));
   }
 
-  /** Releases the rest and leaves every demand. */
+  /** Releases the remaining leases and leaves every Demand. */
   close(reason: string): void {
     for (const host of this.#hosts.values()) {
       host.close(reason);

@@ -1,7 +1,3 @@
-/**
- * One Capability of this node: its pool, driven by real time, its links, and the calls of the
- * application that wait for its answers.
- */
 import type { ToDemand } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import { randomUUID } from "node:crypto";
 import type { Refusal, Result } from "../http/refusal.ts";
@@ -23,13 +19,13 @@ import type { LinkId, LinkOwner } from "../peers/links.ts";
 import { PendingCalls, refusalOf, type Unanswered } from "./pending-calls.ts";
 import { type PreparedCapability, samePrepared } from "./work-options.ts";
 
-/** What a CapabilityHost tells the node. */
+/** The callbacks from a `CapabilityHost` to its node. */
 export interface CapabilityHostEvents {
-  /** The set of nodes that the pool wants sessions with. */
+  /** Reports all nodes to which the pool wants a connection. */
   wanted(nodeIds: readonly string[]): void;
 }
 
-/** What the pool is told by the node. */
+/** The inputs that the node sends to the pool. */
 export type PoolInput = Extract<
   CapabilityInput,
   {
@@ -45,16 +41,21 @@ export type PoolInput = Extract<
   }
 >;
 
-/** Ended leases that are remembered: a listener comes within a turn of its item. */
+/**
+ * How many ended leases are remembered. A listener subscribes within one tick of getting its item.
+ */
 const maxEndedLeases = 1_000;
 
-/** Both numbers of a link: the pool's and the node's. */
+/** The pool and the node each have their own id for a channel. */
 interface PoolLink {
   readonly inPool: number;
   readonly inNode: LinkId;
 }
 
-/** A pool with its surroundings. */
+/**
+ * Runs the pool engine of one Capability. It supplies the time, carries out the engine's effects on
+ * channels, and returns the engine's replies to the application.
+ */
 export class CapabilityHost implements LinkOwner {
   readonly name: string;
   readonly #components: HostComponents;
@@ -67,7 +68,9 @@ export class CapabilityHost implements LinkOwner {
   readonly #byPool = new Map<number, PoolLink>();
   readonly #byNode = new Map<LinkId, PoolLink>();
   readonly #leaseListeners = new Map<string, Set<(reason: string) => void>>();
-  /** Leases that ended, with the reason, for a listener that comes after the end; the oldest go. */
+  /**
+   * Why recent leases ended, for listeners that subscribe too late. The oldest entry is evicted.
+   */
   readonly #ended = new Map<string, string>();
   readonly #drained = Promise.withResolvers<void>();
   #prepared: PreparedCapability;
@@ -99,14 +102,13 @@ export class CapabilityHost implements LinkOwner {
     });
   }
 
-  /** What is taken and given back. */
   get contract(): NodeContract {
     return this.#prepared.contract;
   }
 
-  /** Hands on what the node learnt of demands, sessions and the application. */
+  /** Passes on what the node has learned about Demands, connections and the application. */
   tell(input: PoolInput): void {
-    // A round trip can wait: what peers sent waits too, and is not to be taken in one go.
+    // A round-trip time is not urgent. `handle` would also process all queued messages at once.
     if (input.type === "rtt") this.#pump.later(input);
     else this.#pump.handle(input);
   }
@@ -163,7 +165,9 @@ export class CapabilityHost implements LinkOwner {
     };
   }
 
-  /** True while verbs for this lease belong here, also a while after its end. */
+  /**
+   * Whether settlements of this lease belong here. It stays true for a while after the lease ends.
+   */
   holds(lease: string): boolean {
     return this.#pool.holds(lease);
   }
@@ -192,7 +196,7 @@ export class CapabilityHost implements LinkOwner {
     }
   }
 
-  /** Takes over a changed configuration; an unchanged one touches nothing. */
+  /** Applies a configuration. Does nothing if it is unchanged. */
   configure(prepared: PreparedCapability): void {
     if (samePrepared(prepared, this.#prepared)) {
       return;
@@ -202,13 +206,13 @@ export class CapabilityHost implements LinkOwner {
     this.#pump.handle({ type: "configure", contract: contract.work, options });
   }
 
-  /** Takes nothing new; resolves when nothing is held. */
+  /** Stops taking items. Resolves when no leases are held. */
   drain(): Promise<void> {
     this.#pump.handle({ type: "drain" });
     return this.#drained.promise;
   }
 
-  /** Releases the rest with this reason, leaves every demand, ends the host. */
+  /** Releases the remaining leases with this reason, leaves every Demand, and closes the host. */
   close(reason: string): void {
     this.#pump.handle({ type: "close", reason });
     this.#pump.close();
@@ -255,7 +259,9 @@ export class CapabilityHost implements LinkOwner {
     }
   }
 
-  /** A bug: whoever the input came from pays for it, not the process. */
+  /**
+   * Handles a bug in the engine. It fails the channel or call that sent the input, not the process.
+   */
   #failed(error: unknown, input: CapabilityInput | undefined): void {
     const { links, logger } = this.#components;
     const link = input?.type === "message" ? this.#byPool.get(input.link) : undefined;
@@ -298,14 +304,16 @@ export class CapabilityHost implements LinkOwner {
     return link;
   }
 
-  /** A pull whose caller is gone keeps nothing: its leases go back without an attempt counted. */
+  /**
+   * If the caller of a pull is gone, its items are released, which does not count as an attempt.
+   */
   #reply(call: number, reply: CapabilityReply): void {
     if (!this.#calls.answer(call, reply) && reply.kind === "pulled") {
       this.#giveBack(reply.items);
     }
   }
 
-  /** A caller may go away between the reply and its promise. */
+  /** The caller may also abort after the reply, but before the promise has delivered it. */
   #unlessGone(
     result: Result<readonly PulledItem[]>,
     signal: AbortSignal,

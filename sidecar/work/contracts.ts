@@ -1,27 +1,29 @@
-/** The contracts of a configuration, resolved once each. */
 import type { WorkContract } from "../contract/work-contract.ts";
 import { type PayloadCodec, type ResolvedContract, resolveContract } from "../contract/contract.ts";
 import { invalidPayload, withoutQuotation } from "../http/payload.ts";
 import { NodeError } from "../../runtime/node-error.ts";
 import type { ContractSource, WorkResources } from "./work-resource.ts";
 
-/** What is made of a contract. */
+/** A contract in the two forms that a node needs. */
 export interface NodeContract {
-  /** What payloads are checked and converted with. */
+  /** The codecs that check and convert payloads. */
   readonly resolved: ResolvedContract;
-  /** What the engines compare; the same object for the same contract over all configurations. */
+  /**
+   * The form that the engines compare. An unchanged contract keeps this object when the
+   * configuration changes.
+   */
   readonly work: WorkContract;
 }
 
-/** Contracts by what names them; a configuration taken over again resolves nothing twice. */
+/** Caches resolved contracts, so that a new configuration only resolves those that have changed. */
 export class Contracts {
   #known: ReadonlyMap<string, NodeContract> = new Map();
 
   /**
-   * Resolves every contract of a configuration; those of the one before are forgotten.
-   * @returns finds the contract of a demand or capability of this configuration.
-   * @throws {NodeError} `CONTRACT_UNRESOLVED` naming the resource and what is wrong; then nothing
-   *   has changed.
+   * Resolves every contract of a configuration, and evicts all others.
+   * @returns a function that looks up the contracts of this configuration.
+   * @throws {NodeError} `CONTRACT_UNRESOLVED`, with the resource and the cause. The cache is then
+   *   unchanged.
    */
   take(resources: WorkResources): (contract: ContractSource) => NodeContract {
     const next = new Map<string, NodeContract>();

@@ -1,10 +1,9 @@
-/** What a Demand answers to its callers. */
 import type { Refusal, Result } from "../http/refusal.ts";
 import type { DemandReply } from "./engine/index.ts";
 import { refusalOf, type Unanswered } from "./pending-calls.ts";
 import type { AddOptions, ItemView } from "./work-service.ts";
 
-/** The answer to an add. */
+/** Converts the engine's reply to an add. */
 export function addedOf(
   reply: DemandReply | Unanswered,
   { origin }: AddOptions,
@@ -19,7 +18,7 @@ export const gone: Refusal = {
   detail: "The caller disconnected, or the queue ended, before the answer.",
 };
 
-/** The same for an add that can be repeated. `DRAINING` would say that it has no item. */
+/** The same for an add that can be repeated. `DRAINING` would imply that no item was created. */
 const uncommitted: Refusal = {
   code: "QUEUE_AWAY",
   detail: "The queue ended before it had answered the add. The item may exist. Repeat the add.",

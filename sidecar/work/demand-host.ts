@@ -1,7 +1,3 @@
-/**
- * One Demand of this node: its queue, driven by real time, its links, and the calls that wait for
- * its answers.
- */
 import type { Result } from "../http/refusal.ts";
 import type {
   AddOptions,
@@ -52,23 +48,26 @@ import type { CopyStatus, QueueExposure } from "./work-status.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
 import { type PreparedDemand, samePrepared } from "./work-options.ts";
 
-/** What a DemandHost tells the node. */
+/** The callbacks from a `DemandHost` to its node. */
 export interface DemandHostEvents {
-  /** Wanted, admitted or connected providers changed. */
+  /** The desired, maximum or connected number of providers has changed. */
   providersChanged(): void;
   /** A ticket has an outcome. */
   ended(ticket: string, viewOf: () => ItemView): void;
   /** Another pod has the items now, so no outcome will come from this queue. */
   handedOver(): void;
-  /** Asks another pod about the copy of the queue. @returns undefined: nothing in time. */
+  /** Sends a request to another pod's queue. @returns undefined if it does not respond in time. */
   askPod(to: NodeId, request: CopyRequest): Promise<CopyAnswer | undefined>;
-  /** Pods that have copies here are to be told that this one is ending. */
+  /** Notifies the pods that have a replica here that this pod is shutting down. */
   tellEnding(): void;
   /** The pods that may have the item of a repeated add. */
   knownPods(): KnownPods;
 }
 
-/** A queue with its surroundings. */
+/**
+ * Runs the queue engine of one Demand. It supplies the time, carries out the engine's effects on
+ * channels and disk, and returns the engine's replies to their callers.
+ */
 export class DemandHost implements LinkOwner {
   readonly name: string;
   readonly tickets: Tickets;
@@ -100,7 +99,7 @@ export class DemandHost implements LinkOwner {
         self: components.self,
         tickets: this.tickets,
         random: components.random,
-        // Asked each time, for a running demand may get another contract.
+        // Read on each call, because the contract of a running Demand can change.
         results: { check: (result) => faultOf(this.contract.resolved.response, result) },
         judgeContracts,
         digestOf: (request) => this.#prepared.contract.resolved.request.digest(request),
@@ -133,17 +132,16 @@ export class DemandHost implements LinkOwner {
     this.#restore();
   }
 
-  /** Items and bytes that may wait. */
+  /** The limits on pending items and bytes. */
   get queueBounds(): PreparedDemand["options"]["queue"] {
     return this.#prepared.options.queue;
   }
 
-  /** What is sent and wanted. */
   get contract(): NodeContract {
     return this.#prepared.contract;
   }
 
-  /** Adds an item; with overflow `wait` until there is room or `signal` aborts. */
+  /** Adds an item. With overflow `wait`, it waits until there is capacity or `signal` aborts. */
   add(
     request: Uint8Array,
     options: AddOptions,
@@ -151,7 +149,8 @@ export class DemandHost implements LinkOwner {
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
     const disk = this.#queue.isOnDisk ? this.#disk : undefined;
     const refusal = disk?.refuseAdd(request.length);
-    // Replies may wait for the disk that is the reason. Only a repeat has to ask the queue.
+    // Refuse without the engine, whose replies may be waiting for that same disk. Only a repeat
+    // must reach the queue, which may already have its item.
     if (refusal !== undefined && options.origin?.isRepeat !== true) {
       return Promise.resolve({ ok: false, refusal });
     }
@@ -165,17 +164,16 @@ export class DemandHost implements LinkOwner {
     });
   }
 
-  /** Cancels an item; the item when it is cancelled now, else why not. */
   cancel(sequence: number): Promise<Result<ItemView>> {
     return this.#change("cancel", sequence);
   }
 
-  /** Starts the next run of a dead item; the item as it is then, else why not. */
+  /** Starts the next run of a dead item. */
   redrive(sequence: number): Promise<Result<ItemView>> {
     return this.#change("redrive", sequence);
   }
 
-  /** Redrives dead items as far as there is room, or forgets them. */
+  /** Discards dead items, or redrives as many as the queue has capacity for. */
   deadItems(action: "redrive" | "discard", which: DeadSelection): Promise<Result<DeadItemsResult>> {
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
@@ -204,19 +202,19 @@ export class DemandHost implements LinkOwner {
     return resolved.ok ? resolved.value : this.adoptedAs(ticket);
   }
 
-  /** The item, while this queue knows it or keeps its outcome. */
+  /** The item, as long as it is pending in this queue or its outcome is retained. */
   item(sequence: number): ItemView | undefined {
     const item = this.#queue.item(sequence);
     return item === undefined ? undefined : this.#wholeOf(item);
   }
 
-  /** Items in the order of their tickets. @param page.after last ticket of the page before. */
+  /** Lists items in ticket order. @param page.after the last ticket of the previous page. */
   list(page: Omit<ItemsQuery, "after"> & { readonly after?: TicketParts }): ItemsPage {
     const { items, more } = this.#queue.list(page);
     return { items: items.map((item) => this.viewOf(item)), more };
   }
 
-  /** Why the item does not move, while this queue knows it. */
+  /** Explains why the item is not moving. Undefined if this queue does not have it. */
   explain(sequence: number): ExplanationView | undefined {
     const { nowMs, nowEpochMs } = this.#clocks();
     const explanation = this.#queue.explain(sequence, nowMs);
@@ -229,7 +227,7 @@ export class DemandHost implements LinkOwner {
     const { copy, isRedundant, isStopping } = this.#lasting;
     return {
       ...demandViewOf(snapshot, this.contract.work),
-      // The replica of a lost pod that waits here would be lost with this pod too.
+      // `isRedundant` also covers a lost pod's replica that is still waiting here.
       ...(copy !== undefined && { copy: { ...copy, isWhole: isRedundant } }),
       ...(isStopping && { isEnding: true }),
     };
@@ -240,7 +238,7 @@ export class DemandHost implements LinkOwner {
     return this.#queue.snapshot(this.#components.clock.nowMs());
   }
 
-  /** Wanted, admitted at most and connected providers, for announcements. */
+  /** The numbers of providers, for announcements. */
   providers(): { readonly desired: number; readonly max: number; readonly connected: number } {
     return this.#queue.providers();
   }
@@ -249,7 +247,7 @@ export class DemandHost implements LinkOwner {
     return itemViewOf(item, this.name, this.#clocks());
   }
 
-  /** Takes a link whose first message, a Hello, follows. */
+  /** Accepts a channel. Its first message, a Hello, follows. */
   linkOpened(link: LinkId, peer: WorkPeer, rttMs: number | undefined): void {
     const rtt = rttMs === undefined ? {} : { rttMs };
     this.backpressure.linkOpened(link);
@@ -266,7 +264,7 @@ export class DemandHost implements LinkOwner {
       this.#pump.later({ type: "message", link, message: decoded.value });
       return;
     }
-    // The worker sends what was not confirmed again over its next link.
+    // The worker resends its unconfirmed messages on its next channel.
     this.#components.links.close(link);
     this.onLost(link, false);
   }
@@ -280,17 +278,17 @@ export class DemandHost implements LinkOwner {
     this.#pump.later({ type: "rtt", nodeId, rttMs });
   }
 
-  /** When the demand is to be closed, since the configuration no longer has it; else Infinity. */
+  /** When a Demand that was removed from the configuration will be closed. Otherwise Infinity. */
   get removedUntilMs(): number {
     return this.#queue.removedUntilMs;
   }
 
-  /** The configuration no longer has the demand: keeps its items, but nothing new is begun. */
+  /** Marks the Demand as removed. The queue retains its items, but starts no new work. */
   remove(untilMs: number): void {
     this.#pump.handle({ type: "remove", untilMs });
   }
 
-  /** Takes over a changed configuration; an unchanged one touches nothing. */
+  /** Applies a configuration. Does nothing if it is unchanged. */
   configure(prepared: PreparedDemand): void {
     if (this.removedUntilMs === Infinity && samePrepared(prepared, this.#prepared)) return;
     this.#prepared = prepared;
@@ -318,7 +316,9 @@ export class DemandHost implements LinkOwner {
     return this.#queue.isOnDisk;
   }
 
-  /** For an item that is not here: whether this queue continues the one that it ended in. */
+  /**
+   * For an item that is not here: whether it finished in this queue or in one of its predecessors.
+   */
   hasDropped(ticket: TicketParts): boolean {
     return !this.expectsItems && this.#queue.origins.covers(ticket);
   }
@@ -328,12 +328,12 @@ export class DemandHost implements LinkOwner {
     return this.#lasting.lostPods();
   }
 
-  /** Whether another pod could go on with all that is here; undefined: nobody asked for it. */
+  /** Whether another pod could take over all items. Undefined if the Demand wants no backup. */
   get isRedundant(): boolean | undefined {
     return this.#queue.isCopied ? this.#lasting.isRedundant : undefined;
   }
 
-  /** A copy of the queue at another pod; undefined: there is none. */
+  /** The replica of the queue at another pod, if there is one. */
   get copy(): CopyStatus | undefined {
     return this.#lasting.copy;
   }
@@ -345,43 +345,43 @@ export class DemandHost implements LinkOwner {
     return { unsavedItems, isOnDisk: this.#queue.isOnDisk, takenOver };
   }
 
-  /** Pods that have a copy of the queue. */
+  /** The pods that have a replica of the queue. */
   get copyPods(): readonly NodeId[] {
     return this.#lasting.copyPods;
   }
 
-  /** The sequence of an item that came from another pod, or another start, with this ticket. */
+  /** The sequence of an item that came with this ticket from another pod or an earlier process. */
   adoptedAs(ticket: string): number | undefined {
     return this.#queue.adoptedAs(ticket);
   }
 
-  /** Takes over which other pods have a queue of the Demand. */
+  /** Updates the list of other pods that have a queue of the Demand. */
   podsChanged(pods: readonly OtherPod[]): void {
     this.#pump.handle({ type: "pods", pods });
   }
 
-  /** These pods have certainly ended. */
+  /** These pods are confirmed to have terminated. */
   podsEnded(nodeIds: readonly NodeId[]): void {
     this.#pump.handle({ type: "podsEnded", nodeIds });
   }
 
-  /** Another pod is ending. */
+  /** Another pod is shutting down. */
   podEnding(nodeId: NodeId): void {
     this.#pump.handle({ type: "podEnding", nodeId });
   }
 
-  /** Another pod cannot be asked any more. */
+  /** The channel from this pod to another pod was lost. */
   podLost(nodeId: NodeId): void {
     this.#pump.handle({ type: "podLost", nodeId });
   }
 
-  /** Another pod cannot ask any more. */
+  /** The channel from another pod to this pod was lost. */
   ownerLost(nodeId: NodeId): void {
-    // After what it asked last.
+    // Queued behind that pod's last requests.
     this.#pump.later({ type: "ownerLost", nodeId });
   }
 
-  /** See `LastingInput`. @returns whether there were any. */
+  /** Drops the replicas of other pods' queues. @returns whether there were any. */
   dropCopies(): boolean {
     const { hasCopies } = this.#lasting;
     if (hasCopies) this.#pump.handle({ type: "dropCopies" });
@@ -396,13 +396,13 @@ export class DemandHost implements LinkOwner {
     return this.#queue.lacksMemory(this.#components.clock.nowMs());
   }
 
-  /** See the input `memory` of `DemandInput`. */
+  /** Passes a memory sample to the queue. See the input `memory` of `DemandInput`. */
   memoryLooked(isShort: boolean, dropBytes: number): void {
     if (isShort === this.#queue.isShortOfMemory && dropBytes === 0) return;
     this.#pump.handle({ type: "memory", isShort, dropBytes });
   }
 
-  /** Another pod asks about the copy of its queue. @returns undefined: this queue is gone. */
+  /** Handles a request of another pod's queue. @returns undefined if this queue is closed. */
   podAsked(peer: WorkPeer, request: CopyRequest): Promise<CopyAnswer | undefined> {
     return new Promise((resolve) => {
       const call = this.#podCalls.open((answer) => {
@@ -413,12 +413,15 @@ export class DemandHost implements LinkOwner {
     });
   }
 
-  /** The pod is ending: another one gets a copy of the queue, while the program goes on. */
+  /**
+   * Starts to replicate the queue because the pod is shutting down. The program can still add
+   * items.
+   */
   stopping(): void {
     this.#pump.handle({ type: "stopping" });
   }
 
-  /** Stops accepting; resolves when another pod goes on with the queue, or nothing is pending. */
+  /** Stops accepting items. Resolves when the queue is handed over, or has no pending items. */
   drain(): Promise<void> {
     this.stopping();
     this.#pump.handle({ type: "drain" });
@@ -426,7 +429,7 @@ export class DemandHost implements LinkOwner {
     return this.#drained.promise.finally(warnOfLoss(this.name, this.#lasting, this.#components));
   }
 
-  /** Ends every pending item with `code` and the host with it. */
+  /** Ends every pending item with `code`, and closes the host. */
   close(code: SystemCode, reason: string): void {
     if (code === "SHUTDOWN") tellLoss(this.name, this.#lasting, this.#components);
     this.#isOutlived = code === "SHUTDOWN" && (this.#queue.isOnDisk || this.copy?.isWhole === true);
@@ -443,7 +446,7 @@ export class DemandHost implements LinkOwner {
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
         const changed = reply.kind === "cancelled" || reply.kind === "redriven";
-        // Looked at now: a later turn may forget it.
+        // Read the item now, because a later tick may drop it.
         const item = changed ? this.item(sequence) : undefined;
         resolve(item === undefined ? refusalOf(reply, gone) : { ok: true, value: item });
       });
@@ -451,7 +454,7 @@ export class DemandHost implements LinkOwner {
     });
   }
 
-  /** With what only a dead item has, which lists and streams leave out. */
+  /** The view with the details of a dead item, which lists and streams leave out. */
   #wholeOf(item: ItemSnapshot): ItemView {
     const deadLetter = this.#queue.deadLetter(item.sequence);
     return { ...this.viewOf(item), deadLetter };
@@ -466,7 +469,7 @@ export class DemandHost implements LinkOwner {
     return { nowMs: clock.nowMs(), nowEpochMs: wallClock.nowEpochMs() };
   }
 
-  /** What an earlier start left on the disk goes on. */
+  /** Restores the items that an earlier process left on the disk. */
   #restore(): void {
     const items = this.#queue.isOnDisk ? (this.#disk?.restored() ?? []) : [];
     if (items.length === 0) return;
@@ -479,7 +482,7 @@ export class DemandHost implements LinkOwner {
     }
   }
 
-  /** Made when it is needed. */
+  /** Created on first use. */
   get #disk(): QueueOnDisk | undefined {
     const { queueFile } = this.#components;
     this.#onDisk ??=
@@ -555,7 +558,9 @@ export class DemandHost implements LinkOwner {
     }
   }
 
-  /** A bug: whoever the input came from pays for it, not the process. */
+  /**
+   * Handles a bug in the engine. It fails the channel or call that sent the input, not the process.
+   */
   #failed(error: unknown, input: LastingInput | undefined): void {
     const { links, logger } = this.#components;
     if (input?.type === "message") {

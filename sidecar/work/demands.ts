@@ -1,4 +1,3 @@
-/** All Demands of this node, and the items of their queues. */
 import { type Result, refusal } from "../http/refusal.ts";
 import type {
   AddOptions,
@@ -32,16 +31,17 @@ import type { OutcomeWaiters } from "./outcome-streams.ts";
 import type { OtherQueue } from "./sharing/queue-directory.ts";
 import type { PreparedDemand } from "./work-options.ts";
 
-/** The items of a removed demand are kept for this long: its manifest may be missing by mistake. */
+/** How long the items of a removed Demand are retained. Its manifest may be missing by mistake. */
 const removedKeptMs = 600_000;
 
-/** Shares of the memory that all queues together can count on: for open items, and ended ones. */
+/**
+ * The shares of the memory limit that are guaranteed to open and to ended items, over all queues.
+ */
 const sureShares = { open: 1 / 8, ended: 1 / 32 } as const;
 
-/** What the demands need beside what every host needs. */
 export interface DemandsComponents extends HostComponents {
   readonly waiters: OutcomeWaiters<ItemView>;
-  /** Wanted, admitted or connected providers of a demand changed, or the list of demands did. */
+  /** Called when the list of Demands changes, or the numbers of providers of one of them. */
   readonly onChange: () => void;
   /** See `DemandHostEvents`. */
   readonly askPod: (
@@ -51,13 +51,14 @@ export interface DemandsComponents extends HostComponents {
   readonly tellEnding: (demand: string) => void;
   readonly knownPods: (demand: string) => KnownPods;
   /**
-   * A demand that the configuration no longer has ends at once, since its program closed it.
-   * @default its items are kept for a while
+   * Closes a Demand as soon as it is removed from the configuration. This is for programs that
+   * close their Demands themselves.
+   * @default its items are retained for 10 minutes
    */
   readonly endsRemoved?: boolean;
 }
 
-/** Keeps one host for each configured demand. */
+/** The Demands of this node and the items of their queues. It has one host for each Demand. */
 export class Demands {
   readonly #components: DemandsComponents;
   readonly #hosts = new Map<string, DemandHost>();
@@ -80,24 +81,23 @@ export class Demands {
     });
   }
 
-  /** Hosts by name, for links; also of removed demands whose items are kept. */
+  /** The hosts by name, including those of removed Demands whose items are still retained. */
   get hosts(): ReadonlyMap<string, DemandHost> {
     return this.#hosts;
   }
 
-  /** Whether the node has ended. */
   get isClosed(): boolean {
     return this.#isClosed;
   }
 
-  /** Hosts of the demands that the configuration has: those that providers may come to. */
+  /** The hosts of the configured Demands. Only these accept providers. */
   get configured(): readonly DemandHost[] {
     return [...this.#hosts.values()].filter((host) => host.removedUntilMs === Infinity);
   }
 
   /**
-   * Takes over a list of demands: new ones begin, changed ones go on, missing ones end: those with
-   * items or outcomes only after a while.
+   * Applies a configuration: starts new Demands, updates existing ones, and removes the rest. A
+   * removed Demand that still has items or outcomes is retained for a while.
    */
   configure(demands: readonly PreparedDemand[]): void {
     const named = new Set(demands.map((demand) => demand.name));
@@ -187,7 +187,7 @@ export class Demands {
     return found.value.host.redrive(found.value.sequence);
   }
 
-  /** Of this node's own queue. Tickets of items that are elsewhere select nothing. */
+  /** Covers only this node's queue. Tickets of items at other pods match nothing. */
   async deadItems(
     demand: string,
     action: "redrive" | "discard",
@@ -228,9 +228,9 @@ export class Demands {
   }
 
   /**
-   * While the alarm is on, queues take few new items. At `critical` they drop their oldest ended
-   * items. At `high` they do so only if adds are refused although open items have less than their
-   * share: else dead items could keep a queue closed for a day.
+   * While the memory alarm is on, queues accept few new items. At `critical` they also drop their
+   * oldest ended items. At `high` they do so only if adds are refused although open items use less
+   * than their share. Otherwise dead items could block a queue for a day.
    */
   #memorySampled({ level, excessBytes, limitBytes }: MemorySample): void {
     const hosts = [...this.#hosts.values()].sort(
@@ -250,17 +250,19 @@ export class Demands {
     }
   }
 
-  /** The pod is ending: other pods get copies of the queues, while the program goes on. */
+  /**
+   * Starts to replicate the queues because the pod is shutting down. The program can still add
+   * items.
+   */
   stopping(): void {
     for (const host of this.#hosts.values()) host.stopping();
   }
 
-  /** Stops accepting; resolves when other pods go on with the queues, or nothing is pending. */
+  /** Stops accepting items. Resolves when each queue is handed over, or has no pending items. */
   async drain(): Promise<void> {
     await Promise.all([...this.#hosts.values()].map((host) => host.drain()));
   }
 
-  /** Ends every queue. */
   close(reason: string): void {
     this.#isClosed = true;
     this.#drops.close();
@@ -276,9 +278,9 @@ export class Demands {
     const { clock, wallClock, logger } = this.#components;
     host.remove(clock.nowMs() + removedKeptMs);
     const { pendingItems, counts } = host.snapshot();
-    // Dead ones can still be redriven.
+    // Dead items count, because they can still be redriven.
     const items = pendingItems + counts.dead;
-    // Outcomes may still be fetched.
+    // Ended items keep the Demand alive too, because their outcomes may still be fetched.
     if (Object.values(counts).every((count) => count === 0)) {
       this.#drop(host);
       return;
@@ -310,7 +312,7 @@ export class Demands {
           this.#components.waiters.wake(ticket, viewOf);
         },
         handedOver: () => {
-          // Each waiter looks again: those of this Demand go on waiting at the other pod.
+          // Each waiter repeats its lookup. Those of this Demand then wait at the other pod.
           this.#components.waiters.wakeAll();
         },
         askPod: (nodeId, request) =>
@@ -332,7 +334,7 @@ export class Demands {
     const host = this.#hosts.get(parts.demand);
     if (host === undefined) return this.#unknown(parts.demand);
     const resolved = host.tickets.resolve(ticket, parts);
-    // Of another pod, or an earlier start of this one: unless its queue goes on here.
+    // The ticket is from another pod or an earlier process. This queue may have adopted its item.
     if (!resolved.ok && resolved.refusal.code !== "QUEUE_LOST") return resolved;
     const sequence = resolved.ok ? resolved.value : host.adoptedAs(ticket);
     const item = sequence === undefined || host.isGiven ? undefined : host.item(sequence);
@@ -358,7 +360,7 @@ export class Demands {
   }
 }
 
-/** A removed demand that comes back with other messages is another one. */
+/** A removed Demand that is added again with other message types is a new Demand. */
 function isContinuedBy({ removedUntilMs, contract }: DemandHost, demand: PreparedDemand): boolean {
   const [before, now] = [contract.work, demand.contract.work];
   const hasSameRoute = before.request === now.request && before.response === now.response;
@@ -366,8 +368,9 @@ function isContinuedBy({ removedUntilMs, contract }: DemandHost, demand: Prepare
 }
 
 /**
- * Visitors of a website can send any string as a ticket. Its names go into responses and into
- * reports to the operator, which ends the stream of a sidecar that reports an invalid node id.
+ * Parses an untrusted ticket: visitors of a website can send any string. The names in it end up in
+ * responses and in reports to the operator, which closes the control stream of a sidecar that
+ * reports an invalid node id.
  */
 function readTicket(text: string): TicketParts | undefined {
   const parts = parseTicket(text);

@@ -1,18 +1,15 @@
-/** Why an item does not move: the engine's facts → what the API says. */
+/** Turns the engine's reasons why an item is not moving into the messages of the API. */
 import type { ExplanationView } from "./work-service.ts";
 import { inSeconds } from "../../runtime/pure/duration-text.ts";
 import { assertNever } from "../../runtime/pure/ports.ts";
 import { type Explanation, oneLine, type Reason } from "./engine/index.ts";
 
-/** Characters of an application's text that are told; its whole is among the facts. */
+/** An application's text is truncated to this length in the message. The facts have all of it. */
 const maxDetailLength = 300;
 
 type ReasonView = ExplanationView["reasons"][number];
 
-/**
- * Puts an explanation into words.
- * @param nowEpochMs of the wall clock, at the moment of the explanation.
- */
+/** @param nowEpochMs the wall-clock time at which the explanation was made. */
 export function explanationViewOf(
   { state, reasons }: Explanation,
   nowEpochMs: number,
@@ -20,7 +17,7 @@ export function explanationViewOf(
   return { state, reasons: reasons.map((reason) => reasonViewOf(reason, nowEpochMs)) };
 }
 
-/** What remains until a time becomes the time. */
+/** Remaining durations are converted into dates. */
 function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
   switch (reason.code) {
     case "DELAYED": {

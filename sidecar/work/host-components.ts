@@ -1,4 +1,4 @@
-/** What the hosts of demands and capabilities share. */
+/** What `DemandHost` and `CapabilityHost` have in common. */
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Clock, Random } from "../../runtime/pure/ports.ts";
@@ -9,47 +9,47 @@ import type { Links } from "../peers/links.ts";
 import { availableParallelism } from "node:os";
 import { type TurnEngine, TurnPump, type TurnPumpComponents } from "../../runtime/turn-pump.ts";
 
-/** The service between demands and capabilities, as channels name it. */
+/** The service name of the channels between Demands and Capabilities. */
 export const workService = "work";
 
-/** A demand and a capability that exchange no items, for their contracts do not fit. */
+/** A Demand and a Capability that exchange no items, because their contracts are incompatible. */
 export interface Incompatible {
-  /** Which of the two this node holds. */
+  /** Which of the two is on this node. */
   readonly own: "demand" | "capability";
   readonly demand: string;
   readonly capability: string;
-  /** Node that holds the other. */
+  /** The node that has the other one. */
   readonly peer: string;
-  /** What differs, one clause. */
+  /** One clause that says what differs. */
   readonly reason: string;
 }
 
-/** What is on a disk of the queues of a node. Items are bytes to it. */
+/** The write-ahead log of a node's queues. It treats items as opaque bytes. */
 export interface QueueStore {
-  /** Whether an item of this size may be added. The room is kept until `release`. */
+  /** Reserves space for an item until `release`. @returns false if there is not enough. */
   hasRoomFor(sizeBytes: number): boolean;
-  /** The item was added, or is none. Never rejects. */
+  /** Releases a reservation, whether or not the item was added. Never rejects. */
   release(sizeBytes: number): Promise<void>;
-  /** Items of a queue, in whatever order, with when they were written, ms since 1970. */
+  /** The items of a queue, in any order. `writtenAtMs` is Unix time. */
   list(
     queue: string,
   ): Iterable<{ readonly key: string; readonly bytes: Uint8Array; readonly writtenAtMs: number }>;
   /**
-   * Writes changed items, after those of earlier calls. Then a process that is killed leaves them.
-   * @throws when it cannot.
+   * Writes changed items, after those of earlier calls. Once it resolves, they survive a kill of
+   * the process.
+   * @throws if the write fails.
    */
   write(queue: string, changed: ChangedItems, nowEpochMs: number): Promise<void>;
 }
 
-/** See `QueueStore`. */
 export interface ChangedItems {
-  /** Without bytes: the item is not kept any more. */
+  /** An item without bytes is deleted. */
   readonly items: readonly { readonly key: string; readonly bytes: Uint8Array | undefined }[];
-  /** What is not among them goes. */
+  /** The items are a snapshot: all other items of the queue are deleted. */
   readonly isWhole: boolean;
 }
 
-/** The node, as far as a host needs it. */
+/** What a host needs from its node. */
 export interface HostComponents {
   readonly self: { readonly nodeId: string; readonly incarnation: number };
   readonly tickets: Tickets;
@@ -57,34 +57,34 @@ export interface HostComponents {
   readonly clock: Clock;
   readonly wallClock: WallClock;
   readonly timers: Timers;
-  /** @default Node's own turns */
+  /** @default the ticks of Node's event loop */
   readonly turns?: Turns;
-  /** Inputs of one turn of an engine at most. @default 32; 1,024 where this process has one core */
+  /** The maximum number of inputs in one tick of an engine. @default 32, or 1,024 with one core */
   readonly maxInputsOfTurn?: number;
   readonly links: Links;
-  /** Without it, memory is never short. */
+  /** If absent, memory never counts as low. */
   readonly memory?: MemoryAlarm;
   /** The memory for what peers have sent and this node has not passed on yet. */
   readonly receiveBudget: ByteBudget;
-  /** Told once for each peer and reason. */
+  /** Called once for each peer and reason. */
   readonly onIncompatible: (incompatible: Incompatible) => void;
-  /** Gets the waiting and running times of a Demand after each turn. @default none are recorded */
+  /** Receives the waiting and running times of a Demand after each tick. @default not recorded */
   readonly onItemTimes?: (demand: string, times: ItemTimes) => void;
   readonly logger: Logger;
-  /** Where queues go that are to be on a disk; opened with the first. */
+  /** Opens the write-ahead log. It is only called for a Demand with `durability: Disk`. */
   readonly queueFile?: () => QueueStore;
-  /** A planned stop leaves that file to the next start. @default it goes with the pod */
+  /** The log outlives a planned stop, for the next start. @default it is deleted with the pod */
   readonly isStateKept?: boolean;
 }
 
 /**
- * Inputs of one turn at most. Two programs that hand 64 items to and fro did 1.4 to 1.6 times as
- * many a second as with long turns, for both work at the same time; with one core for both they
- * cannot, and long turns did 1.2 times as many.
+ * With short ticks, a producer and a worker run in parallel. Two programs with 64 items in flight
+ * had 1.4 to 1.6 times the throughput of long ticks. On one core they cannot run in parallel, and
+ * long ticks had 1.2 times the throughput.
  */
 const defaultInputsOfTurn = availableParallelism() > 1 ? 32 : 1_024;
 
-/** @param own what the host does with effects and failures. */
+/** Creates the pump that drives a host's engine. @param handlers carry out effects and failures. */
 export function hostPump<Input, Effect>(
   engine: TurnEngine<Input, Effect>,
   {

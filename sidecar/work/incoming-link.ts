@@ -1,4 +1,3 @@
-/** A link that a peer's capability opened: its first message says which demand it is for. */
 import { create } from "@bufbuild/protobuf";
 import { ToProviderSchema } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Logger } from "../../runtime/index.ts";
@@ -6,14 +5,16 @@ import { decodeToDemand, encodeToProvider } from "./messages/work-messages.ts";
 import type { DemandHost } from "./demand-host.ts";
 import type { LinkId, LinkOwner, LinkPeer, Links } from "../peers/links.ts";
 
-/** What an incoming link needs. */
 export interface IncomingLinkComponents {
   readonly demands: ReadonlyMap<string, DemandHost>;
   readonly links: Links;
   readonly logger: Logger;
 }
 
-/** Reads the first message, then hands everything to the demand it names. */
+/**
+ * A channel that a peer's Capability has opened. Its first message names the Demand, to which all
+ * messages are then forwarded.
+ */
 export class IncomingLink implements LinkOwner {
   readonly #peer: LinkPeer;
   readonly #components: IncomingLinkComponents;
@@ -52,7 +53,7 @@ export class IncomingLink implements LinkOwner {
     return host;
   }
 
-  /** The peer acts on an old announcement: the demand is gone. */
+  /** The Demand no longer exists. The peer acted on an outdated announcement. */
   #refuse(link: LinkId, demand: string): void {
     const reason = `there is no demand ${demand.slice(0, 63)} here`;
     const message = create(ToProviderSchema, { kind: { case: "draining", value: { reason } } });

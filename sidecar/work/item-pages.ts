@@ -1,4 +1,4 @@
-/** Pages of a Demand's items: how large one may be, and how the pages of two queues become one. */
+/** Limits the size of a page of items, and merges the pages of two queues. */
 import { apiLimits } from "../http/limits.ts";
 import { compareTickets, parseTicket } from "./engine/index.ts";
 import type { ItemsPage, ItemView } from "./work-service.ts";
@@ -15,7 +15,7 @@ export function resultOf({ outcome }: ItemView): Uint8Array | string {
   }
 }
 
-/** Cuts a page where its results become too large for one response. The first item always stays. */
+/** Truncates a page whose results are too large for one response. The first item always stays. */
 export function withinBytes(page: ItemsPage): ItemsPage {
   let bytes = 0;
   const end = page.items.findIndex((item, index) => {
@@ -30,7 +30,7 @@ export function withinBytes(page: ItemsPage): ItemsPage {
  * ends: beyond that, items of its queue would be skipped.
  */
 export function mergePages(one: ItemsPage, other: ItemsPage, limit: number): ItemsPage {
-  // An item that is moving can be in both.
+  // An item that is moving between pods can be in both pages.
   const unique = new Map([...one.items, ...other.items].map((item) => [item.ticket, item]));
   const sorted = [...unique.values()]
     .flatMap((item) => {

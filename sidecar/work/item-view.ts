@@ -1,4 +1,4 @@
-/** What the engines show → what the API shows. */
+/** Converts the snapshots of the engines into the views of the API. */
 import type {
   CapabilityView,
   CountsByState,
@@ -16,13 +16,14 @@ import {
 } from "./engine/index.ts";
 import type { WorkContract } from "../contract/work-contract.ts";
 
-/** Both clocks at one moment: engine times are monotonic, answers are dated. */
+/**
+ * Both clocks, read at the same moment. Engines use monotonic time, and responses contain dates.
+ */
 export interface TwoClocks {
   readonly nowMs: number;
   readonly nowEpochMs: number;
 }
 
-/** An item as its producer sees it. */
 export function itemViewOf(item: ItemSnapshot, demand: string, clocks: TwoClocks): ItemView {
   return {
     ticket: item.ticket,
@@ -47,7 +48,6 @@ function lastDeadViewOf({ ticket, code, ageMs }: LastDead): NonNullable<DemandVi
   return { ticket, code, ageSeconds: ageMs / 1_000 };
 }
 
-/** A demand of this node. */
 export function demandViewOf(snapshot: DemandSnapshot, contract: WorkContract): DemandView {
   const counts: CountsByState = snapshot.counts;
   const { progress, lacksRoom, lastDead, deadDropped, droppedInMs } = snapshot;
@@ -84,7 +84,6 @@ export function demandViewOf(snapshot: DemandSnapshot, contract: WorkContract): 
   };
 }
 
-/** A capability of this node. */
 export function capabilityViewOf(
   snapshot: CapabilitySnapshot,
   contract: WorkContract,

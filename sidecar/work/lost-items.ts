@@ -1,15 +1,16 @@
-/** What the log says of items that end with their process, or go on in another one. */
+/** Log messages about items that are lost with their process, or taken over by another pod. */
 import type { LastingEffect, LastingQueue } from "./engine/index.ts";
 import type { HostComponents } from "./host-components.ts";
 
-/** Another pod has usually offered to take the queue by then, ms. */
+/** Another pod has usually offered to take the queue within this time. */
 const warnAfterMs = 1_000;
 
 type Components = Pick<HostComponents, "logger" | "timers">;
 
 /**
- * Warns while the queue waits for another pod: the process may be killed before the wait is over.
- * @returns what cancels it.
+ * Warns while the queue still waits for another pod, because the process may be killed before the
+ * wait is over.
+ * @returns a function that cancels the warning.
  */
 export function warnOfLoss(demand: string, queue: LastingQueue, components: Components) {
   return components.timers.after(warnAfterMs, () => {
@@ -23,14 +24,14 @@ export function warnOfLoss(demand: string, queue: LastingQueue, components: Comp
   });
 }
 
-/** The process ends now. */
+/** Logs the items that are lost because the process is exiting. */
 export function tellLoss(demand: string, queue: LastingQueue, { logger }: Components): void {
   const items = queue.unsavedItems;
   const message = "unfinished items are lost: no other pod of the Demand took them over";
   if (items > 0) logger.warn({ demand, items }, message);
 }
 
-/** Items have changed their pod, because one pod was lost or seemed to be. */
+/** Logs a failover: items have moved because a pod was lost, or seemed to be. */
 export function tellTakeOver(
   demand: string,
   { type, ...facts }: Extract<LastingEffect, { readonly type: "tookOver" | "takenOver" }>,
@@ -51,7 +52,7 @@ const backupLossReasons = {
   takenOver: "it has taken over the queue, because this pod seemed to have ended",
 } as const;
 
-/** A queue with durability `Copy` has given up its replica at another pod. */
+/** Logs that a queue with durability `Copy` has given up its backup. */
 export function warnOfLostBackup(
   demand: string,
   { peer, cause }: Extract<LastingEffect, { readonly type: "backupLost" }>,

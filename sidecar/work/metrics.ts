@@ -1,14 +1,14 @@
-/** Metrics of the node: its queues, its pools, its peers. */
+/** The metrics of a node's queues, pools and peers. */
 import type { DemandSnapshot, DemandTotals, ItemTimes } from "./engine/index.ts";
 import { declareMetrics, type Handles, type Metrics } from "../../runtime/index.ts";
 import type { Node } from "./node.ts";
 
 const demand = ["demand"] as const;
 
-/** From an idle worker's round trip to an hour in a backlog, seconds. */
+/** In seconds, from the round trip to an idle worker up to an hour in a backlog. */
 const timeBuckets = [0.005, 0.025, 0.1, 0.25, 1, 2.5, 10, 30, 120, 600, 3_600];
 
-/** Declared here, registered where the node is started. */
+/** They are registered where the node is started. */
 export const nodeMetrics = declareMetrics("sidecar/node", {
   items: {
     kind: "gauge",
@@ -198,7 +198,7 @@ const countedTotals = [
   "outcomesDropped",
 ] as const satisfies readonly (keyof DemandTotals)[];
 
-/** Gauges of a demand, besides its items by state. */
+/** The gauges of a Demand, apart from its items by state. */
 const demandGauges = [
   "pendingItems",
   "maxPendingItems",
@@ -210,7 +210,7 @@ const demandGauges = [
   "deficit",
 ] as const satisfies readonly (keyof NodeHandles)[];
 
-/** @returns a listener that counts the times of a Demand's items into the histograms. */
+/** @returns a listener that records the times of a Demand's items in the histograms. */
 export function observeItemTimes(handles: NodeHandles): (name: string, times: ItemTimes) => void {
   return (name, { waitedMs, ranMs }) => {
     const labels = { demand: name };
@@ -219,7 +219,9 @@ export function observeItemTimes(handles: NodeHandles): (name: string, times: It
   };
 }
 
-/** Mirrors a node's state at each collection; the engines only count for themselves. */
+/**
+ * Copies the node's state into the metrics at each scrape. The engines do not know about metrics.
+ */
 export function mirrorNode(node: Node, metrics: Metrics, handles: NodeHandles): void {
   const seen = new Map<string, DemandTotals>();
   metrics.onCollect(() => {
@@ -266,7 +268,9 @@ function gaugesOf(
   };
 }
 
-/** A demand that was removed and made again counts from 0: then all it has is new. */
+/**
+ * Increments the counters. A Demand that was recreated counts from 0, so its whole total is new.
+ */
 function count(
   handles: NodeHandles,
   name: string,

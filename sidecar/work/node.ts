@@ -1,7 +1,3 @@
-/**
- * One node: its demands, its capabilities and its neighbourhood, wired to each other. Decisions are
- * the engines'; here only arrives, leaves and is passed on.
- */
 import { randomBytes } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import type { StaticPeer } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
@@ -33,7 +29,6 @@ import { QueueSharing } from "./sharing/queue-sharing.ts";
 import { prepareWork } from "./work-options.ts";
 import type { WorkResources } from "./work-resource.ts";
 
-/** What a node is made from beside its configuration. */
 export interface NodeComponents
   extends Omit<NeighbourhoodComponents, "self">,
     Pick<
@@ -47,38 +42,44 @@ export interface NodeComponents
       | "queueFile"
       | "isStateKept"
     > {
-  /** Who the node is. */
+  /** The identity of the node. */
   readonly self: AnnouncingNode;
-  /** Told of every material change of this node's demands; sends it to whoever listens. */
+  /** Announces this node's Demands. It is called after each relevant change. */
   readonly announceDemands: (demands: readonly DemandSummary[]) => void;
-  /** Peers that the operator names. Absent: there is no operator. */
+  /** The peers that the operator has listed. Absent if there is no operator. */
   readonly controlPeers?: readonly NamedPeer[];
-  /** Whether it hears of other nodes by multicast. @default false */
+  /** Whether the node discovers others by multicast. @default false */
   readonly usesMulticast?: boolean;
-  /** As the demands need it. */
+  /** See `DemandsComponents`. */
   readonly endsRemoved?: DemandsComponents["endsRemoved"];
 }
 
-/** Changes within this time are announced, and taken over, as one. */
+/** Changes within this time are announced and applied together. */
 const announceDelayMs = 20;
-/** How often round trips are handed to the engines. */
+/** How often the engines get the current round-trip times. */
 const rttPeriodMs = 1_000;
 
-/** The parts of one node, and what flows between them. */
+/**
+ * Connects a node's Demands and Capabilities to its neighbourhood. It only routes events: the
+ * engines make the decisions.
+ */
 export class Node {
   readonly demands: Demands;
   readonly capabilities: Capabilities;
   readonly neighbourhood: Neighbourhood;
-  /** With other pods of the same Demands. */
+  /** The cooperation with other pods of the same Demands. */
   readonly sharing: QueueSharing;
   readonly #contracts = new Contracts();
   readonly #components: NodeComponents;
   #cancelAnnounce: (() => void) | undefined;
   #cancelOffer: (() => void) | undefined;
   #cancelRtt: () => void;
-  /** Undefined where no operator tells them. */
+  /** Undefined if there is no operator. */
   #controlPeers: readonly NamedPeer[] | undefined;
-  /** There is a capability, so that peers of unknown demands are worth a session. */
+  /**
+   * Whether to connect to peers whose Demands are unknown. That only helps a node with a
+   * Capability.
+   */
   #dialUnknown = false;
   #hasStaticPeers = false;
 
@@ -145,8 +146,8 @@ export class Node {
   }
 
   /**
-   * Takes over demands, capabilities and static peers, whole or not at all.
-   * @throws {NodeError} `CONTRACT_UNRESOLVED`; then everything is as it was.
+   * Applies Demands, Capabilities and static peers atomically.
+   * @throws {NodeError} `CONTRACT_UNRESOLVED`. Nothing has changed in that case.
    */
   configure(resources: WorkResources, staticPeers: readonly StaticPeer[]): void {
     const { demands, capabilities } = prepareWork(resources, this.#contracts);
@@ -158,40 +159,44 @@ export class Node {
     this.neighbourhood.configurePeers(
       "static",
       staticPeers.map(({ nodeId, host, port }) => ({ nodeId, endpoints: [{ host, port }] })),
-      // They may have a queue of a Demand that is here too, and say so once there is a session.
+      // A static peer may share a Demand with this node, which it only announces once connected.
       this.#dialUnknown || demands.length > 0,
     );
     this.neighbourhood.configurePeers("control", this.#controlPeers ?? [], this.#dialUnknown);
     this.#offerToAll();
   }
 
-  /** Takes over the peers that the operator names, all of them each time. */
+  /** Replaces the list of peers from the operator. */
   configureControlPeers(peers: readonly NamedPeer[]): void {
     this.#controlPeers = peers;
     this.neighbourhood.configurePeers("control", peers, this.#dialUnknown);
     this.#offerSoon();
   }
 
-  /** What a discovery source says. */
+  /** Passes on an event from a discovery source. */
   tell(input: NeighbourInput): void {
     this.neighbourhood.tell(input);
   }
 
   /**
-   * The pod is ending: takes no more work from others, and gives other pods copies of its queues.
-   * Resolves when nothing is held of others' work. The own program goes on.
+   * Begins the shutdown of the pod: takes no more items, and replicates its queues to other pods.
+   * Resolves when no leases are held. The pod's own program can still add items.
    */
   async stopping(): Promise<void> {
     this.demands.stopping();
     await this.capabilities.drain();
   }
 
-  /** Takes nothing new; resolves when nothing is held here and nothing is pending. */
+  /**
+   * Stops accepting and taking items. Resolves when no leases are held and no items are pending.
+   */
   async drain(): Promise<void> {
     await Promise.all([this.capabilities.drain(), this.demands.drain()]);
   }
 
-  /** Ends every queue and pool; the sessions end with the transport, which the caller closes. */
+  /**
+   * Closes every queue and pool. The connections close with the transport, which the caller owns.
+   */
   close(reason: string): void {
     this.#cancelRtt();
     this.#cancelAnnounce?.();
@@ -219,7 +224,7 @@ export class Node {
     pool.tell({ type: "candidates", candidates: this.#candidatesFor(pool.contract.work) });
   }
 
-  /** A peer may change what it announces as often as it likes. */
+  /** Debounced, because a peer can change its announcement at any rate. */
   #offerSoon(): void {
     this.#cancelOffer ??= this.#components.timers.after(announceDelayMs, () => {
       this.#cancelOffer = undefined;
@@ -253,15 +258,15 @@ export class Node {
   }
 
   /**
-   * Nodes that have a queue of the same Demand, by its name. They get everything of it: where there
-   * is an operator it says who they are, and what a peer says of itself counts for nothing.
+   * The other pods that have a queue of each Demand, by its name. They get access to all its items.
+   * So if there is an operator, only its list counts, and what peers announce is ignored.
    */
   #queuesOfOthers(): ReadonlyMap<string, readonly OtherPod[]> {
     const neighbours: readonly Omit<NamedPeer, "endpoints">[] =
       this.#controlPeers ?? this.neighbourhood.neighbours();
     const { nodeId: own } = this.#components.self;
     const queues = this.#ownDemands().map(({ name, routeHash: route }) => {
-      // The operator names all pods of the Demand, this one too.
+      // The operator lists all pods of the Demand, including this one.
       const others = neighbours.filter(
         ({ nodeId, demands = [] }) =>
           nodeId !== own && demands.some((it) => it.name === name && it.routeHash === route),
@@ -276,9 +281,9 @@ export class Node {
   }
 
   /**
-   * Whether a node that has just started may have yet to hear of other pods of the Demand. The
-   * operator's list is current once it names this start. Without an operator, other pods are
-   * expected if there is a way to discover them, or if the Demand wants a backup.
+   * Whether a node that has just started may still discover other pods of the Demand. The
+   * operator's list is current once it contains this incarnation. Without an operator, other pods
+   * are expected if there is a way to discover them, or if the Demand wants a backup.
    */
   #expectsPods(demand: string): boolean {
     const { self, usesMulticast = false } = this.#components;

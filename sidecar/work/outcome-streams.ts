@@ -1,20 +1,15 @@
-/**
- * The outcomes of one demand for whoever listens. The queue numbers and keeps them; here they get
- * ids that a reader resumes from, also after a restart of the node.
- */
+/** Delivers outcomes to subscribers, and to calls that wait for one ticket. */
 import type { ItemView, OutcomeEvent, ProducerService, Unsubscribe } from "./work-service.ts";
 import type { ItemSnapshot, OutcomeEntry } from "./engine/index.ts";
 import type { Timers } from "../../runtime/index.ts";
 
-/** What the streams read. */
 export interface OutcomeSource {
-  /** Outcomes after a number as far as they are kept, oldest first, at most `limit`. */
+  /** Up to `limit` retained outcomes whose number is above `after`, oldest first. */
   outcomes(after: number, limit: number): readonly OutcomeEntry[];
 }
 
-/** What the streams need from the node. */
 export interface OutcomeStreamsComponents {
-  /** Makes ids of another start of the node recognisable. */
+  /** Part of each event id, so that ids from before a restart are recognized. */
   readonly incarnation: number;
   readonly source: OutcomeSource;
   readonly viewOf: (item: ItemSnapshot) => ItemView;
@@ -27,10 +22,13 @@ interface Subscriber {
   readonly onMoved: (() => void) | undefined;
 }
 
-/** Entries read from the queue at once while replaying. */
+/** How many entries a replay reads from the queue at once. */
 const replayPage = 1_000;
 
-/** Replays kept outcomes and hands on new ones. */
+/**
+ * Publishes the outcomes of one Demand. The queue numbers and retains them. This class gives them
+ * ids from which a subscriber can resume, even after a restart of the node.
+ */
 export class OutcomeStreams {
   readonly #components: OutcomeStreamsComponents;
   readonly #idPrefix: string;
@@ -41,17 +39,18 @@ export class OutcomeStreams {
     this.#idPrefix = components.incarnation.toString(36);
   }
 
-  /** Tells whoever listens. */
+  /** Notifies all subscribers. */
   append(entry: OutcomeEntry): void {
     if (this.#subscribers.size === 0) return;
-    // One for all: what is made of it for one serves the others.
+    // Subscribers share one event, so that its item is encoded only once.
     const event = this.#eventOf(entry);
     for (const subscriber of this.#subscribers) tell(subscriber, entry, event);
   }
 
   /**
-   * Replays what came after `afterId` and is still kept, then tells of each new outcome.
-   * @param options.afterId id of an earlier event; one of another start replays all that is kept.
+   * Replays the retained outcomes after `afterId`, then reports each new outcome.
+   * @param options.afterId the id of an earlier event. An id from before a restart replays all
+   *   retained outcomes.
    */
   subscribe(
     options: Parameters<ProducerService["subscribeOutcomes"]>[1],
@@ -68,12 +67,12 @@ export class OutcomeStreams {
     };
   }
 
-  /** Nothing follows: a demand that is configured again under this name has other streams. */
+  /** Ends all subscriptions. A Demand that is configured again under this name has new streams. */
   end(): void {
     for (const { onEnd } of [...this.#subscribers]) onEnd?.();
   }
 
-  /** Another pod continues some or all items. */
+  /** Notifies subscribers that another pod has taken over some or all items. */
   moved(): void {
     for (const { onMoved } of [...this.#subscribers]) onMoved?.();
   }
@@ -108,12 +107,12 @@ function tell({ submitter, listener }: Subscriber, entry: OutcomeEntry, event: O
   if (submitter === undefined || submitter === entry.item.submitter) listener(event);
 }
 
-/** Waits at once, over all tickets of the node. docs/limits.md names it. */
+/** The limit of concurrent waits for all tickets of the node. It is listed in docs/limits.md. */
 export const maxOutcomeWaiters = 20_000;
 
 /**
- * Calls that wait for a ticket's outcome. Wakes each once: at the outcome, at its time, or when its
- * client is gone.
+ * The calls that wait for a ticket's outcome. Each is woken once: by the outcome, by its timeout,
+ * or when its client disconnects.
  */
 export class OutcomeWaiters<View> {
   readonly #timers: Timers;
@@ -124,15 +123,12 @@ export class OutcomeWaiters<View> {
     this.#timers = timers;
   }
 
-  /** True when one more would be over the bound. */
+  /** Whether the limit of waiters is reached. */
   get full(): boolean {
     return this.#count >= maxOutcomeWaiters;
   }
 
-  /**
-   * @returns the item with its outcome, as it was told; undefined after `waitMs`, when `signal`
-   *   aborts and after `wakeAll`.
-   */
+  /** @returns the item with its outcome. Undefined after `waitMs`, an abort or `wakeAll`. */
   wait(ticket: string, waitMs: number, signal?: AbortSignal): Promise<View | undefined> {
     if (waitMs <= 0 || signal?.aborted === true) return Promise.resolve(undefined);
     return new Promise((resolve) => {
@@ -157,8 +153,9 @@ export class OutcomeWaiters<View> {
   }
 
   /**
-   * To be called when a ticket has an outcome.
-   * @param viewOf asked only if somebody waits. It may be gone from the queue when they look.
+   * Wakes the waiters of a ticket that now has an outcome.
+   * @param viewOf is only called if there are waiters. They cannot look the item up themselves,
+   *   because the queue may have dropped it by then.
    */
   wake(ticket: string, viewOf: () => View): void {
     if (this.#count === 0) return;
@@ -168,7 +165,7 @@ export class OutcomeWaiters<View> {
     for (const wake of [...waiters]) wake(view);
   }
 
-  /** Wakes everybody: the node ends, or has handed a queue over. */
+  /** Wakes all waiters, because the node is closing or has handed a queue over. */
   wakeAll(): void {
     for (const waiters of [...this.#byTicket.values()]) {
       for (const wake of [...waiters]) wake(undefined);

@@ -1,15 +1,14 @@
-/** Calls into an engine that wait for its reply effect. */
 import { SequenceMap } from "../../runtime/pure/sequence-map.ts";
 import { type Refusal, refusal } from "../http/refusal.ts";
 
-/** A call that ended without a reply: the caller or the engine is gone, or a bug was met. */
+/** A call ended without a reply, because the caller or the engine is gone, or because of a bug. */
 export interface Unanswered {
   readonly kind: "gone" | "failed";
 }
 
 /**
- * Why a call has not what it was made for.
- * @param gone what is said when nobody answers any more.
+ * Converts an unsuccessful reply into a refusal.
+ * @param gone the refusal to use if the caller or the engine is gone.
  */
 export function refusalOf(
   reply: Unanswered | { readonly kind: string; readonly refusal?: Refusal },
@@ -24,27 +23,27 @@ export function refusalOf(
 interface PendingCall<Reply> {
   readonly call: number;
   readonly answer: (reply: Reply | Unanswered) => void;
-  /** Undefined when the caller cannot go away. */
+  /** Undefined if the call cannot be aborted. */
   readonly stopListening: (() => void) | undefined;
 }
 
-/** A caller that may go away before the reply. */
+/** A caller that may abort its call before the reply. */
 export interface LeavingCaller {
   readonly signal: AbortSignal;
-  /** Called when `signal` aborts before the reply: tell the engine. */
+  /** Called if `signal` aborts before the reply, so that the engine can be notified. */
   readonly onGone: (call: number) => void;
 }
 
-/** Numbers calls and hands each reply to its caller. */
+/** Numbers the calls into an engine, and routes each reply effect to its caller. */
 export class PendingCalls<Reply> {
   readonly #pending = new SequenceMap<PendingCall<Reply>>();
   #last = 0;
   #closed = false;
 
   /**
-   * Opens a call.
-   * @param answer called once, at once if the engine is gone.
-   * @returns its number.
+   * Registers a call.
+   * @param onReply is called exactly once, and immediately if the engine is gone.
+   * @returns the number of the call.
    */
   open(answer: (reply: Reply | Unanswered) => void, caller?: LeavingCaller): number {
     this.#last += 1;
@@ -58,7 +57,7 @@ export class PendingCalls<Reply> {
     return call;
   }
 
-  /** @returns false when nobody waits for it any more. */
+  /** @returns false if the call is no longer pending. */
   answer(call: number, reply: Reply | Unanswered): boolean {
     const pending = this.#pending.get(call);
     if (pending === undefined) return false;
@@ -68,7 +67,7 @@ export class PendingCalls<Reply> {
     return true;
   }
 
-  /** The engine is gone: every open call ends, and so does each that is opened from now on. */
+  /** Ends all pending calls, and all later ones, because the engine is gone. */
   closeAll(): void {
     this.#closed = true;
     for (const { call } of [...this.#pending.values()]) this.answer(call, { kind: "gone" });
@@ -78,7 +77,7 @@ export class PendingCalls<Reply> {
     const gone = (): void => {
       if (this.answer(call, { kind: "gone" })) onGone(call);
     };
-    // The engine hears of the call first: its caller tells it in this turn.
+    // Deferred, so that the engine gets the call before its cancellation.
     if (signal.aborted) queueMicrotask(gone);
     else signal.addEventListener("abort", gone, { once: true });
     return () => {

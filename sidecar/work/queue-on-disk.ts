@@ -1,4 +1,3 @@
-/** The items of one queue on the node's disk, by their tickets, which they keep over starts. */
 import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
@@ -19,7 +18,6 @@ const isBad: WorkRefusal = {
 
 type Keep = Extract<LastingEffect, { readonly type: "keep" }>;
 
-/** What it works with. */
 export interface QueueOnDiskComponents {
   readonly store: QueueStore;
   readonly clock: Clock;
@@ -27,11 +25,16 @@ export interface QueueOnDiskComponents {
   readonly logger: Logger;
 }
 
-/** See the head of the file. */
+/**
+ * Stores the items of one queue in the write-ahead log. They are keyed by ticket, because tickets
+ * survive a restart and sequence numbers do not.
+ */
 export class QueueOnDisk {
   readonly #queue: string;
   readonly #components: QueueOnDiskComponents;
-  /** Of items that are there: one that is gone from the queue has its number only. */
+  /**
+   * The tickets of stored items, by sequence. The record of a deleted item has only its sequence.
+   */
   readonly #tickets = new Map<number, string>();
   #isBad = false;
 
@@ -40,36 +43,41 @@ export class QueueOnDisk {
     this.#components = components;
   }
 
-  /** @returns what an earlier start left, in any order. */
+  /** @returns the items that an earlier process left in the log, in any order. */
   restored(): Extract<LastingInput, { readonly type: "restored" }>["items"] {
     const { store, clock, wallClock } = this.#components;
     const agoMs = wallClock.nowEpochMs() - clock.nowMs();
     return [...store.list(this.#queue)].flatMap(({ bytes, writtenAtMs }) => {
       const record = messageOfBytes(ItemSchema, bytes.slice());
-      // A clock that was put back does not make items younger.
+      // If the wall clock was set back, the time of the write must still not be in the future.
       const toldAtMs = Math.min(clock.nowMs(), writtenAtMs - agoMs);
       return record === undefined ? [] : { record, toldAtMs, lease: undefined };
     });
   }
 
-  /** The queue has an item of an earlier start by this number. */
+  /** Records the sequence that the queue has given to a restored item. */
   name(sequence: number, ticket: string): void {
     this.#tickets.set(sequence, ticket);
   }
 
-  /** @returns why nothing can be added; undefined: it can, and `addEnded` is to follow. */
+  /**
+   * Reserves disk space for an add.
+   * @returns the refusal, if any. Otherwise the caller must call `releaseAdd` later.
+   */
   refuseAdd(sizeBytes: number): WorkRefusal | undefined {
-    // Who adds relies on it.
+    // Producers rely on an accepted item being on disk.
     if (this.#isBad) return isBad;
     return this.#components.store.hasRoomFor(sizeBytes) ? undefined : isFull;
   }
 
-  /** The add has its answer: many add nothing, such as one that is sent again. */
+  /**
+   * Releases the reservation once the add has a reply. Many adds, such as repeats, store nothing.
+   */
   addEnded(sizeBytes: number): void {
     void this.#components.store.release(sizeBytes);
   }
 
-  /** Writes changed items, in the order of the calls. @returns whether they are there. */
+  /** Writes changed items, in the order of the calls. @returns whether the write succeeded. */
   async keep({ records, isWhole }: Pick<Keep, "records" | "isWhole">): Promise<boolean> {
     const { store, wallClock, logger } = this.#components;
     if (isWhole) this.#tickets.clear();
@@ -89,7 +97,7 @@ export class QueueOnDisk {
     } catch (error) {
       if (!this.#isBad) logger.error({ err: error, demand: this.#queue }, "cannot write a queue");
       this.#isBad = true;
-      // They are to go at the next try.
+      // The next attempt needs their tickets to delete them.
       for (const [sequence, key] of gone) this.#tickets.set(sequence, key);
       return false;
     }
@@ -97,7 +105,7 @@ export class QueueOnDisk {
     return true;
   }
 
-  /** Another pod goes on with the queue, or nobody. */
+  /** Deletes all items, because the queue was removed. */
   async forget(): Promise<void> {
     await this.keep({ records: [], isWhole: true });
   }

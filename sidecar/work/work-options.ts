@@ -1,6 +1,6 @@
 /**
- * Resources → options of the engines and contracts, all of them before any is applied, so that a
- * configuration is taken whole or not at all.
+ * Converts resources into engine options and contracts. All are converted before any is applied, so
+ * that a configuration is applied atomically.
  */
 import {
   capabilityOptions,
@@ -11,21 +11,19 @@ import {
 import { Contracts, type NodeContract } from "./contracts.ts";
 import type { WorkResources } from "./work-resource.ts";
 
-/** A demand of a configuration, ready to be applied. */
 export interface PreparedDemand {
   readonly name: string;
   readonly contract: NodeContract;
   readonly options: DemandOptions;
 }
 
-/** A capability of a configuration, ready to be applied. */
 export interface PreparedCapability {
   readonly name: string;
   readonly contract: NodeContract;
   readonly options: CapabilityOptions;
 }
 
-/** A configuration, ready to be applied. */
+/** A configuration that is ready to be applied. */
 export interface PreparedWork {
   readonly demands: readonly PreparedDemand[];
   readonly capabilities: readonly PreparedCapability[];
@@ -52,14 +50,14 @@ export function prepareWork(resources: WorkResources, contracts: Contracts): Pre
 }
 
 /**
- * Whether the contracts of a configuration are good; nothing is applied.
- * @throws {NodeError} as `prepareWork`.
+ * Validates the contracts of a configuration without applying it.
+ * @throws {NodeError} like `prepareWork`.
  */
 export function checkWork(resources: WorkResources): void {
   prepareWork(resources, new Contracts());
 }
 
-/** True when applying `next` over `now` would change nothing. */
+/** Whether applying `next` over `current` would change nothing. */
 export function samePrepared(
   next: PreparedDemand | PreparedCapability,
   now: PreparedDemand | PreparedCapability,

@@ -3,7 +3,7 @@ import type { ContractNames } from "../../runtime/pure/contract-names.ts";
 
 /** A contract, by the names of its messages and the descriptors that define them. */
 export interface ContractSource extends ContractNames {
-  /** Hash of the descriptor set: SHA-256, hex. Empty for a JSON contract. */
+  /** The SHA-256 hash of the descriptor set, in hex. Empty for a JSON contract. */
   readonly descriptorSet: string;
 }
 
@@ -11,7 +11,7 @@ export interface ContractSource extends ContractNames {
 export interface QueueRoster {
   /** Nodes that have had the Demand during this run. */
   readonly nodes: readonly string[];
-  /** Nodes that left items of it on a disk which no sidecar reads. */
+  /** Nodes that left items of the Demand on a disk that no sidecar reads. */
   readonly stranded: readonly string[];
 }
 
@@ -20,14 +20,14 @@ export interface WorkResource<Settings> {
   readonly name: string;
   readonly contract: ContractSource;
   readonly settings: Settings;
-  /** Of a Demand under `spillway up`. Absent: nobody has such a list. */
+  /** Only set for a Demand under `spillway up`. */
   readonly roster?: QueueRoster;
 }
 
-/** What a node works by. */
+/** The work configuration of a node. */
 export interface WorkResources {
   readonly demands: readonly WorkResource<DemandSettings>[];
   readonly capabilities: readonly WorkResource<CapabilitySettings>[];
-  /** Encoded FileDescriptorSets, by the hash that contracts name. */
+  /** Encoded FileDescriptorSets, with the hashes by which contracts refer to them. */
   readonly descriptorSets: readonly { readonly hash: string; readonly content: Uint8Array }[];
 }

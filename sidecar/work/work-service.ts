@@ -1,6 +1,6 @@
 /**
- * Work as HTTP routes, the embedded SDK and push delivery ask for it. Payloads are bytes: JSON ↔
- * binary happens at the HTTP edge.
+ * The work API that HTTP routes, gRPC streams and push delivery call. Payloads are bytes: the HTTP
+ * routes convert them from and to JSON.
  */
 import type { ResolvedContract } from "../contract/contract.ts";
 import type { Capabilities } from "./capabilities.ts";
@@ -13,36 +13,39 @@ import type { Result } from "../http/refusal.ts";
 
 export type { ItemState } from "./engine/index.ts";
 
-/** How an item is to be handled. All durations in ms, relative to now. */
+/** The options of one item. Durations count from the add. */
 export interface AddOptions {
-  /** The same key gives the same ticket. 1 … 256 characters; absent: none. */
+  /** Adds with the same key get the same ticket. 1 to 256 characters. @default none */
   readonly idempotencyKey?: string;
-  /** 0 … 9, 9 most urgent. @default 4 */
+  /** 0 to 9, where 9 is the most urgent. @default 4 */
   readonly priority?: number;
-  /** Not granted before, 0 … 7 days. @default 0 */
+  /** The item is not leased before this delay has passed. At most 7 days. @default 0 */
   readonly delayMs?: number;
-  /** Must have a result within this, up to 7 days; checked at grant and at result. Absent: none. */
+  /**
+   * The item expires unless it has a result within this time, at most 7 days. The deadline is
+   * checked when a lease is granted and when the result arrives. @default none
+   */
   readonly deadlineMs?: number;
-  /** At most one item in flight per key, in order. As idempotencyKey; absent: no order. */
+  /** Items with the same key run one at a time, in order. 1 to 256 characters. @default none */
   readonly orderingKey?: string;
-  /** W3C trace context that travels with the item; absent: none. */
+  /** The W3C trace context that is passed on to the worker. @default none */
   readonly traceparent?: string;
-  /** Who added it: outcome streams can be narrowed to one submitter. */
+  /** The name of the sender. An outcome stream can be filtered by it. */
   readonly submitter?: string;
-  /** Makes the add safe to repeat. Absent: each call makes an item. */
+  /** Makes the add safe to repeat. Without it, each call creates an item. */
   readonly origin?: AddOrigin;
 }
 
-/** An error of the application that did the work. */
+/** An error that the worker's application reported. */
 export interface ApplicationErrorView {
   readonly code: string;
   readonly message: string;
   readonly retryable: boolean;
-  /** JSON text, or empty. */
+  /** A JSON string, or empty. */
   readonly details: string;
 }
 
-/** What a run of a ticket came to: exactly one of the three. */
+/** The outcome of one run of an item. */
 export type OutcomeView =
   | { readonly run: number; readonly kind: "result"; readonly result: Uint8Array }
   | { readonly run: number; readonly kind: "error"; readonly error: ApplicationErrorView }
@@ -53,11 +56,11 @@ export type OutcomeView =
       readonly system: { readonly code: string; readonly message: string };
     };
 
-/** How far an application says that it is with an item. */
+/** The latest progress that the application reported for an item. */
 export interface ProgressView {
-  /** One line, in its own words. */
+  /** One line of free text. */
   readonly text: string;
-  /** Since it said so. */
+  /** The time since the report. */
   readonly ageSeconds: number;
 }
 
@@ -68,85 +71,88 @@ export interface ItemView {
   readonly state: ItemState;
   readonly attempts: { readonly acquired: number; readonly failed: number };
   readonly priority: number;
-  /** Wall clock, ms since 1970. */
+  /** Unix time. */
   readonly createdAtMs: number;
-  /** Node id of the provider that holds or finished it. */
+  /** The node id of the provider that holds the item or finished it. */
   readonly provider?: string;
-  /** Of the attempt that runs, once it was told. */
+  /** The progress of the running attempt, if it has reported any. */
   readonly progress?: ProgressView;
   readonly outcome?: OutcomeView;
-  /** Of a dead item that is read by its ticket. */
+  /** Only set for a dead item that is read by its ticket. */
   readonly deadLetter?: DeadLetterView;
 }
 
-/** What a dead item shows, to find out why it is dead. */
+/** The details that help to find out why an item is dead. */
 export interface DeadLetterView {
   readonly request: Uint8Array;
-  /** Why the last attempts of the run failed, the oldest first; no code: by time or loss. */
+  /**
+   * Why the last attempts of the run failed, oldest first. An entry has no code if the lease
+   * expired or the provider was lost.
+   */
   readonly errors: readonly { readonly code: string | undefined; readonly message: string }[];
 }
 
-/** Which dead items of a demand are meant: those for which all of it holds. */
+/** Selects the dead items of a Demand that match all given fields. */
 export interface DeadItemsQuery {
   readonly tickets?: readonly string[];
-  /** Code of the outcome. */
+  /** The code of the outcome. */
   readonly code?: string;
-  /** Dead for this long at least. */
+  /** The minimum time since the item died. */
   readonly olderThanMs?: number;
-  /** 0 … 1,000; those that have been dead longest. */
+  /** 0 to 1,000. The items that have been dead longest are selected first. */
   readonly limit: number;
 }
 
-/** What came of a call about dead items. */
+/** The result of a bulk redrive or discard. */
 export interface DeadItemsResult {
-  /** Redriven or discarded. */
+  /** The number of items that were redriven or discarded. */
   readonly done: number;
-  /** Others that the query means, which are still dead. */
+  /** The number of matching items that are still dead. */
   readonly left: number;
-  /** Node ids of pods that did not respond. Their items are in neither number. Absent: none. */
+  /** The node ids of pods that did not respond, if any. Their items are in neither number. */
   readonly unavailablePods?: readonly string[];
 }
 
 /** Whether a call covers the queues of all pods of a Demand, or only the queue of this pod. */
 export type QueueScope = "demand" | "pod";
 
-/** Which items of a demand are listed. */
+/** Selects one page of a Demand's items. */
 export interface ItemsQuery {
-  /** 1 … 1,000. */
+  /** 1 to 1,000. */
   readonly limit: number;
-  /** Absent: of every state. */
+  /** If absent, items in all states are listed. */
   readonly state?: ItemState;
-  /** Ticket of the last item of the page before; it need not be known any more. */
+  /** The last ticket of the previous page. Its item need not exist any more. */
   readonly after?: string;
 }
 
-/** A part of a demand's items. */
 export interface ItemsPage {
   /** In the order of `compareTickets`. */
   readonly items: readonly ItemView[];
-  /** Whether others follow the last of them. */
+  /** Whether more items follow this page. */
   readonly more: boolean;
-  /** Node ids of pods that did not respond. Their items are missing. Absent: none. */
+  /** The node ids of pods that did not respond, if any. Their items are missing. */
   readonly unavailablePods?: readonly string[];
 }
 
-/** Why an item is where it is. */
+/** Why an item is in its current state. */
 export interface ExplanationView {
   readonly state: ItemState;
-  /** The nearest first. Empty in the moment between two turns of its queue. */
+  /**
+   * The most immediate reason comes first. The list can be empty between two ticks of the queue.
+   */
   readonly reasons: readonly {
     readonly code: ReasonCode;
-    /** One clause for a person. */
+    /** A human-readable clause. */
     readonly message: string;
-    /** What the message says, by name. */
+    /** The values in the message, for programs. */
     readonly facts: { readonly [name: string]: string | number | boolean };
   }[];
 }
 
-/** Items of a demand by state. */
 export type CountsByState = { readonly [S in ItemState]: number };
 
-/** A connected provider as its demand sees it. */
+/** A connected provider, as its Demand sees it. */
 export interface ProviderView {
   readonly id: string;
   readonly rttMs?: number;
@@ -154,7 +160,7 @@ export interface ProviderView {
   readonly credit: number;
 }
 
-/** A demand of this node. */
+/** A Demand of this node. */
 export interface DemandView {
   readonly name: string;
   readonly request: string;
@@ -163,36 +169,36 @@ export interface DemandView {
   readonly oldestReadySeconds: number;
   readonly desiredProviders: number;
   readonly maxProviders: number;
-  /** Providers missing to reach desired. */
+  /** How many providers are missing to reach `desiredProviders`. */
   readonly deficit: number;
   readonly providers: readonly ProviderView[];
-  /** Of the item that is worked on longest of those with a progress. */
+  /** The progress of the longest-running item among those that have reported any. */
   readonly progress?: ProgressView & { readonly ticket: string; readonly runningSeconds: number };
-  /** Adds that were refused lately for want of room, in words; absent: none. */
+  /** A sentence about recent adds that were refused because the queue was full, if any. */
   readonly lacksRoom?: string;
-  /** The item that died last, if that was lately and it is still dead. */
+  /** The item that died last, if it died recently and is still dead. */
   readonly lastDead?: {
     readonly ticket: string;
     readonly code: string;
     readonly ageSeconds: number;
   };
-  /** Dead items that were dropped lately for want of room, in words; absent: none. */
+  /** A sentence about dead items that were recently dropped because there were too many, if any. */
   readonly deadDropped?: string;
   /**
-   * The configuration no longer has the demand. Its items are dropped after this time, unless it
-   * comes back before.
+   * Set if the Demand was removed from the configuration. Its items are dropped after this time,
+   * unless it is added again.
    */
   readonly droppedInSeconds?: number;
-  /** At another pod, which can go on with the queue. */
+  /** The replica at another pod, which can take over the queue. */
   readonly copy?: CopyStatus;
-  /** The pod is ending, and another one is to go on with its queue. */
+  /** The pod is shutting down, and will hand its queue over to another pod. */
   readonly isEnding?: boolean;
   /** Items with an idempotency key or ordering key were added in the last 5 minutes. */
   readonly usesKeys?: boolean;
   readonly paused: boolean;
 }
 
-/** A link of a capability to a demand. */
+/** The channel between a Capability and one Demand. */
 export interface CapabilityLinkView {
   readonly demand: string;
   readonly node: string;
@@ -200,11 +206,11 @@ export interface CapabilityLinkView {
   readonly state: string;
   readonly score?: number;
   readonly rttMs?: number;
-  /** Why it is not joined, one sentence. */
+  /** One sentence that says why the Capability has not joined the Demand. */
   readonly reason?: string;
 }
 
-/** A capability of this node. */
+/** A Capability of this node. */
 export interface CapabilityView {
   readonly name: string;
   readonly request: string;
@@ -212,27 +218,27 @@ export interface CapabilityView {
   readonly running: number;
   readonly slots: number;
   readonly demands: readonly CapabilityLinkView[];
-  /** Why the application gets nothing, one sentence; absent when it can. */
+  /** One sentence that says why the application gets no items. Absent if it can get them. */
   readonly notDelivering?: string;
-  /** Leases that ran out lately before a result came, in words; absent: none. */
+  /** A sentence about leases that recently expired before their result arrived, if any. */
   readonly lostLeases?: string;
-  /** Results that were refused lately, in words; absent: none. */
+  /** A sentence about results that were recently refused, if any. */
   readonly refusedResults?: string;
 }
 
-/** An item as its provider gets it. */
+/** An item as its provider receives it. */
 export interface PulledItem {
   readonly ticket: string;
-  /** Opaque; names the delivery in the four verbs. */
+  /** An opaque token that identifies this delivery in settlements. */
   readonly lease: string;
   readonly attempt: number;
   readonly request: Uint8Array;
-  /** What remains of the item's deadline. */
+  /** The time that remains until the item's deadline. */
   readonly deadlineMs?: number;
   readonly traceparent?: string;
 }
 
-/** The four verbs, and the heartbeat. */
+/** One of the four ways to end a lease, or a heartbeat, which renews it. */
 export type LeaseVerb =
   | { readonly verb: "complete"; readonly result: Uint8Array }
   | { readonly verb: "fail"; readonly error: ApplicationErrorView; readonly delayMs?: number }
@@ -240,15 +246,15 @@ export type LeaseVerb =
   | {
       readonly verb: "release";
       readonly reason: string;
-      /** Others are to be tried before it. @default 0 */
+      /** Delays the item, so that other items are tried first. @default 0 */
       readonly delayMs?: number;
     }
   | { readonly verb: "heartbeat"; readonly progress?: string };
 
-/** Answer to a verb that took effect. */
+/** The response to a settlement that took effect. */
 export interface VerbResult {
   readonly state: ItemState;
-  /** The producer cancelled the item: stop. */
+  /** The producer has cancelled the item, so the worker should stop. */
   readonly cancelled: boolean;
 }
 
@@ -257,25 +263,25 @@ export interface OutcomeEvent {
   /** Resumes a stream after this event. Opaque, at most 64 characters. */
   readonly id: string;
   readonly item: ItemView;
-  /** Who added the item. */
+  /** The name of the sender that added the item. */
   readonly submitter?: string | undefined;
 }
 
-/** Ends a subscription; extra calls are harmless. */
+/** Ends a subscription. Idempotent. */
 export type Unsubscribe = () => void;
 
-/** The producer's half. */
+/** The producer's side of the API. */
 export interface ProducerService {
   demands(): readonly DemandView[];
   demand(name: string): Result<DemandView>;
   /**
-   * Adds an item. With overflow `wait` it resolves when there is room or `signal` aborts.
-   * The caller has checked `request` against the Demand's current contract.
+   * Adds an item. With overflow `wait`, it resolves when the queue has capacity or `signal` aborts.
+   * The caller must have checked `request` against the Demand's current contract.
    *
    * A repeat (`options.origin`) gets the ticket of its first add, wherever that item is. Its
-   * `state` then says nothing: read the item. If other pods do not respond for 20 s, or the queue
-   * ends first, the refusal is QUEUE_AWAY, which means that the item may exist.
-   * Others include UNKNOWN_DEMAND, QUEUE_FULL, PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT, DRAINING.
+   * `state` is then meaningless: read the item. If other pods do not respond for 20 s, or the queue
+   * closes first, the refusal is QUEUE_AWAY, which means that the item may exist. Other refusals
+   * include UNKNOWN_DEMAND, QUEUE_FULL, PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT and DRAINING.
    */
   add(
     demand: string,
@@ -284,8 +290,8 @@ export interface ProducerService {
     signal?: AbortSignal,
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>>;
   /**
-   * Wherever it is: another pod of the Demand may have it.
-   * Refusals: UNKNOWN_DEMAND, UNKNOWN_TICKET, OUTCOME_DROPPED, QUEUE_LOST, QUEUE_AWAY.
+   * Looks up an item, in this pod or in another pod of the Demand. Refusals: UNKNOWN_DEMAND,
+   * UNKNOWN_TICKET, OUTCOME_DROPPED, QUEUE_LOST, QUEUE_AWAY.
    */
   item(ticket: string): Promise<Result<ItemView>>;
   /** Whether this pod's own queue has the item, so that `subscribeOutcomes` reports its outcome. */
@@ -293,27 +299,24 @@ export interface ProducerService {
   /** Whether the Demand has `overflow: Wait`. */
   addsMayWait(demand: string): boolean;
   /**
-   * Items of a demand, from all of its pods. Cost: a walk of each queue.
-   * Refusals: UNKNOWN_DEMAND, INVALID_ARGUMENT when `after` is no ticket of this demand.
+   * Lists the items of a Demand from all of its pods, each of which scans its queue. Refusals:
+   * UNKNOWN_DEMAND, and INVALID_ARGUMENT if `after` is not a ticket of this Demand.
    */
   items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>>;
-  /** Why the item is not moving. Refusals: as `item`. */
+  /** Explains why the item is not moving. The refusals are those of `item`. */
   explain(ticket: string): Promise<Result<ExplanationView>>;
-  /**
-   * Resolves when the item has an outcome, after `waitMs`, or when `signal` aborts: whichever is
-   * first.
-   */
+  /** Resolves when the item has an outcome, `waitMs` has passed, or `signal` aborts. */
   waitForItem(ticket: string, waitMs: number, signal?: AbortSignal): Promise<Result<ItemView>>;
-  /** Idempotent. Refusals as `item`, and ALREADY_ENDED. */
+  /** Idempotent. The refusals are those of `item`, and ALREADY_ENDED. */
   cancel(ticket: string): Promise<Result<ItemView>>;
   /**
-   * Starts the next run of a dead item. Refusals as `item`; INVALID_ARGUMENT when it is not dead,
-   * QUEUE_FULL, DRAINING.
+   * Starts the next run of a dead item. The refusals are those of `item`, QUEUE_FULL, DRAINING, and
+   * INVALID_ARGUMENT if the item is not dead.
    */
   redrive(ticket: string): Promise<Result<ItemView>>;
   /**
-   * Redrives dead items as far as the queue has room, or forgets them.
-   * Refusals: UNKNOWN_DEMAND, DRAINING, UNKNOWN_TICKET.
+   * Discards dead items, or redrives as many as the queue has capacity for. Refusals:
+   * UNKNOWN_DEMAND, DRAINING, UNKNOWN_TICKET.
    */
   deadItems(
     demand: string,
@@ -322,11 +325,14 @@ export interface ProducerService {
     scope: QueueScope,
   ): Promise<Result<DeadItemsResult>>;
   /**
-   * Every outcome of a demand from now on, or from after `afterId` as far as outcomes are kept.
-   * @param options.submitter only outcomes of items added with this submitter.
-   * @param options.onEnd the demand was dropped: nothing follows, also when it is configured again.
-   * @param options.onMoved another pod continues some or all items, so their outcomes do not come.
-   * @param listener must not block; called in order.
+   * Subscribes to the outcomes of a Demand. With `afterId`, the retained outcomes after that event
+   * are replayed first.
+   * @param options.submitter selects the items that were added with this submitter.
+   * @param options.onEnd called when the Demand is dropped. No events follow, even if it is
+   *   configured again.
+   * @param options.onMoved called when another pod has taken over some or all items. Their outcomes
+   *   are not reported here.
+   * @param listener is called in order, and must not block.
    */
   subscribeOutcomes(
     demand: string,
@@ -344,25 +350,28 @@ export interface ProducerService {
    * pods are ignored. A crash can lose an acknowledgement, so an outcome may still come twice.
    */
   acknowledge(demand: string, ticket: string): void;
-  /** A reader begins (1) or ends (-1) to wait for the item's result. Workers slow down for it. */
+  /**
+   * Counts a reader that starts (1) or stops (-1) waiting to read the item's result. Unread results
+   * apply backpressure to the workers.
+   */
   countReader(item: ItemView, change: 1 | -1): void;
 }
 
-/** What keeps an application that items are pushed to from taking any. */
+/** Why the application cannot accept pushed items. */
 export interface ApplicationObstacle {
   readonly kind: "notListening" | "notReady";
   readonly port: number;
-  /** One clause for a person. */
+  /** A human-readable clause. */
   readonly detail: string;
 }
 
-/** The provider's half. */
+/** The provider's side of the API. */
 export interface ProviderService {
   capabilities(): readonly CapabilityView[];
   capability(name: string): Result<CapabilityView>;
   /**
-   * Takes up to `max` items, waiting up to `waitMs` for the first. When `signal` aborts before the
-   * answer, what was taken goes back without an attempt counted. Every request fits the
+   * Takes up to `max` items, and waits up to `waitMs` for the first. If `signal` aborts before the
+   * response, the items are released, which does not count as an attempt. Every request matches the
    * Capability's contract: an item that does not is rejected with INVALID_PAYLOAD instead.
    */
   pull(
@@ -370,49 +379,48 @@ export interface ProviderService {
     options: { readonly max: number; readonly waitMs: number; readonly presence?: string },
     signal?: AbortSignal,
   ): Promise<Result<readonly PulledItem[]>>;
-  /**
-   * The capability that got this lease, for its contract; undefined when the lease is not known.
-   */
+  /** The Capability that holds this lease, or undefined if the lease is unknown. */
   capabilityOfLease(lease: string): string | undefined;
   /**
-   * The caller has checked a result against the Capability's current contract.
-   * Refusals: STALE_LEASE, UNKNOWN_LEASE, INVALID_PAYLOAD. Resolves once the demand has recorded
-   * it.
+   * Resolves once the Demand has recorded the settlement. The caller must have checked a result
+   * against the Capability's current contract. Refusals: STALE_LEASE, UNKNOWN_LEASE,
+   * INVALID_PAYLOAD.
    */
   settle(lease: string, verb: LeaseVerb): Promise<Result<VerbResult>>;
   /**
-   * Announces an application process: leases of pulls that name it are renewed by the sidecar until
-   * `close`, which ends them as failed attempts (started) or releases them.
-   * @param onEnd called when the capability is removed. One that comes back needs a new presence.
+   * Registers an application process. The sidecar renews the leases of all pulls that name this
+   * presence. `close` ends these leases: started items count a failed attempt, and the others are
+   * released.
+   * @param onEnd called when the Capability is removed. If it is added again, open a new presence.
    */
   openPresence(
     capability: string,
     onEnd?: () => void,
   ): Result<{ readonly id: string; readonly close: () => void }>;
   /**
-   * Demands are told of it, to explain; undefined: nothing any more. An unknown capability is
-   * ignored.
+   * Sets why the application cannot accept items, or clears the reason. It is sent to the Demands,
+   * which show it in `explain`. An unknown Capability is ignored.
    */
   tellObstacle(capability: string, obstacle: ApplicationObstacle | undefined): void;
   /**
-   * The application sent a result that was refused; its lease goes on. The view of the capability
-   * tells it. An unknown lease is ignored.
-   * @param reason sentences that hold nothing of the payload.
+   * Records a refused result, so that the Capability's view shows it. The lease stays valid. An
+   * unknown lease is ignored.
+   * @param reason must not contain any part of the payload.
    */
   tellRefusedResult(lease: string, reason: string): void;
-  /** Calls `listener` when the producer cancels an item or a lease is lost, until unsubscribed. */
+  /** Calls `listener` when the producer cancels the item or the lease is lost. */
   onLeaseEnded(lease: string, listener: (reason: string) => void): Unsubscribe;
 }
 
-/** Demands and capabilities of this node, and their items. */
+/** The Demands and Capabilities of this node, and their items. */
 export interface WorkService extends ProducerService, ProviderService {
-  /** The contract of a demand or capability of the configuration; the node keeps it resolved. */
+  /** The resolved contract of a configured Demand or Capability. */
   contractOf(kind: "demand" | "capability", name: string): ResolvedContract | undefined;
 }
 
 /**
- * Joins the queues and the pools of a node into the one service.
- * @param sharing reaches the items of other pods too.
+ * Combines the queues and pools of a node into one service.
+ * @param sharing also reaches the items of other pods.
  */
 export function workServiceOf(
   demands: Demands,

@@ -1,24 +1,29 @@
-/** A copy of a queue. */
+/** The status of a queue's replica. */
 export interface CopyStatus {
-  /** Where it is. */
+  /** The node that holds the replica. */
   readonly nodeId: string;
-  /** Items that it has. */
+  /** The number of items in the replica. */
   readonly items: number;
-  /** It has every acknowledged change, and the items that the queue has taken over. */
+  /** The replica has every acknowledged change, and the items that the queue has taken over. */
   readonly isWhole: boolean;
 }
 
-/** What a queue would lose, so that somebody can report it when this process is gone. */
+/**
+ * What a queue would lose. It is reported ahead, so that a loss is known after the process is gone.
+ */
 export interface QueueExposure {
-  /** Unfinished items that would be lost with the pod: on no claim, and not handed over. */
+  /**
+   * Unfinished items that would be lost with the pod: neither on a volume claim nor handed over.
+   */
   readonly unsavedItems: number;
   /** The items are in a file, so they outlive a restart of the sidecar. */
   readonly isOnDisk: boolean;
-  /** Queues of other sidecars that this one took over, the latest last: `NODE_ID/INCARNATION`. */
+  /**
+   * The queues of other sidecars that this one took over, oldest first, as `NODE_ID/INCARNATION`.
+   */
   readonly takenOver: readonly string[];
 }
 
-/** One queue. */
 export interface DemandStatus extends Partial<QueueExposure> {
   readonly name: string;
   readonly counts: {
@@ -32,33 +37,32 @@ export interface DemandStatus extends Partial<QueueExposure> {
   };
   /** Ready items that cannot be leased now: the queue is paused, or their ordering key is busy. */
   readonly blockedItems: number;
-  /** Age of the oldest ready item, ms; 0 when none is ready. */
+  /** The age of the oldest ready item, or 0 if there is none. */
   readonly oldestReadyMs: number;
   readonly queuedBytes: number;
-  /** The greater of items and bytes, in thousandths of its bound. */
+  /** How full the queue is, by items or by bytes, whichever is closer to its limit. */
   readonly fillPermille: number;
   /** Node ids. */
   readonly connectedProviders: readonly string[];
-  /** At another pod, which can go on with it. Absent: there is none. */
+  /** The replica at another pod, which can take over the queue. */
   readonly copy?: CopyStatus;
 }
 
-/** One capability. */
 export interface CapabilityStatus {
   readonly name: string;
   /** Slots in use. */
   readonly running: number;
   readonly slots: number;
-  /** Deliveries that may still come. */
+  /** How many more items the Demands may deliver. */
   readonly credit: number;
-  /** Verbs that demands have not confirmed. */
+  /** Settlements that the Demands have not confirmed yet. */
   readonly unsettled: number;
-  /** Node ids of the queues joined. */
+  /** The node ids of the queues that the Capability has joined. */
   readonly joinedNodes: readonly string[];
-  /** How long nothing has been held, ms; 0 while something is. */
+  /** The time since the last lease ended, or 0 while one is held. */
   readonly idleMs: number;
-  /** Why the application gets nothing, one sentence; empty when it can. */
+  /** One sentence that says why the application gets no items. Empty if it can get them. */
   readonly notDelivering: string;
-  /** Pushes find no listener, no route, or an application that is not ready. */
+  /** Push delivery finds no listener, no route, or an application that is not ready. */
   readonly hasObstacle: boolean;
 }

@@ -8,8 +8,8 @@
  *
  * While they do not fit, the queue does not read from its workers. Renewals then wait behind
  * results, so a pause ends after a second at the latest. If there is still no memory, a large
- * message ends its link. Nothing is lost: the worker connects again, which renews its leases, and
- * sends its unconfirmed results again.
+ * message closes its channel. Nothing is lost: the worker reconnects, which renews its leases, and
+ * resends its unconfirmed results.
  */
 import type { ByteHolder } from "../../runtime/byte-budget.ts";
 import type { LinkId } from "../peers/links.ts";
@@ -22,7 +22,7 @@ const maxPauseMs = 1_000;
 
 type Components = Pick<HostComponents, "links" | "timers" | "receiveBudget">;
 
-/** Pauses the links of one queue while too much of what they sent is pending. */
+/** Pauses the channels of one queue while too much of what they sent is pending. */
 export class WorkerBackpressure {
   readonly #components: Components;
   readonly #uncommittedBytes: () => number;
@@ -34,7 +34,7 @@ export class WorkerBackpressure {
   #isFull = false;
   #cancelPause: (() => void) | undefined;
 
-  /** @param uncommittedBytes of the results and replies that wait for the disk or the backup. */
+  /** @param uncommittedBytes the size of the results and replies that wait for a commit. */
   constructor(components: Components, uncommittedBytes: () => number) {
     this.#components = components;
     this.#uncommittedBytes = uncommittedBytes;
@@ -49,7 +49,7 @@ export class WorkerBackpressure {
     this.#links.delete(link);
   }
 
-  /** One more reader waits for the result, or one fewer. */
+  /** Counts one more or one fewer reader that waits for the result. */
   countReader(result: Uint8Array, change: 1 | -1): void {
     if (result.length <= smallResultBytes) return;
     const readers = (this.#readers.get(result) ?? 0) + change;
@@ -66,7 +66,7 @@ export class WorkerBackpressure {
     return sizeBytes <= smallResultBytes || !this.#isFull;
   }
 
-  /** Brings the reservation in line with what is pending, and pauses or resumes the links. */
+  /** Adjusts the reservation to the pending bytes, and pauses or resumes the channels. */
   update(): void {
     const missingBytes = this.#unreadBytes + this.#uncommittedBytes() - this.#memory.heldBytes;
     if (missingBytes < 0) this.#memory.release(-missingBytes);

@@ -1,4 +1,4 @@
-/** How an item is to be handled: from headers (one item) or from JSON (a batch). */
+/** Parses the options of an add, from headers (one item) or from JSON (a batch). */
 import { isUtf8 } from "node:buffer";
 import type { Socket } from "node:net";
 import { keyFault, maxKeyLength } from "../../../runtime/pure/item-key.ts";
@@ -56,7 +56,6 @@ function keyHeader({ description }: { readonly description: string }) {
   } as const;
 }
 
-/** Schema of the headers of an add. */
 export const addHeadersSchema = {
   type: "object",
   properties: {
@@ -75,7 +74,7 @@ export const addHeadersSchema = {
   },
 } as const;
 
-/** Schema of `options` in a batch. */
+/** The schema of `options` in a batch. */
 export const addOptionsSchema = {
   type: "object",
   additionalProperties: false,
@@ -90,7 +89,7 @@ export const addOptionsSchema = {
   },
 } as const;
 
-/** Options as headers and batches carry them: strings, not yet durations. */
+/** The options as they arrive in headers and batches. Durations are still strings. */
 export interface AddOptionsInput {
   readonly idempotencyKey?: string | undefined;
   readonly priority?: number | undefined;
@@ -101,7 +100,7 @@ export interface AddOptionsInput {
   readonly traceparent?: string | undefined;
 }
 
-/** Headers of an add after their schema was applied. */
+/** The headers of an add, after schema validation. */
 export interface AddHeaders {
   readonly "idempotency-key"?: string;
   readonly "spillway-priority"?: number;
@@ -113,10 +112,10 @@ export interface AddHeaders {
   readonly prefer?: string;
 }
 
-/** Field names for refusals: where the caller wrote the value. */
+/** Maps an option to the field path that a refusal shows to the caller. */
 type FieldPathOf = (field: keyof AddOptionsInput) => string;
 
-/** Options of one item from its headers. Refusal: INVALID_ARGUMENT. */
+/** Parses the options of one item from its headers. Refusal: INVALID_ARGUMENT. */
 export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
   const input: AddOptionsInput = {
     idempotencyKey: keyOfHeader(headers["idempotency-key"]),
@@ -141,8 +140,8 @@ const headerNames: Readonly<Record<keyof AddOptionsInput, string>> = {
 };
 
 /**
- * Node gives one character for each byte of a header. curl and Go send UTF-8; `fetch` and Python
- * send Latin-1, which is hardly ever valid UTF-8. Both mean the same key as in the JSON of a batch.
+ * Node returns one character for each byte of a header. curl and Go send UTF-8. `fetch` and Python
+ * send Latin-1, which is hardly ever valid UTF-8. Both must give the same key as in a JSON batch.
  */
 function keyOfHeader(latin1: string | undefined): string | undefined {
   if (latin1 === undefined || !/[\x80-\xff]/.test(latin1)) return latin1;
@@ -150,7 +149,7 @@ function keyOfHeader(latin1: string | undefined): string | undefined {
   return isUtf8(bytes) ? bytes.toString("utf8") : latin1;
 }
 
-/** Options of one item of a batch. Refusal: INVALID_ARGUMENT. */
+/** Parses the options of one item of a batch. Refusal: INVALID_ARGUMENT. */
 export function addOptionsOfJson(input: AddOptionsInput, at: string): Result<AddOptions> {
   return resolveAddOptions(input, (field) => `${at}.${field}`);
 }
@@ -185,8 +184,8 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
 }
 
 /**
- * An optional wait: whole or decimal seconds (`5`, `0.5`) or a duration (`5s`).
- * @returns ms, 0 … 300,000; refusal INVALID_ARGUMENT.
+ * Parses an optional wait, in seconds (`5`, `0.5`) or as a duration (`5s`).
+ * @returns 0 to 300,000 ms, or the refusal INVALID_ARGUMENT.
  */
 export function waitOf(text: string | undefined, fieldPath: string): Result<number | undefined> {
   const seconds = text !== undefined && /^[0-9]{1,9}(\.[0-9]{1,9})?$/.test(text);
@@ -209,7 +208,7 @@ export function waitOf(text: string | undefined, fieldPath: string): Result<numb
 /** The wait of a `Prefer` header, if it has one. Other preferences are ignored (RFC 7240). */
 export function preferredWaitOf(prefer: string | undefined): Result<number | undefined> {
   for (const preference of (prefer ?? "").split(/[,;]/)) {
-    // Trimmed first: else a long row of blanks would be tried in every part.
+    // Trimmed first, because the pattern would backtrack over a long run of spaces.
     const match = /^wait\s*=\s*"?([^"\s]*)"?$/i.exec(preference.trim());
     if (match !== null) return waitOf(match[1], "headers.Prefer");
   }
@@ -217,9 +216,9 @@ export function preferredWaitOf(prefer: string | undefined): Result<number | und
 }
 
 /**
- * Runs an add that may wait for room, for at most 300 s.
- * @param wait ends the wait early. It is aborted when the time is over.
- * @returns its result; when the time was over, QUEUE_FULL.
+ * Runs an add that may wait for capacity, for at most 300 s.
+ * @param wait ends the wait early. It is also aborted on timeout.
+ * @returns the result of the add, or QUEUE_FULL on timeout.
  */
 export async function addWithin<T>(
   components: { readonly timers: Timers },

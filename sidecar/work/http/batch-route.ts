@@ -1,4 +1,3 @@
-/** Many items in one call, an answer for each. */
 import type { Socket } from "node:net";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import type { PayloadCodec } from "../../contract/contract.ts";
@@ -18,7 +17,7 @@ import { closedObject, nameSchema } from "../../http/schemas.ts";
 import { itemStateSchema } from "./item-schemas.ts";
 
 interface BatchEntry {
-  /** Its JSON, as `parseBatchBody` leaves it. */
+  /** The unparsed JSON, as `parseBatchBody` leaves it. */
   readonly request: Uint8Array;
   readonly options?: AddOptionsInput;
 }
@@ -27,7 +26,7 @@ type BatchAnswer =
   | { readonly ticket: string; readonly state: string }
   | { readonly problem: ProblemBody };
 
-/** Adds up to 1,000 items in order. */
+/** Adds up to 1,000 items in order, and responds with a ticket or a problem for each. */
 export function batchRoute(app: FastifyInstance, context: WorkContext): void {
   app.route<{ Params: { demand: string }; Body: { items: readonly BatchEntry[] } }>({
     method: "POST",

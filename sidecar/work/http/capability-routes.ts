@@ -1,4 +1,4 @@
-/** What a provider calls to get items: capabilities, pull, presence. */
+/** The routes with which a worker gets items: Capabilities, pull and presence. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
 import type { PayloadFailure, ResolvedContract } from "../../contract/contract.ts";
@@ -65,7 +65,6 @@ const capabilitySchema = {
 
 const capabilityParams = closedObject({ capability: nameSchema }, ["capability"]);
 
-/** Lists capabilities. */
 export function listCapabilitiesRoute(app: FastifyInstance, context: WorkContext): void {
   app.route<{ Querystring: PageQuery }>({
     method: "GET",
@@ -192,7 +191,7 @@ const pullSchema = {
   },
 } as const;
 
-/** Hands out items. Registered among the routes whose bodies have the list `settle`. */
+/** Leases items to a worker. Register it among the routes whose bodies have the list `settle`. */
 export function pullRoute(
   app: FastifyInstance,
   context: WorkContext,
@@ -216,13 +215,13 @@ export function pullRoute(
       const refusal = refusalForProtobuf(request, contract.value);
       if (refusal !== undefined) return sendProblem(reply, refusal);
       const taken: string[] = [];
-      // An answer that did not reach its client gives its items back without an attempt counted.
+      // If the response does not reach the client, its items are released without an attempt.
       const giveBack = (): void => {
         for (const lease of taken) release(context, presences, lease, unreadReason);
       };
       const gone = untilClientGone(reply).signal;
       onClientGone(reply, giveBack);
-      // Not at the same time: leases would run out while the call waits for a slow settlement.
+      // Settle before pulling. New leases could otherwise expire during a slow settlement.
       const settled =
         request.body.settle && (await settler.settleAll(request, request.body.settle));
       // The wait may last minutes, and the results need not stay in memory for it.
@@ -235,7 +234,7 @@ export function pullRoute(
       };
       const { socket } = request.raw;
       const pulled = await longPoll(socket, context.node.work.pull(capability, options, gone));
-      // An error would hide what came of the settlements.
+      // An error response would hide the results of the settlements.
       if (!pulled.ok && (settled?.length ?? 0) === 0) return sendProblem(reply, pulled.refusal);
       const items = pulled.ok ? pulled.value : [];
       for (const { lease } of items) {
@@ -244,14 +243,14 @@ export function pullRoute(
       }
       if (gone.aborted) giveBack();
       if (taken.length > 0) reply.raw.once("finish", () => unread.watch(socket, giveBack));
-      // As it is now: the wait may have been long.
+      // The contract may have changed during the wait.
       const current = context.node.work.contractOf("capability", capability) ?? contract.value;
       return sendPulled(context, { request, reply, contract: current, presences, settled }, items);
     },
   });
 }
 
-/** The response to a pull of protobuf is one request message, and has room for nothing else. */
+/** The response to a protobuf pull is one request message, and cannot carry anything else. */
 function refusalForProtobuf(
   request: FastifyRequest<PullRoute>,
   contract: ResolvedContract,
@@ -278,7 +277,7 @@ function release(
   reason: string,
 ): void {
   presences.settled(lease);
-  // Stale by now, or taken: in both cases nothing is left to do here.
+  // A refusal means that the lease has already ended, so it can be ignored.
   void context.node.work.settle(lease, { verb: "release", reason }).catch((err: unknown) => {
     context.logger.error({ err }, "a lease could not be released");
   });
@@ -295,7 +294,7 @@ interface Exchange {
 
 const comma = Buffer.from(",");
 
-/** A second call goes on at the item that did not fit, so no item is rejected or released twice. */
+/** A second call resumes at the item that did not fit, so no item is rejected or released twice. */
 function pullRenderer(
   context: WorkContext,
   { contract, presences, settled }: Exchange,
@@ -367,7 +366,7 @@ function rejectPayload(context: WorkContext, item: PulledItem, failure: PayloadF
   });
 }
 
-/** An item as JSON; none when its payload has no JSON form: it is rejected, nobody can do it. */
+/** The item as JSON. An item whose payload has no JSON form is rejected and left out. */
 function pulledJson(context: WorkContext, contract: ResolvedContract, item: PulledItem): object[] {
   const decoded = contract.request.decodeToJson(item.request);
   const { ticket, lease, attempt, deadlineMs, traceparent } = item;
@@ -427,7 +426,7 @@ function presenceRoute(
   });
 }
 
-/** Lists capabilities and keeps presences. */
+/** The routes that show Capabilities and open presences. */
 export function capabilityRoutes(
   app: FastifyInstance,
   context: StreamingContext,

@@ -1,4 +1,4 @@
-/** What a contract is, for programs that compare their generated code with it. */
+/** The routes that show a contract, so that programs can compare their generated code with it. */
 import type { FastifyInstance } from "fastify";
 import type { ResolvedContract } from "../../contract/contract.ts";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
@@ -19,7 +19,7 @@ const contractSchema = answerObject({
   },
 });
 
-/** Names a contract as its messages are now; a pulled item has it in `Spillway-Contract`. */
+/** Identifies the contract's current messages. A pulled item has it in `Spillway-Contract`. */
 export function versionOf(contract: ResolvedContract): string {
   return Buffer.from(contract.hash).toString("hex");
 }
@@ -57,7 +57,6 @@ function contractRoute(
   });
 }
 
-/** Tells the contracts of demands and capabilities. */
 export function contractRoutes(app: FastifyInstance, context: WorkContext): void {
   contractRoute(app, context, "demand");
   contractRoute(app, context, "capability");

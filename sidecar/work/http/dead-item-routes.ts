@@ -1,4 +1,4 @@
-/** Redrives or discards the dead items of a demand, many in one call. */
+/** The routes that redrive or discard many dead items of a Demand in one call. */
 import type { FastifyInstance } from "fastify";
 import { durationOf } from "../../http/duration-field.ts";
 import { jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
@@ -54,7 +54,7 @@ const uncounted =
 
 interface DeadItemsSpec {
   readonly action: "redrive" | "discard";
-  /** Names the count in the answer. */
+  /** The name of the count in the response. */
   readonly done: "redriven" | "discarded";
   readonly scope: QueueScope;
   readonly summary: string;
@@ -73,7 +73,7 @@ function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadIt
       summary,
       description,
       params: closedObject({ demand: nameSchema }, ["demand"]),
-      // What is discarded cannot be had back: a call that says nothing discards nothing.
+      // A discard cannot be undone, so an empty body is refused.
       body: action === "discard" ? { ...bodySchema, minProperties: 1 } : bodySchema,
       response: {
         200: jsonAnswer(`How many items were ${done}, and how many matching ones are left.`, {
@@ -106,7 +106,6 @@ function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadIt
   });
 }
 
-/** Tries dead items again, a portion at a time. */
 export function redriveItemsRoute(
   app: FastifyInstance,
   context: WorkContext,
@@ -123,7 +122,6 @@ export function redriveItemsRoute(
   });
 }
 
-/** Forgets dead items. */
 export function discardItemsRoute(app: FastifyInstance, context: WorkContext): void {
   deadItemsRoute(app, context, {
     action: "discard",

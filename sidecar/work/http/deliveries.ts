@@ -1,6 +1,3 @@
-/**
- * Push deliveries of a sidecar: one for each capability with `deliver`, as the configuration says.
- */
 import type { CapabilitySettings } from "../../../resources/settings/index.ts";
 import type { WorkResource } from "../work-resource.ts";
 import {
@@ -15,10 +12,10 @@ interface Running {
   readonly delivery: PushDelivery;
 }
 
-/** Time for items at the application when a delivery is taken away or changed. */
+/** The grace period for items in flight when a delivery is removed or changed. */
 const changeGraceMs = 10_000;
 
-/** Keeps deliveries as configured. */
+/** Runs one push delivery for each Capability that has `deliver`. */
 export class Deliveries {
   readonly #components: PushComponents;
   readonly #budgets = createPushBudgets();
@@ -28,7 +25,7 @@ export class Deliveries {
     this.#components = components;
   }
 
-  /** Takes over a list of capabilities. A changed target ends the old delivery by its grace. */
+  /** Applies a configuration. A delivery whose target has changed is closed and replaced. */
   configure(capabilities: readonly WorkResource<CapabilitySettings>[]): void {
     const targets = new Map(
       capabilities.flatMap((config) => {
@@ -52,7 +49,7 @@ export class Deliveries {
     }
   }
 
-  /** Pulls nothing more; items at applications get the grace. */
+  /** Stops pulling, and gives the items in flight `graceMs` to finish. */
   async close(graceMs: number): Promise<void> {
     const running = [...this.#running.values()];
     this.#running.clear();

@@ -1,4 +1,4 @@
-/** Demands of this node, and the stream of their outcomes. */
+/** The routes that show this node's Demands, list their items, and stream their outcomes. */
 import type { FastifyInstance } from "fastify";
 import type { StreamingContext, WorkContext } from "./work-context.ts";
 import { OutcomeFeed } from "./outcome-feed.ts";
@@ -88,7 +88,6 @@ const demandSchema = {
 
 const demandParams = closedObject({ demand: nameSchema }, ["demand"]);
 
-/** Lists demands. */
 export function listDemandsRoute(app: FastifyInstance, context: WorkContext): void {
   app.route<{ Querystring: PageQuery }>({
     method: "GET",
@@ -193,8 +192,8 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
 }
 
 /**
- * Each item becomes text at once: decoded, a result of 4 KiB can take megabytes. The page ends
- * early if the text becomes too long.
+ * Encodes the items one at a time, because a decoded result of 4 KiB can take megabytes. The page
+ * ends early if the JSON becomes too long.
  */
 function pageText(
   { items, more, unavailablePods }: ItemsPage,
@@ -264,7 +263,6 @@ function outcomesRoute(app: FastifyInstance, context: StreamingContext): void {
   });
 }
 
-/** Lists demands and their items, and streams their outcomes. */
 export function demandRoutes(app: FastifyInstance, context: StreamingContext): void {
   listDemandsRoute(app, context);
   oneRoute(app, context);

@@ -1,4 +1,4 @@
-/** Items and outcomes as JSON: results by the contract of their demand. */
+/** Encodes items and outcomes as JSON. Payloads are converted with the contract of their Demand. */
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { jsonBytes } from "../../http/json-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
@@ -12,7 +12,7 @@ import type {
   WorkService,
 } from "../work-service.ts";
 
-/** An application error; `details` as a JSON value. */
+/** An application error, with `details` as a JSON value. */
 export interface ApplicationErrorJson {
   readonly code: string;
   readonly message: string;
@@ -30,45 +30,46 @@ export interface ItemJson {
   /** RFC 3339. */
   readonly createdAt: string;
   readonly provider?: string;
-  /** Of the attempt that runs, once it was told. */
+  /** The progress of the running attempt, if it has reported any. */
   readonly progress?: ProgressView;
   readonly outcome?: OutcomeJson;
-  /** Of a dead item: the path whose `POST` starts its next run. */
+  /** For a dead item: a `POST` to this path starts its next run. */
   readonly redrive?: string;
-  /** Of a dead item that was read by its ticket, as the two below. */
+  /** This field and the next two are only set for a dead item that is read by its ticket. */
   readonly request?: Uint8Array;
-  /** Base64, when the contract is no longer configured or the JSON would be too long. */
+  /**
+   * The request in base64, if the contract is no longer configured or the JSON would be too long.
+   */
   readonly requestProtobuf?: string;
   readonly errors?: DeadLetterView["errors"];
 }
 
-/** What a run came to: `result`, `error` or `system` is there. */
+/** The outcome of a run. Exactly one of the optional fields is set. */
 export interface OutcomeJson {
   readonly run: number;
-  /** The response message by the protobuf JSON mapping, as UTF-8. */
+  /** The response message in the protobuf JSON mapping, as UTF-8. */
   readonly result?: Uint8Array;
-  /** The same of the result. */
+  /** The result in base64, in the same cases as `requestProtobuf`. */
   readonly resultProtobuf?: string;
   readonly error?: ApplicationErrorJson;
   readonly system?: { readonly code: string; readonly message: string };
 }
 
 /**
- * Longest text of an item, bytes. Control characters take six times as much as in the message;
- * beyond it payloads are told in base64, which takes a third more.
+ * The limit of an item's JSON. Escaping makes a control character six times as large. Beyond this
+ * limit payloads are sent in base64, which only adds a third.
  */
 const longestText = 33_554_432;
 
-/** Where the contract of a result is found. */
 type Contracts = Pick<WorkService, "contractOf">;
 
-/** Texts of items: hundreds may wait for the same one, or read it on a stream. */
+/** Caches the JSON of items, because hundreds of clients may wait for the same one or stream it. */
 const smallTexts = new WeakMap<ItemView, Buffer>();
 
-/** Only the last large text is kept. No budget counts it, and its view may live for long. */
+/** Only the last large item is cached. No budget counts this memory, and a view may live long. */
 let lastLargeText = new WeakMap<ItemView, Buffer>();
 
-/** The JSON text of an item. Cost: as `itemJson`, once for all that ask for one view in a row. */
+/** The JSON of an item. Consecutive calls for the same view encode it only once. */
 export function itemJsonText(item: ItemView, contracts: Contracts): Buffer {
   const text = smallTexts.get(item) ?? lastLargeText.get(item) ?? newText(item, contracts);
   if (text.length <= apiLimits.uncountedBytes) smallTexts.set(item, text);
@@ -82,13 +83,13 @@ function newText(item: ItemView, contracts: Contracts): Buffer {
   return jsonBytes(itemJson(item, { contractOf: () => undefined }));
 }
 
-/** The size of the item's binary payloads, an estimate for that of its JSON. */
+/** The size of the item's binary payloads, which is an estimate of its size in JSON. */
 export function payloadBytesOf({ outcome, deadLetter }: ItemView): number {
   const resultBytes = outcome?.kind === "result" ? outcome.result.length : 0;
   return resultBytes + (deadLetter?.request.length ?? 0);
 }
 
-/** @returns the JSON form. Cost: decodes the result, or a dead item's request. */
+/** Expensive, because it decodes the result, or the request of a dead item. */
 function itemJson(item: ItemView, contracts: Contracts): ItemJson {
   const { ticket, demand, state, attempts, priority, provider, progress, outcome } = item;
   const { deadLetter } = item;
@@ -148,10 +149,10 @@ function applicationErrorJson(error: ApplicationErrorView): ApplicationErrorJson
   };
 }
 
-/** Levels of nesting that `JSON.stringify` writes without running out of stack. */
+/** The depth that `JSON.stringify` can write without a stack overflow. */
 const detailsLimits = { maxDepth: 100, maxValues: Infinity };
 
-/** Details come from another program: what is no JSON, or too deep, is shown as the text it is. */
+/** Details come from another program. Invalid or too deeply nested JSON is shown as a string. */
 function parsedOrText(details: string): unknown {
   if (jsonExcess(Buffer.from(details), detailsLimits) !== undefined) return details;
   try {

@@ -1,4 +1,4 @@
-/** What a producer calls: add, look, wait, cancel, redrive. */
+/** The routes with which a producer adds, gets, explains, cancels and redrives one item. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { type WorkContext, contractOf } from "./work-context.ts";
 import {
@@ -41,7 +41,7 @@ const itemAnswer = {
 
 const ticketParams = closedObject({ ticket: ticketSchema }, ["ticket"]);
 
-/** Answers with an item as JSON, or with its bare result to who prefers protobuf. */
+/** Responds with the item as JSON, or with its bare result if the client prefers protobuf. */
 function sendItem(
   context: WorkContext,
   request: FastifyRequest,
@@ -61,7 +61,7 @@ function sendItem(
   return sendWithinBudget(reply.type(jsonMediaType), context, payloadBytesOf(item), render);
 }
 
-/** A wait that is stopped early ends as if its time were over. */
+/** A wait that is aborted ends as if it had timed out. */
 function waitForOutcome(
   { node }: WorkContext,
   { socket }: FastifyRequest,
@@ -70,10 +70,10 @@ function waitForOutcome(
   return longPoll(socket, node.work.waitForItem(ticket, waitMs, waits.signal), () => waits.abort());
 }
 
-/** An add that answers another state found an ended item under its idempotency key. */
+/** If an add returns any other state, its idempotency key belongs to an item that has ended. */
 const pendingStates: ReadonlySet<ItemState> = new Set(["ready", "leased", "delayed"]);
 
-/** Adds one item. Registered among the routes whose bodies are payloads. */
+/** Adds one item. Register it among the routes whose bodies are payloads. */
 export function addRoute(app: FastifyInstance, context: WorkContext): void {
   app.route<{ Params: { demand: string }; Headers: AddHeaders }>({
     method: "POST",
@@ -120,7 +120,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       if (!wait.ok) return sendProblem(reply, wait.refusal);
       const payload = payloadOfBody(contract.value.request, request);
       if (!payload.ok) return sendProblem(reply, payload.refusal);
-      // A wait may last minutes: the received bytes need not stay with it.
+      // The wait may last minutes, and the body need not stay in memory for it.
       request.body = undefined;
       const waits = untilClientGone(reply);
       await afterOtherRequests();
@@ -145,7 +145,6 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
   });
 }
 
-/** Looks at one item. */
 function lookRoute(app: FastifyInstance, context: WorkContext): void {
   app.route<{ Params: { ticket: string }; Querystring: { wait?: string } }>({
     method: "GET",
@@ -194,7 +193,6 @@ function lookRoute(app: FastifyInstance, context: WorkContext): void {
   });
 }
 
-/** Says why an item is not moving. */
 export function explainRoute(app: FastifyInstance, context: WorkContext): void {
   app.route<{ Params: { ticket: string } }>({
     method: "GET",
@@ -285,7 +283,7 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
   });
 }
 
-/** Looks at, waits for, explains, cancels and redrives items. */
+/** The routes that take a ticket. */
 export function itemRoutes(app: FastifyInstance, context: WorkContext): void {
   lookRoute(app, context);
   explainRoute(app, context);

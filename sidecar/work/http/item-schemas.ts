@@ -1,16 +1,15 @@
-/** JSON schemas of items, as several routes check and show them. */
+/** The JSON schemas of items that several routes share. */
 import { apiLimits } from "../../http/limits.ts";
 import { itemStates } from "../engine/index.ts";
 import { reasonCodes } from "./reason-code.ts";
 
-/** A ticket in a path: opaque. */
+/** Tickets are opaque to clients. */
 export const ticketSchema = {
   type: "string",
   pattern: "^[A-Za-z0-9_-]+$",
   maxLength: apiLimits.tokenLength,
 } as const;
 
-/** An error of the application. */
 export const applicationErrorSchema = {
   type: "object",
   additionalProperties: false,
@@ -53,14 +52,12 @@ const outcomeSchema = {
   },
 } as const;
 
-/** States of an item. */
 export const itemStateSchema = {
   type: "string",
   enum: itemStates,
   description: `The state of an item: ${itemStates.join(", ")}.`,
 } as const;
 
-/** How far an application says that it is. */
 const progressSchema = {
   type: "object",
   description: "The latest `progress` that the worker sent with a heartbeat.",
@@ -68,7 +65,6 @@ const progressSchema = {
   properties: { text: { type: "string" }, ageSeconds: { type: "number" } },
 } as const;
 
-/** An item. */
 export const itemSchema = {
   type: "object",
   required: ["ticket", "demand", "state", "attempts", "priority", "createdAt"],
@@ -117,7 +113,6 @@ export const itemSchema = {
   },
 } as const;
 
-/** Why an item is where it is. */
 export const explanationSchema = {
   type: "object",
   required: ["state", "reasons"],

@@ -42,7 +42,7 @@ function sendSettled(reply: FastifyReply, settled: Result<VerbResult>): FastifyR
   return settled.ok ? reply.send(settled.value) : sendProblem(reply, settled.refusal);
 }
 
-/** Completes a delivery. Registered among the routes whose bodies are payloads. */
+/** Completes a delivery. Register it among the routes whose bodies are payloads. */
 export function completeRoute(app: FastifyInstance, settler: Settler): void {
   app.route<{ Params: { lease: string } }>({
     method: "POST",
@@ -94,7 +94,7 @@ export function leaseRoutes(app: FastifyInstance, settler: Settler): void {
   }
 }
 
-/** Settles many leases. Registered among the routes whose bodies have the list `settle`. */
+/** Settles many leases. Register it among the routes whose bodies have the list `settle`. */
 export function settleRoute(app: FastifyInstance, settler: Settler): void {
   const body = bodyWithSettle({}, ["settle"]);
   app.route<{ Body: { settle: readonly SettleEntry[] } }>({

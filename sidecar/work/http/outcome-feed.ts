@@ -19,7 +19,7 @@ import { smallResultBytes } from "../worker-backpressure.ts";
 import { itemJsonText } from "./item-json.ts";
 import type { StreamingContext } from "./work-context.ts";
 
-/** About what a waiting event takes in memory without its result. */
+/** The approximate memory of a queued event, without its result. */
 const eventOverheadBytes = 512;
 
 /** The subscription of one client. */
@@ -29,7 +29,7 @@ export class OutcomeFeed {
   readonly #submitter: string | undefined;
   /** The items with large results that the client has not read. */
   readonly #unread = new Set<ItemView>();
-  /** Those of them that were skipped. */
+  /** The items in `#unread` that were skipped. */
   readonly #skippedItems: ItemView[] = [];
   #unsubscribe: () => void = () => undefined;
   /** How many outcomes came after the one that paused the feed; undefined if it is not paused. */
@@ -43,8 +43,8 @@ export class OutcomeFeed {
 
   /**
    * Turns the reply into a stream.
-   * @param afterId the last event that the client has.
-   * @returns the refusal, if there is no such Demand. The reply is then unused.
+   * @param afterId the last event that the client has received.
+   * @returns a refusal if the Demand does not exist. The reply is then unused.
    */
   start(reply: FastifyReply, afterId: string | undefined): Refusal | undefined {
     const { node, streams } = this.#context;

@@ -1,21 +1,21 @@
 /**
- * Whether a program of this user has a connection on loopback. Where users share a machine, any of
- * them can listen on the port of a program that has yet to start, and would get its items.
+ * Checks that a loopback connection was accepted by a program of this user. On a shared machine,
+ * any user can listen on the port of a program that has not started yet, and would get its items.
  *
- * Linux lists its connections with the user that each belongs to. Others can make that list so long
- * that it takes seconds to read, so it is read once for each start of a program: as long as the
- * program has its listener open, nobody else can listen on the port.
+ * Linux lists all TCP sockets with their owners. Other users can make that table so long that it
+ * takes seconds to read. So it is only read once for each start of a program: as long as the
+ * program keeps its listener open, no other user can listen on the port.
  */
 import { readdir, readFile, readlink } from "node:fs/promises";
 import type { Socket } from "node:net";
 
-/** The lists, and how they write 127.0.0.1 and the address of a listener for all addresses. */
+/** The socket tables, each with its notation for 127.0.0.1 and for the wildcard address. */
 const tables = [
   { file: "/proc/net/tcp", loopback: "0100007F", any: "00000000" },
   { file: "/proc/net/tcp6", loopback: "0000000000000000FFFF00000100007F", any: "0".repeat(32) },
 ] as const;
 
-/** Where a process has a socket open: the link `file` reads `socket`. */
+/** A socket that a process has open: the symbolic link `file` points to `socket`. */
 interface OpenSocket {
   readonly file: string;
   readonly socket: string;
@@ -24,12 +24,12 @@ interface OpenSocket {
 /** Listeners of this user, by port. */
 const ownListeners = new Map<number, OpenSocket>();
 
-/** @param connection to 127.0.0.1, which was made just now. */
+/** @param connection a connection to 127.0.0.1 that has just been established. */
 export async function isAcceptedByOwnUser(
   connection: Pick<Socket, "remotePort" | "localPort">,
 ): Promise<boolean> {
   const { remotePort: port = 0, localPort = 0 } = connection;
-  // Not after waiting: a listener that is found later may be younger than the connection.
+  // Read before any await: a listener that is found later may be newer than the connection.
   const known = ownListeners.get(port);
   if (known !== undefined && (await isOpen(known))) return true;
   const uid = String(process.getuid?.());
@@ -39,7 +39,7 @@ export async function isAcceptedByOwnUser(
     if (accepted === undefined) continue;
     const listener =
       rowOf(text, `${here} ${any}:0000`) ?? rowOf(text, `${any}:${hex(port)} ${any}:0000`);
-    // Until a program accepts a connection, it belongs to the listener.
+    // Until a program accepts a connection, the listener's owner is the one that counts.
     const owner = accepted.inode === "0" ? listener : accepted;
     if (owner?.uid !== uid) return false;
     const open = listener?.uid === uid ? await findOpen(`socket:[${listener.inode}]`) : undefined;
@@ -49,7 +49,7 @@ export async function isAcceptedByOwnUser(
   return false;
 }
 
-/** @param ends both addresses, as the table writes them. */
+/** @param addresses the local and the remote address, in the table's notation. */
 function rowOf(
   text: string,
   ends: string,
@@ -68,7 +68,7 @@ type Reading = readonly ((typeof tables)[number] & { readonly text: string })[];
 let last: Promise<unknown> = Promise.resolve();
 let next: Promise<Reading> | undefined;
 
-/** One reading for all who ask before it begins. */
+/** Reads the tables. All callers that arrive before a read starts share that read. */
 function nextReading(): Promise<Reading> {
   next ??= last.then(() => {
     next = undefined;
@@ -88,7 +88,7 @@ async function isOpen({ file, socket }: OpenSocket): Promise<boolean> {
   return (await readlink(file).catch(() => "")) === socket;
 }
 
-/** @returns undefined when no process whose files this user may see has it. */
+/** @returns undefined if no process that this user can inspect has the socket open. */
 async function findOpen(socket: string): Promise<OpenSocket | undefined> {
   for (const process of await readdir("/proc")) {
     const folder = `/proc/${process}/fd`;

@@ -1,4 +1,3 @@
-/** Which event stream hears of the end of which lease: presences of application processes. */
 import type { EventStream } from "../../http/event-stream.ts";
 import type { WorkContext } from "./work-context.ts";
 import type { Unsubscribe } from "../work-service.ts";
@@ -8,7 +7,9 @@ interface Presence {
   readonly leases: Map<string, Unsubscribe>;
 }
 
-/** The open presences. */
+/**
+ * The presences of HTTP workers. It sends `lease-ended` to the event stream that holds the lease.
+ */
 export class PresenceBook {
   readonly #node: WorkContext["node"];
   readonly #open = new Map<string, Presence>();
@@ -18,12 +19,12 @@ export class PresenceBook {
     this.#node = node;
   }
 
-  /** Begins to tell `stream` of leases pulled under this presence. */
+  /** Registers the stream that gets the events for leases of this presence. */
   open(id: string, stream: EventStream): void {
     this.#open.set(id, { stream, leases: new Map() });
   }
 
-  /** Forgets the presence and what it holds. */
+  /** Removes the presence, and stops watching its leases. */
   close(id: string): void {
     const presence = this.#open.get(id);
     this.#open.delete(id);
@@ -33,7 +34,7 @@ export class PresenceBook {
     }
   }
 
-  /** A pull under this presence got the lease: its end becomes an event `lease-ended`. */
+  /** Watches a lease that was pulled with this presence. */
   granted(id: string, lease: string): void {
     const presence = this.#open.get(id);
     if (presence === undefined) return;
@@ -45,7 +46,7 @@ export class PresenceBook {
     presence.leases.set(lease, unsubscribe);
   }
 
-  /** The application itself ended the lease: nothing is to be told of it. */
+  /** Stops watching a lease that the application has settled itself. */
   settled(lease: string): void {
     const id = this.#presenceOf.get(lease);
     if (id === undefined) return;

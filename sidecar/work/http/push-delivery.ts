@@ -1,7 +1,28 @@
 /**
- * Push delivery: pulls items of a capability as an application would, and posts each to the
- * application's port. While the port does not accept, nothing is pulled, so the capability has no
- * credit and no demand sends it anything. A path that is not found pauses delivery in the same way.
+ * Push delivery, for programs that are plain HTTP servers. The sidecar pulls the items of a
+ * Capability as a worker would, and posts each to the program's port. The response becomes the
+ * item's settlement (push-settlement.ts). A presence renews the leases meanwhile.
+ *
+ * **States.**
+ * - *Probing.* The port is probed with exponential backoff until the program is ready
+ *   (push-probe.ts). Nothing is pulled, so the Capability has no credit and no Demand sends it
+ *   items. The reason is reported to the Demands, for `explain`.
+ * - *Delivering.* Up to `concurrency` items are in flight, each on its own connection. A refused
+ *   connection releases its item and leads back to probing.
+ * - *Route missing.* The path has responded with 404 or 405, and never with 2xx. The path may be
+ *   wrong, or the status may only concern that item. So the item is released, and one item at a
+ *   time is tried until the response is different. After a first 2xx, these statuses reject the
+ *   item.
+ * - *Closing.* Nothing more is pulled. Items in flight get a grace period, and are then aborted and
+ *   released.
+ *
+ * **Invariants.** Each pulled item is settled exactly once. Neither an unreachable port nor a wrong
+ * path uses up an item's attempts. An item is only pulled if the largest possible request fits the
+ * budget.
+ *
+ * **Failures.** A connection that is lost before the response is complete counts as a failed
+ * attempt, because the program may have started the work. If the item is cancelled or its lease is
+ * lost, the sidecar closes the connection.
  */
 import { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
@@ -23,20 +44,21 @@ import { noRoute, notListening, notReady, probePort } from "./push-probe.ts";
 import { isMissingRoute, verbOfAnswer } from "./push-verb.ts";
 import { longestWaitMs } from "../../../runtime/pure/backoff.ts";
 
-/** Where the items of a capability go. */
+/** Where the items of a Capability are posted. */
 export interface PushTarget {
   readonly capability: string;
   /** On 127.0.0.1. */
   readonly port: number;
-  /** Path of each POST. @default "/" when empty */
+  /** The path of each POST. Empty means "/". */
   readonly path: string;
-  /** Path that answers 2xx when the application is ready; empty: a TCP connection is enough. */
+  /**
+   * A path that responds with 2xx when the application is ready. If empty, a TCP connect is enough.
+   */
   readonly readyPath: string;
-  /** Items at the application at once, 1 or more. */
+  /** The limit of items in flight, at least 1. */
   readonly concurrency: number;
 }
 
-/** What a delivery works with. */
 export interface PushComponents {
   readonly node: WorkContext["node"];
   readonly logger: Logger;
@@ -44,7 +66,7 @@ export interface PushComponents {
   readonly timers: Timers;
   readonly wallClock: WallClock;
   readonly random: Random;
-  /** See `PushRequest.mayHave`. */
+  /** See `PushRequest.isTrusted`. */
   readonly mayHave?: PushRequest["mayHave"];
 }
 
@@ -60,35 +82,35 @@ export interface PushBudgets {
   readonly responses: ByteBudget;
 }
 
-/** Creates the budgets that all deliveries share. */
 export function createPushBudgets(): PushBudgets {
   return { requests: new ByteBudget(64 * 2 ** 20), responses: new ByteBudget(32 * 2 ** 20) };
 }
 
-/** What counts the memory of an exchange, and what ends it. */
+/** The memory accounting and the abort signal of one exchange. */
 interface ExchangeUse {
   readonly memory: PushMemory;
   readonly signal: AbortSignal;
 }
 
-/** A pull waits this long, then asks again. */
+/** The wait of one pull, after which it is repeated. */
 const pullWaitMs = 30_000;
-/** Pause between two probes of a port that does not accept: doubles, with jitter. */
+/** The delay between two failed probes. It doubles each time, with jitter. */
 const probePause = { initialMs: 100, maxMs: 5_000 } as const;
 /**
- * While the path is not found, one item after the other tries it: a 404 may be the answer to that
- * item only. An item that no other worker takes comes back the later the more tries there were, so
- * that those behind it have theirs. After as many tries as a full queue needs, there are pauses.
+ * While the route is missing, the items try it one after the other, because a 404 may only concern
+ * one item. An item that no other worker takes is delayed in proportion to the number of tries, so
+ * that the items behind it are tried too. Tries are only throttled after enough of them for a full
+ * queue.
  */
 const missingRoute = {
   ...{ triesWithoutPause: 30_000, pauseMs: 100 },
   ...{ delayOfEachMs: 10, minDelayMs: 1_000, maxDelayMs: 300_000 },
 };
 
-/** Says that the exchange has ended on an item whose lease had ended before. */
+/** Frees the slot of an item whose lease ended before its exchange did. */
 const endedRelease: LeaseVerb = { verb: "release", reason: "the lease had ended" };
 
-/** Where this program failed, another one may not. */
+/** Retryable, because another worker may not hit the same bug. */
 const failedByBug: LeaseVerb = {
   verb: "fail",
   error: {
@@ -97,31 +119,33 @@ const failedByBug: LeaseVerb = {
   },
 };
 
-/** Delivers the items of one capability until it is closed. */
+/** Delivers the items of one Capability until it is closed. */
 export class PushDelivery {
   readonly #target: PushTarget;
   readonly #components: PushComponents;
   readonly #budgets: PushBudgets;
-  /** Ends everything that waits: probes, pauses, pulls. */
+  /** Aborts all probes, pauses and pulls. */
   readonly #closing = new AbortController();
-  /** Deliveries under way; each can be cut. */
+  /** The deliveries in flight, each with the controller that aborts it. */
   readonly #deliveries = new Map<Promise<void>, AbortController>();
-  /** Replaced each time the port accepts; aborts the pull when the application takes nothing. */
+  /** Aborts the pull when the application stops accepting items. Replaced after each good probe. */
   #accepting = new AbortController();
   #presence: { readonly id: string; readonly close: () => void } | undefined;
-  /** Why nothing is pulled; undefined while the port accepts. */
+  /** Undefined while the application accepts items. */
   #obstacle: ApplicationObstacle | undefined;
-  /** Probes and deliveries in a row that met no listener or no route. */
+  /** The number of consecutive probes and deliveries that found no listener or no route. */
   #failures = 0;
-  /** A 2xx came from the path: later a 404 speaks of its item, not of the route. */
+  /** The path has responded with 2xx, so a later 404 concerns its item and not the route. */
   #routeWorked = false;
-  /** The path was not found: one item at a time tries it until something else is answered. */
+  /**
+   * Set while the route is missing. One item at a time tries it until the response is different.
+   */
   #missingRoute: ApplicationObstacle | undefined;
-  /** Ticket of the last item that was put back because of that. */
+  /** The ticket of the last item that was released because the route was missing. */
   #lastPutBack = "";
   #running: Promise<void> | undefined;
 
-  /** @param budgets of all deliveries of the sidecar. */
+  /** @param budgets shared by all deliveries of the sidecar. */
   constructor(target: PushTarget, components: PushComponents, budgets: PushBudgets) {
     this.#target = target;
     this.#components = components;
@@ -130,24 +154,24 @@ export class PushDelivery {
     this.#obstacle = notReady(port, `application not probed yet on port ${String(port)}`);
   }
 
-  /** Items at the application now. */
+  /** The number of items in flight. */
   get runningCount(): number {
     return this.#deliveries.size;
   }
 
-  /** Begins; extra calls are harmless. */
+  /** Idempotent. */
   start(): void {
     this.#tellObstacle(this.#obstacle);
     this.#running ??= this.#run();
   }
 
   /**
-   * Pulls nothing more, lets items finish, then closes their connections and releases them.
-   * @param graceMs time for items under way.
+   * Stops pulling and lets the items in flight finish.
+   * @param graceMs after this time, the remaining items are aborted and released.
    */
   async close(graceMs: number): Promise<void> {
     this.#closing.abort();
-    // Before anything is waited for: the next delivery of this capability says its own.
+    // Before any await, so that it does not clear the reason that a successor reports.
     this.#tellObstacle(undefined);
     await this.#running;
     const cancel = this.#components.timers.after(graceMs, () => {
@@ -178,7 +202,7 @@ export class PushDelivery {
     return mayHave === undefined ? {} : { mayHave };
   }
 
-  /** @param wasAccepting the port took a connection, and then delivery ended all the same. */
+  /** @param wasAccepting the probe succeeded, but delivery stopped afterwards. */
   #pauseMs(wasAccepting: boolean): number {
     if (this.#missingRoute !== undefined) {
       const { triesWithoutPause, pauseMs } = missingRoute;
@@ -233,7 +257,9 @@ export class PushDelivery {
     holder.close();
   }
 
-  /** A function of its own: the loop would keep the items until it pulls the next ones. */
+  /**
+   * A separate function, because a variable in the loop would retain the items until the next pull.
+   */
   async #pull(max: number, presence: string, stop: AbortSignal): Promise<void> {
     const { node, logger } = this.#components;
     const { capability } = this.#target;
@@ -259,7 +285,7 @@ export class PushDelivery {
     return this.#presence?.id;
   }
 
-  /** What waits for the answer refers to ticket and lease only: the request may be large. */
+  /** The callbacks must capture only the ticket and the lease, because the request may be large. */
   #begin(item: PulledItem): void {
     const { ticket, lease } = item;
     const cut = new AbortController();
@@ -295,7 +321,7 @@ export class PushDelivery {
         logger.error({ ticket, err }, "a delivery failed by a bug");
         return failedByBug;
       });
-      // Only a verb frees the slot of an ended lease; a result may still be taken.
+      // An ended lease holds its slot until it is settled. A result may still be accepted.
       const verb = held || answered.verb === "complete" ? answered : endedRelease;
       metrics.pushed.inc({ capability: this.#target.capability, verb: verb.verb });
       const settled = await node.work.settle(lease, verb);
@@ -308,7 +334,7 @@ export class PushDelivery {
     }
   }
 
-  /** Has the application do it; what came of it. It does not await that: it would keep the item. */
+  /** Posts the item. It must not await the response itself, which would retain the request. */
   async #work(item: PulledItem, use: ExchangeUse): Promise<LeaseVerb> {
     const contract = contractOf(this.#components.node.work, "capability", this.#target.capability);
     if (!contract.ok) return { verb: "release", reason: contract.refusal.detail };
@@ -319,7 +345,7 @@ export class PushDelivery {
       holder.resize(json.ok ? json.value.length : 0);
       return json;
     };
-    // Other capabilities may have pulled at the same time, and JSON may be far larger.
+    // Other Capabilities may have pulled at the same time, and the JSON may be far larger.
     const body = await holder.withEstimate(item.request.length, render, use.signal);
     if (body === undefined) return { verb: "release", reason: "the sidecar is ending" };
     if (!body.ok) {
@@ -349,7 +375,9 @@ export class PushDelivery {
     return verbOfAnswer(answer, response, this.#components.wallClock.nowEpochMs());
   }
 
-  /** Other workers may have it at once. If it comes straight back, the items behind it go first. */
+  /**
+   * Releases an item for other workers. If it comes straight back, it is delayed behind the others.
+   */
   #putBack(ticket: string, reason: string): LeaseVerb {
     const cameBack = this.#lastPutBack === ticket;
     this.#lastPutBack = ticket;

@@ -1,6 +1,7 @@
 /**
- * One HTTP exchange with the application's port, on a connection of its own: a reset then always
- * belongs to this request, never to an idle connection that the application had closed before.
+ * One HTTP exchange with the application's port. Each has its own connection, so that a reset
+ * always concerns this request, and never an idle connection that the application had already
+ * closed.
  */
 import { type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import type { Socket } from "node:net";
@@ -16,7 +17,6 @@ export interface PushMemory {
   readonly response: ByteHolder;
 }
 
-/** What is sent. */
 export interface PushRequest {
   readonly method: "GET" | "POST";
   /** On 127.0.0.1. */
@@ -24,17 +24,18 @@ export interface PushRequest {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array | undefined;
-  /** Bytes of the answer's body at most. */
+  /** The limit of the response body. */
   readonly maxBodyBytes: number;
-  /** Counts what is held; undefined where that is little. */
+  /** Accounts for the buffered bytes. Undefined if the exchange is small. */
   readonly memory: PushMemory | undefined;
   /** Closes the connection. */
   readonly signal: AbortSignal;
-  /** Whether who accepted the connection may have it. @default everybody may */
+  /**
+   * Checks the owner of the listener before the request is sent. @default every listener is trusted
+   */
   readonly mayHave?: (socket: Socket) => Promise<boolean>;
 }
 
-/** What came back. */
 export type PushAnswer =
   | {
       readonly kind: "answered";
@@ -46,27 +47,27 @@ export type PushAnswer =
     }
   /** No connection was made: the application cannot have seen the request. */
   | { readonly kind: "refused"; readonly reason: string }
-  /** The connection ended before the answer did: the application may have worked on it. */
+  /** The connection closed before the response was complete: the work may have started. */
   | { readonly kind: "lost"; readonly reason: string }
-  /** The answer's body is over its bound. */
+  /** The response body exceeds `maxBodyBytes`. */
   | { readonly kind: "tooLarge"; readonly status: number }
-  /** By the signal. */
+  /** The signal aborted the exchange. */
   | { readonly kind: "aborted" };
 
-/** A port that does not accept within this is taken for one that refuses. */
+/** A connection that is not accepted within this time counts as refused. */
 const connectTimeoutMs = 2_000;
 
-/** Runs one exchange; never rejects. How long the answer may take is the signal's matter. */
+/** Runs one exchange, and never rejects. The response has no timeout other than the signal. */
 export function exchange(push: PushRequest, timers: Timers): Promise<PushAnswer> {
   const { promise, resolve } = Promise.withResolvers<PushAnswer>();
-  // No callback may refer to `push`: the body would be kept until the answer comes.
+  // No callback may capture `push`, which would retain the body until the response arrives.
   const { method, port, path, headers, signal, maxBodyBytes, memory, mayHave } = push;
   if (signal.aborted) return Promise.resolve({ kind: "aborted" });
   let client: ClientRequest;
   try {
     client = httpRequest({ host: "127.0.0.1", port, path, method, headers, agent: false });
   } catch (error) {
-    // A path or header value that HTTP cannot say: nothing was sent.
+    // The path or a header value is not valid in HTTP. Nothing was sent.
     return Promise.resolve({ kind: "refused", reason: messageOf(error) });
   }
   let connected = false;
@@ -91,7 +92,7 @@ export function exchange(push: PushRequest, timers: Timers): Promise<PushAnswer>
   client.on("error", (error) => {
     finish({ kind: connected ? "lost" : "refused", reason: messageOf(error) });
   });
-  // An answer that asks for another protocol is no response, and ends without an error.
+  // An upgrade to another protocol emits neither `response` nor `error`.
   client.once("upgrade", (_response, socket) => {
     finish({ kind: "lost", reason: "the application wants to speak another protocol" });
     socket.destroy();

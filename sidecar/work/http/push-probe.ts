@@ -3,20 +3,21 @@ import type { Timers } from "../../../runtime/index.ts";
 import type { ApplicationObstacle } from "../work-service.ts";
 import { exchange, type PushRequest } from "./push-exchange.ts";
 
-/** What is asked of the application's port. */
+/** A readiness probe of the application's port. */
 export interface PushProbe {
   /** On 127.0.0.1. */
   readonly port: number;
-  /** Path that answers 2xx when the application is ready; empty: a TCP connection is enough. */
+  /**
+   * A path that responds with 2xx when the application is ready. If empty, a TCP connect is enough.
+   */
   readonly readyPath: string;
   readonly signal: AbortSignal;
   readonly mayHave?: PushRequest["mayHave"];
 }
 
-/** A probe that takes longer has failed. */
 const probeTimeoutMs = 2_000;
 
-/** @returns why the application takes no items; undefined when it does. */
+/** @returns why the application cannot accept items, or undefined if it can. */
 export async function probePort(
   probe: PushProbe,
   timers: Timers,
@@ -72,7 +73,6 @@ async function probeHttp(
     : notReady(port, `application not ready: ${readyPath} answers ${String(status)}`);
 }
 
-/** Nothing accepts a connection. */
 export function notListening(port: number): ApplicationObstacle {
   const detail =
     `application not listening on port ${String(port)}; let it listen there, at 127.0.0.1, or ` +
@@ -80,7 +80,7 @@ export function notListening(port: number): ApplicationObstacle {
   return { kind: "notListening", port, detail };
 }
 
-/** Items are not for it. */
+/** The listener belongs to another user, and must not get the items. */
 function anothersProgram(port: number): ApplicationObstacle {
   const detail =
     `a program of another user listens on port ${String(port)}; stop it, or give yours ` +
@@ -88,12 +88,12 @@ function anothersProgram(port: number): ApplicationObstacle {
   return { kind: "notListening", port, detail };
 }
 
-/** It says that it is not ready, or was not asked yet. */
+/** The application says that it is not ready, or has not been probed yet. */
 export function notReady(port: number, detail: string): ApplicationObstacle {
   return { kind: "notReady", port, detail };
 }
 
-/** Its router does not know the path. @param status 404 or 405 */
+/** The application has no route for the path. @param status 404 or 405. */
 export function noRoute(
   target: { readonly port: number; readonly path: string },
   status: number,

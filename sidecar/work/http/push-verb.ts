@@ -1,7 +1,9 @@
 /**
- * What an application's answer to a pushed item means. 2xx
- * completes; 408, 425, 429, 5xx and a reset fail, to be tried again; every other status rejects;
- * no connection releases, and so does a missing route, see push-delivery.ts.
+ * Maps the application's response to a pushed item to a settlement.
+ * - 2xx completes the item.
+ * - 408, 425, 429, 5xx and a lost connection fail the attempt, which is retried.
+ * - Every other status rejects the item.
+ * - A refused connection releases it. So does a missing route: see push-delivery.ts.
  */
 import type { PayloadCodec } from "../../contract/contract.ts";
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
@@ -11,23 +13,25 @@ import { payloadOfBytes, withoutQuotation } from "../../http/payload.ts";
 import type { ApplicationErrorView, LeaseVerb } from "../work-service.ts";
 import type { PushAnswer } from "./push-exchange.ts";
 
-/** Bounds of an application's error; what is longer is cut. */
+/** The limits of an application's error. A longer code or message is truncated. */
 const maxCodeLength = 64;
 const maxMessageLength = 4_096;
 const maxDetailsLength = 16 * 1024;
-/** Levels of nesting; an answer that is deeper is taken as no JSON. */
+/** An error body beyond these limits is not parsed as JSON. */
 const errorLimits = { maxDepth: 100, maxValues: 100_000 };
-/** Longest delay that a `Retry-After` can ask for: a day. */
+/** The longest delay that `Retry-After` can request. */
 const maxDelayMs = 24 * 3_600_000;
 
 const retryableStatuses: ReadonlySet<number> = new Set([408, 425, 429]);
 
-/** An answer that says something about the item: not one that the sidecar itself cut off. */
+/**
+ * A response that says something about the item, because the sidecar did not abort the exchange.
+ */
 export type JudgedAnswer = Exclude<PushAnswer, { readonly kind: "aborted" }>;
 
 /**
- * @param response codec of the contract's response message.
- * @param nowEpochMs wall clock, for a `Retry-After` that is a date.
+ * @param codec the codec of the contract's response message.
+ * @param nowEpochMs the wall-clock time, for a `Retry-After` that is a date.
  */
 export function verbOfAnswer(
   answer: JudgedAnswer,
@@ -56,7 +60,7 @@ export function verbOfAnswer(
 
 type Answered = Extract<PushAnswer, { readonly kind: "answered" }>;
 
-/** True when a router answers so for a path that it does not have. */
+/** Whether a router would respond like this to an unknown path. */
 export function isMissingRoute(answer: PushAnswer): answer is Answered {
   return answer.kind === "answered" && (answer.status === 404 || answer.status === 405);
 }
@@ -72,7 +76,7 @@ function verbOfStatus(answer: Answered, response: PayloadCodec, nowEpochMs: numb
   return { verb: "fail", error, ...(delayMs === undefined ? {} : { delayMs }) };
 }
 
-/** An empty answer is the empty message, if that is a valid one, or `null` in a JSON contract. */
+/** An empty body is the empty message, if that is valid, or `null` in a JSON contract. */
 function verbOfResult({ contentType, body }: Answered, response: PayloadCodec): LeaseVerb {
   if (body.length === 0 && response.encoding === "json") {
     return { verb: "complete", result: new TextEncoder().encode("null") };
@@ -80,7 +84,7 @@ function verbOfResult({ contentType, body }: Answered, response: PayloadCodec): 
   const type = body.length === 0 ? "application/x-protobuf" : contentType;
   const result = payloadOfBytes(response, body, type);
   if (result.ok) return { verb: "complete", result: result.value };
-  // Whoever may ask why an item does not move reads this, also people who may not see results.
+  // `explain` shows this message, also to people who may not see results.
   const message = withoutQuotation(result.refusal);
   return { verb: "fail", error: errorOf(result.refusal.code, message, true) };
 }
@@ -94,7 +98,7 @@ function errorOf(code: string, message: string, retryable: boolean): Application
   };
 }
 
-/** `{code, message, details}`, the same inside `error`, or problem+json; else the text. */
+/** Reads `{code, message, details}`, the same inside `error`, problem+json, or plain text. */
 function errorOfBody(
   { status, contentType, body }: Answered,
   retryable: boolean,
@@ -139,10 +143,10 @@ function textField(value: object, name: string): string | undefined {
   return typeof found === "string" && found !== "" ? found : undefined;
 }
 
-/** Whole seconds or an HTTP date. Source: RFC 9110 §10.2.3. */
+/** Parses whole seconds or an HTTP date. Source: RFC 9110 §10.2.3. */
 function delayOf(retryAfter: string | undefined, nowEpochMs: number): number | undefined {
   if (retryAfter === undefined) return undefined;
-  // Date.parse takes far more than HTTP does: `-5` would be a year.
+  // Date.parse accepts far more than HTTP does: `-5` would be a year.
   const date = /^[A-Z][a-z]{2}, .+ GMT$/.test(retryAfter) ? Date.parse(retryAfter) : Number.NaN;
   const delayMs = /^[0-9]{1,9}$/.test(retryAfter) ? Number(retryAfter) * 1_000 : date - nowEpochMs;
   return Number.isFinite(delayMs) ? Math.min(Math.max(delayMs, 0), maxDelayMs) : undefined;

@@ -1,7 +1,4 @@
-/**
- * Why an item is not moving: every code that `explain` answers with. Closed; docs/errors.md lists
- * it.
- */
+/** All codes with which `explain` says why an item is not moving. docs/errors.md lists them. */
 export const reasonCodes = [
   /** The item waits for its start time, or for the next attempt after a failed one. */
   "DELAYED",
@@ -31,5 +28,4 @@ export const reasonCodes = [
   "ENDED",
 ] as const;
 
-/** One of the closed list. */
 export type ReasonCode = (typeof reasonCodes)[number];

@@ -26,7 +26,7 @@ import { applicationErrorSchema, itemStateSchema } from "./item-schemas.ts";
 import type { PresenceBook } from "./presence-book.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
 
-/** A lease is opaque. */
+/** Leases are opaque to clients. */
 export const leaseSchema = {
   type: "string",
   pattern: "^[A-Za-z0-9_-]+([.][A-Za-z0-9_-]+)?$",
@@ -153,7 +153,7 @@ export class Settler {
   ): Promise<Result<VerbResult>> {
     const { work } = this.#node;
     const capability = work.capabilityOfLease(lease);
-    // Nobody holds it: the service refuses every settlement, and says why.
+    // No Capability holds the lease, so the service refuses any settlement and says why.
     if (capability === undefined) return this.#send(lease, { verb: "heartbeat" });
     const contract = contractOf(work, "capability", capability);
     if (!contract.ok) return Promise.resolve(contract);
@@ -163,7 +163,7 @@ export class Settler {
     return Promise.resolve(result);
   }
 
-  /** @param at precedes field paths in refusals, for example `settle[2].fail.`. */
+  /** @param at the prefix of field paths in refusals, for example `settle[2].fail.`. */
   settle(
     lease: string,
     name: SettlementName,
@@ -224,7 +224,7 @@ function verbOf(verb: SettlementName, body: SettlementBody, at: string): Result<
   return { ok: true, value: { verb, error: error.value, delayMs: delayMs.value } };
 }
 
-/** Characters of an error's details as JSON text. */
+/** The limit of an error's details as JSON, in characters. */
 const maxDetailsLength = 16 * 1024;
 
 function errorOf(

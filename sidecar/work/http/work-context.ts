@@ -5,14 +5,14 @@ import type { WorkService } from "../work-service.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
 import type { Result } from "../../http/refusal.ts";
 
-/** What the routes of work need. */
+/** The dependencies of the work routes. */
 export interface WorkContext extends BudgetContext {
-  /** `work` is another one once the sidecar has its configuration: ask for it at each call. */
+  /** `work` is replaced once the sidecar has its configuration, so read it on each call. */
   readonly node: { readonly work: WorkService };
   readonly logger: Logger;
 }
 
-/** The same for routes that answer with a stream of events. */
+/** The dependencies of the routes that respond with an event stream. */
 export interface StreamingContext extends WorkContext {
   readonly streams: StreamBook;
 }

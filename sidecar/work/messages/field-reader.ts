@@ -1,4 +1,3 @@
-/** Reads by hand what field-writer.ts wrote. */
 import type { PayloadRoom } from "../../../runtime/pure/payload-room.ts";
 import { readVarint, varintSize } from "../../peers/transport/frames/frame.ts";
 
@@ -6,8 +5,8 @@ const double = new DataView(new ArrayBuffer(8));
 const noBytes = new Uint8Array(0);
 
 /**
- * Reads field after field up to `end`. What it does not understand stays unread, and `done` false;
- * values read after that mean nothing.
+ * Reads the protobuf fields that `FieldWriter` writes, in order, up to `end`. Anything unexpected
+ * stays unread, so that `done` remains false. Values that are read after that are meaningless.
  */
 export class FieldReader {
   readonly #bytes: Uint8Array;
@@ -16,7 +15,7 @@ export class FieldReader {
   at = 0;
   end: number;
 
-  /** @param room gets a copy of each payload. Without one, payloads are views of `bytes`. */
+  /** @param slabs receives a copy of each payload. Without it, payloads are views of `bytes`. */
   constructor(bytes: Uint8Array, room?: PayloadRoom) {
     this.#bytes = bytes;
     this.#room = room;
@@ -24,20 +23,20 @@ export class FieldReader {
     this.end = bytes.length;
   }
 
-  /** True when everything was understood. */
+  /** Whether the whole message was read. */
   get done(): boolean {
     return this.at === this.#size;
   }
 
-  /** The next tag; -1 at the end. */
+  /** The next tag, or -1 at the end. */
   get next(): number {
     const first = this.at < this.end ? (this.#bytes[this.at] ?? -1) : -1;
     return first < 0x80 ? first : readVarint(this.#bytes, this.at, this.end);
   }
 
   /**
-   * Enters a field that holds bytes: `end` is the field's own.
-   * @returns false when it is not next.
+   * Enters a length-delimited field, and sets `end` to the end of that field.
+   * @returns false if the field is not next.
    */
   chunk(tag: number): boolean {
     if (this.next !== tag) return false;
@@ -49,7 +48,7 @@ export class FieldReader {
     return true;
   }
 
-  /** @param least a default value is never written, so one that is there is left unread. */
+  /** @param min smaller values stay unread, because the writer never writes a default value. */
   number(tag: number, least = 1): number {
     if (this.next !== tag) return 0;
     const value = readVarint(this.#bytes, this.at + varintSize(tag), this.end);
@@ -82,7 +81,9 @@ export class FieldReader {
     return this.chunk(tag) ? this.#rest(end) : undefined;
   }
 
-  /** Takes the field that was entered, and returns to the message that ends at `end`. */
+  /**
+   * Reads the rest of the entered field, and returns to the enclosing message, which ends at `end`.
+   */
   #rest(end: number): Uint8Array {
     const bytes = this.#bytes;
     const payload =
@@ -110,7 +111,7 @@ export class FieldReader {
     return text;
   }
 
-  /** As `chunk`, but an empty field, which is never written, is left unread. */
+  /** Like `chunk`, but an empty field stays unread, because the writer never writes one. */
   #filled(tag: number): boolean {
     const { at, end } = this;
     if (!this.chunk(tag)) return false;
@@ -121,7 +122,7 @@ export class FieldReader {
   }
 }
 
-/** The longest text that is put together letter by letter faster than by a Buffer. */
+/** Up to this length, building a string from single characters is faster than using a Buffer. */
 const shortText = 12;
 
 function latin1(bytes: Uint8Array, start: number, end: number): string {

@@ -1,9 +1,11 @@
-/** Writes fields of protobuf by hand. A tag is `(number << 3) | wire type`. */
+/**
+ * Writes protobuf fields without the generated codec. A tag is `(field number << 3) | wire type`.
+ */
 import { varintSize, writeVarint } from "../../peers/transport/frames/frame.ts";
 
 const double = new DataView(new ArrayBuffer(8));
 
-/** Fills a message whose size is known. Fields at their default are left out, as proto3 does. */
+/** Writes a message of a known size. Fields with their default value are omitted, as in proto3. */
 export class FieldWriter {
   readonly bytes: Uint8Array;
   #at = 0;
@@ -12,7 +14,7 @@ export class FieldWriter {
     this.bytes = takeRoom(sizeBytes);
   }
 
-  /** A tag, and a number or a length, also if that is 0. */
+  /** Writes a tag and a number or length, even if that is 0. */
   head(tag: number, value: number): void {
     this.#at = writeVarint(this.bytes, writeVarint(this.bytes, this.#at, tag), value);
   }
@@ -33,7 +35,7 @@ export class FieldWriter {
     if (value.length > 0) this.oneofChunk(tag, value);
   }
 
-  /** A member of a oneof is also written if it is empty. */
+  /** A member of a oneof is written even if it is empty. */
   oneofChunk(tag: number, value: Uint8Array): void {
     this.head(tag, value.length);
     this.bytes.set(value, this.#at);
@@ -50,12 +52,12 @@ export class FieldWriter {
   }
 }
 
-/** Memory of its own for each message would cost more than all that is written into it. */
+/** Small messages share a slab, because allocating a buffer takes longer than filling it. */
 const roomBytes = 8 * 1024;
 let room = new ArrayBuffer(0);
 let roomUsed = 0;
 
-/** @returns zeroed bytes that are given out once; small ones lie side by side in 8 KiB. */
+/** @returns zeroed bytes that are never handed out again. */
 function takeRoom(sizeBytes: number): Uint8Array {
   if (sizeBytes > roomBytes / 8) return new Uint8Array(sizeBytes);
   if (roomUsed + sizeBytes > room.byteLength) {
@@ -67,22 +69,22 @@ function takeRoom(sizeBytes: number): Uint8Array {
   return bytes;
 }
 
-/** The bytes that `number` writes, with a tag of one byte. */
+/** The number of bytes that `number` writes, with a one-byte tag. */
 export function numberFieldSize(value: number): number {
   return value === 0 ? 0 : 1 + varintSize(value);
 }
 
-/** The bytes that `chunk` and `ascii` write, with a tag of one byte. */
+/** The number of bytes that `chunk` and `ascii` write, with a one-byte tag. */
 export function chunkFieldSize(sizeBytes: number): number {
   return sizeBytes === 0 ? 0 : 1 + varintSize(sizeBytes) + sizeBytes;
 }
 
-/** Whether `number` can write it. */
+/** Whether `number` can write the value. */
 export function isUint32(value: number): boolean {
   return value >>> 0 === value;
 }
 
-/** Whether `ascii` can write it. */
+/** Whether `ascii` can write the string. */
 export function isAscii(text: string): boolean {
   for (let index = 0; index < text.length; index += 1) {
     if (text.charCodeAt(index) >= 0x80) return false;

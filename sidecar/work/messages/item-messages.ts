@@ -1,4 +1,4 @@
-/** Items as the API shows them, on their way from the pod that has them to one that was asked. */
+/** Converts item views to and from the messages in which one pod returns them to another. */
 import { create } from "@bufbuild/protobuf";
 import { type Item, ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { itemStates, outcomeOfRecord, outcomeRecord } from "../engine/index.ts";
@@ -6,7 +6,7 @@ import type { ItemView } from "../work-service.ts";
 
 const nothing: Uint8Array = new Uint8Array();
 
-/** @param nowEpochMs of this node. */
+/** @param nowEpochMs the time of this node's wall clock. */
 export function itemMessageOf(item: ItemView, nowEpochMs: number): Item {
   const { attempts, progress, outcome, deadLetter } = item;
   return create(ItemSchema, {
@@ -21,7 +21,7 @@ export function itemMessageOf(item: ItemView, nowEpochMs: number): Item {
   });
 }
 
-/** @returns undefined when the message shows no item that this version knows. */
+/** @returns undefined if this version does not know the item's state. */
 export function itemViewOfMessage(
   item: Item,
   demand: string,

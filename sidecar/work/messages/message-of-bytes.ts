@@ -1,8 +1,10 @@
-/** Reads what another pod, or an earlier start, wrote of items. */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { readMessage } from "../../../runtime/pure/read-message.ts";
 
-/** @returns undefined if the bytes cannot be decoded. Payloads are views of `bytes`. */
+/**
+ * Decodes what another pod or an earlier process wrote. Payloads are views of `bytes`.
+ * @returns undefined if the bytes are malformed.
+ */
 export function messageOfBytes<Schema extends DescMessage>(
   schema: Schema,
   bytes: Uint8Array,

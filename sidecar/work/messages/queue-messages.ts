@@ -1,4 +1,4 @@
-/** What pods of one Demand say to each other about items, as bytes. */
+/** Encodes, decodes and validates the messages between the queues of one Demand. */
 import { create, type JsonObject, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import {
   type Explained,
@@ -24,21 +24,21 @@ import { workMessageLimits } from "./work-messages.ts";
 /** A request, without its number. */
 export type QueueCall = NonNullable<MessageInitShape<typeof ToQueueSchema>["kind"]>;
 
-/** An answer, without the number of its request. */
+/** A response, without the number of its request. */
 export type QueueAnswer = NonNullable<MessageInitShape<typeof FromQueueSchema>["kind"]>;
 
-/** @returns bytes that nobody else holds. */
+/** @returns bytes that the caller owns. */
 export function bytesOfCall(call: number, kind: QueueCall): Uint8Array {
   const message = create(ToQueueSchema, { call: BigInt(call), kind });
   return encodeHotRecords(message) ?? toBinary(ToQueueSchema, message);
 }
 
-/** @returns bytes that nobody else holds. */
+/** @returns bytes that the caller owns. */
 export function bytesOfAnswer(call: bigint, kind: QueueAnswer): Uint8Array {
   return toBinary(FromQueueSchema, create(FromQueueSchema, { call, kind }));
 }
 
-/** @returns undefined when the bytes are no request, or name impossible numbers. */
+/** @returns undefined if the request is malformed or has values out of range. */
 export function callOfBytes(bytes: Uint8Array): ToQueue | undefined {
   const message = decodeCall(bytes);
   const { kind } = message ?? {};
@@ -50,16 +50,16 @@ export function callOfBytes(bytes: Uint8Array): ToQueue | undefined {
 
 /** Longer than any item lives: 300 years. */
 const longestMs = 1e13;
-/** Deliveries and attempts that no item has. */
+/** No real item has this many deliveries or attempts. */
 const mostCounted = 2 ** 31;
-/** Of a key, characters. */
+/** The limit of an item's other strings, in characters. */
 const maxTextLength = 256;
 
 function isTime(ms: number): boolean {
   return Math.abs(ms) < longestMs;
 }
 
-/** Larger ones change as numbers, and may be too large for a message then. */
+/** A larger value is rounded when it becomes a number, and may then no longer fit its field. */
 function isSafe(told: bigint): boolean {
   return told <= BigInt(Number.MAX_SAFE_INTEGER);
 }
@@ -78,8 +78,8 @@ function isSaneRecord({ sequence, item }: QueueRecord): boolean {
 }
 
 /**
- * What is told of an item goes on to other pods and to who works on it: there a message that is too
- * large ends the session, and a ticket that is none the link.
+ * Whether the item can be sent on to other pods and to workers. There, an oversized message would
+ * close the connection, and an invalid ticket the channel.
  */
 function canBeTold(item: Item): boolean {
   const { ticket, state, digest, traceparent, submitter, orderingKey, idempotencyKey } = item;
@@ -98,7 +98,9 @@ function canBeTold(item: Item): boolean {
   );
 }
 
-/** An engine relies on times that come, and numbers that can grow; the API on dates. */
+/**
+ * The engine needs times that can be reached and counters that can grow. The API needs valid dates.
+ */
 function isSaneItem(item: Item): boolean {
   const { createdMsAgo, readyInMs, readyMsAgo, deadlineInMs = 0, lifetimeMs = 0 } = item;
   const saidMsAgo = item.progress?.saidMsAgo ?? 0;
@@ -112,7 +114,7 @@ function isSaneItem(item: Item): boolean {
   return areNumbersSane && canBeTold(item);
 }
 
-/** @returns undefined when the bytes are no answer, or name impossible numbers. */
+/** @returns undefined if the response is malformed or has values out of range. */
 export function answerOfBytes(bytes: Uint8Array): FromQueue | undefined {
   const message = messageOfBytes(FromQueueSchema, bytes.slice());
   const { kind } = message ?? {};
@@ -125,13 +127,12 @@ export function answerOfBytes(bytes: Uint8Array): FromQueue | undefined {
   return isSane ? message : undefined;
 }
 
-/** Why an item is where it is, as a message. */
 export function explainedOf({ state, reasons }: ExplanationView): QueueAnswer {
   const told = reasons.map(({ code, message, facts }) => ({ code, message, facts: { ...facts } }));
   return { case: "explained", value: { state, reasons: told } };
 }
 
-/** @returns undefined when it says nothing that this version knows. */
+/** @returns undefined if this version does not know the state. Unknown reasons are left out. */
 export function explanationOf({ state, reasons }: Explained): ExplanationView | undefined {
   const known = itemStates.find((it) => it === state);
   if (known === undefined) return undefined;
@@ -149,7 +150,7 @@ function plain(facts: JsonObject): ExplanationView["reasons"][number]["facts"] {
   return Object.fromEntries(entries);
 }
 
-/** @returns undefined: the item is not there. */
+/** @returns undefined for an empty code, which means that the pod does not have the item. */
 export function refusalOf({ code, detail, retryAfterMs }: Refused): Refusal | undefined {
   if (code === "") return undefined;
   const retry = retryAfterMs === undefined ? {} : { retryAfterMs };

@@ -1,7 +1,8 @@
 /**
- * Records of ordinary items, written and read by hand. With `Copy` or `Disk` each item has three,
- * and the generated codec takes longer for them than all other work on it. A test compares both.
- * Items that failed or have a deadline, and whatever else is rare, are left to the generated one.
+ * A hand-written codec for the records of ordinary items. With `Copy` or `Disk` each item has three
+ * records, and the generated codec takes longer for them than all other work on the item. Rare
+ * cases, such as items that have failed or have a deadline, use the generated codec. A test
+ * compares the two.
  */
 import { toBinary } from "@bufbuild/protobuf";
 import {
@@ -52,9 +53,9 @@ const itemTag = {
 
 type Fields = Omit<FieldWriter, "bytes" | "oneofChunk">;
 
-/** Counts what a writer would write. */
+/** Computes the size of what a `FieldWriter` would write. */
 class FieldSizes implements Fields {
-  /** NaN: there is something that it cannot write. */
+  /** NaN if the writer cannot write one of the values. */
   sizeBytes = 0;
 
   head(tag: number, value: number): void {
@@ -80,7 +81,7 @@ class FieldSizes implements Fields {
   }
 }
 
-/** Any item as bytes. */
+/** Encodes any item, with the generated codec if necessary. */
 export function bytesOfItem(item: Item): Uint8Array {
   const sizeBytes = itemSize(item);
   if (Number.isNaN(sizeBytes)) return toBinary(ItemSchema, item);
@@ -89,7 +90,7 @@ export function bytesOfItem(item: Item): Uint8Array {
   return writer.bytes;
 }
 
-/** @returns undefined when the generated codec has to write it. */
+/** @returns undefined if the message needs the generated codec. */
 export function encodeHotRecords({ call, kind }: ToQueue): Uint8Array | undefined {
   if (kind.case !== "records") return undefined;
   const { copy, records, isWhole } = kind.value;
@@ -123,7 +124,7 @@ export function encodeHotRecords({ call, kind }: ToQueue): Uint8Array | undefine
   return writer.bytes;
 }
 
-/** @returns NaN for an item that is not ordinary. */
+/** @returns NaN if the item needs the generated codec. */
 function itemSize(item: Item): number {
   const rare = item.provider ?? item.progress ?? item.deadlineInMs ?? item.lifetimeMs;
   const hasEmpty = [item.ticket, item.submitter, item.orderingKey, item.idempotencyKey].includes(
@@ -169,17 +170,19 @@ function writeItem(to: Fields, item: Item): void {
 
 function writeResult(to: Fields, run: number, result: Uint8Array): void {
   to.number(outcomeTag.run, run);
-  // A member of a oneof is written also when it is empty.
+  // A member of a oneof is written even if it is empty.
   if (result.length === 0) to.head(outcomeTag.result, 0);
   to.chunk(outcomeTag.result, result);
 }
 
-/** Payloads of all copies: they come and go in about the same order. */
+/**
+ * All replicas share these slabs, because their payloads are freed in about the order of arrival.
+ */
 const room = new PayloadRoom();
 
 /**
- * Any request. Payloads are copies: as a view, one byte would keep the whole message in memory.
- * @returns undefined if the bytes are not a request.
+ * Decodes any request. Payloads are copied, because a view would keep the whole message in memory.
+ * @returns undefined if the bytes are malformed.
  */
 export function decodeCall(bytes: Uint8Array): ToQueue | undefined {
   const hot = decodeHotRecords(bytes);
@@ -196,7 +199,7 @@ export function decodeCall(bytes: Uint8Array): ToQueue | undefined {
   return message;
 }
 
-/** @returns undefined when the generated codec has to read it. Payloads are copies. */
+/** @returns undefined if the message needs the generated codec. Payloads are copied. */
 export function decodeHotRecords(bytes: Uint8Array): ToQueue | undefined {
   const reader = new FieldReader(bytes, room);
   const call = BigInt(reader.number(callTag.call));
@@ -248,7 +251,7 @@ function readItem(reader: FieldReader): Item {
   };
 }
 
-/** Any other outcome stays unread. */
+/** Reads an outcome that is a result. Any other outcome stays unread. */
 function readResult(reader: FieldReader): Outcome | undefined {
   const { at, end } = reader;
   if (!reader.chunk(itemTag.outcome)) return undefined;

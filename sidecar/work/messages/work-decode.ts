@@ -1,7 +1,7 @@
 /**
- * The five messages that every item sends, read by hand. Understood is only what work-encode.ts
- * writes: fields in order, none twice, none unknown, no number spelled longer than needed. Anything
- * else is left to the generated codec, so what a peer may send is what that codec takes.
+ * Hand-written decoders for the five messages that every item causes. They only accept what
+ * work-encode.ts writes: known fields in order, each once, with minimal varints. Everything else
+ * goes to the generated codec, which therefore defines what a peer may send.
  */
 import type {
   Delivery,
@@ -15,12 +15,12 @@ import { FieldReader } from "./field-reader.ts";
 import { workTag } from "./work-encode.ts";
 
 /**
- * Leases or items of one message. A longer list is left to the generated codec, which measures a
- * message before it reads it.
+ * The limit of leases or items in one message. A longer list goes to the generated codec, which
+ * checks the size of a message before it decodes it.
  */
 export const maxEntries = 1_000;
 
-/** @returns undefined when the generated codec has to read it. Payloads are copies in `room`. */
+/** @returns undefined if the message needs the generated codec. Payloads are copied to `slabs`. */
 export function decodeHotToDemand(bytes: Uint8Array, room: PayloadRoom): ToDemand | undefined {
   const reader = new FieldReader(bytes, room);
   let kind: ToDemand["kind"] | undefined;
@@ -31,7 +31,7 @@ export function decodeHotToDemand(bytes: Uint8Array, room: PayloadRoom): ToDeman
   return { $typeName: "spillway.work.v1.ToDemand", kind };
 }
 
-/** @returns undefined when the generated codec has to read it. Payloads are copies in `room`. */
+/** @returns undefined if the message needs the generated codec. Payloads are copied to `slabs`. */
 export function decodeHotToProvider(bytes: Uint8Array, room: PayloadRoom): ToProvider | undefined {
   const reader = new FieldReader(bytes, room);
   let kind: ToProvider["kind"] | undefined;
@@ -97,7 +97,7 @@ function readDelivery(reader: FieldReader): Delivery | undefined {
     : { $typeName, lease, ticket, request, attempt, traceparent, contractTag };
 }
 
-/** Those that follow one another, as many as one message may have. */
+/** Reads consecutive leases, up to `maxEntries`. */
 function readLeases(reader: FieldReader, tag: number): Lease[] {
   const leases: Lease[] = [];
   while (leases.length < maxEntries) {
@@ -108,7 +108,7 @@ function readLeases(reader: FieldReader, tag: number): Lease[] {
   return leases;
 }
 
-/** @returns undefined when there is none, or none that is understood. */
+/** @returns undefined if the next field is not a lease in the expected form. */
 function readLease(reader: FieldReader, tag: number): Lease | undefined {
   const { at, end } = reader;
   if (!reader.chunk(tag)) return undefined;

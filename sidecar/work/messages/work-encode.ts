@@ -1,7 +1,7 @@
 /**
- * The five messages that every item sends, written by hand: the generated codec takes several times
- * as long for them. Same bytes as the generated codec's (a test compares); whatever is out of the
- * ordinary is left to it.
+ * Hand-written encoders for the five messages that every item causes. The generated codec takes
+ * several times as long. Both produce the same bytes, which a test checks. Unusual messages use the
+ * generated codec.
  */
 import type {
   Complete,
@@ -38,7 +38,7 @@ export const workTag = {
   settled: { leases: 0x0a, status: 0x10, state: 0x1a },
 } as const;
 
-/** @returns undefined when the generated codec has to write it. */
+/** @returns undefined if the message needs the generated codec. */
 export function encodeHotToDemand({ kind, $unknown }: ToDemand): Uint8Array | undefined {
   if ($unknown !== undefined) return undefined;
   switch (kind.case) {
@@ -53,7 +53,7 @@ export function encodeHotToDemand({ kind, $unknown }: ToDemand): Uint8Array | un
   }
 }
 
-/** @returns undefined when the generated codec has to write it. */
+/** @returns undefined if the message needs the generated codec. */
 export function encodeHotToProvider({ kind, $unknown }: ToProvider): Uint8Array | undefined {
   if ($unknown !== undefined) return undefined;
   switch (kind.case) {
@@ -127,7 +127,7 @@ function encodeDeliver({ items, $unknown }: Deliver): Uint8Array | undefined {
   return writer.bytes;
 }
 
-/** @returns bytes of an item without its head; undefined when it is out of the ordinary. */
+/** @returns the size without tag and length, or undefined if the item needs the generated codec. */
 function deliverySize(item: Delivery): number | undefined {
   const { lease, ticket, request, attempt, deadlineMs = 0, traceparent, contractTag } = item;
   const odd = item.$unknown !== undefined || !isPlainLease(lease) || !isUint32(attempt);
@@ -151,13 +151,13 @@ function writeDelivery(writer: FieldWriter, item: Delivery): void {
   writer.ascii(workTag.delivery.ticket, item.ticket);
   writer.chunk(workTag.delivery.request, item.request);
   writer.number(workTag.delivery.attempt, item.attempt);
-  // The only field with presence: a zero is written too.
+  // This is the only field with explicit presence, so a zero is written too.
   if (item.deadlineMs !== undefined) writer.head(workTag.delivery.deadlineMs, item.deadlineMs);
   writer.ascii(workTag.delivery.traceparent, item.traceparent);
   writer.number(workTag.delivery.contractTag, item.contractTag);
 }
 
-/** Begins a message that has nothing but its kind. */
+/** Starts a message whose only field is its `kind`. */
 function writerOf(kindTag: number, bodyBytes: number): FieldWriter {
   const writer = new FieldWriter(1 + varintSize(bodyBytes) + bodyBytes);
   writer.head(kindTag, bodyBytes);
@@ -170,12 +170,12 @@ function writeLease(writer: FieldWriter, tag: number, lease: Lease): void {
   writer.number(workTag.lease.delivery, lease.delivery);
 }
 
-/** At most 12 bytes, so that its length takes one. */
+/** At most 12 bytes, so its length fits in one byte. */
 function leaseSize({ sequence, delivery }: Lease): number {
   return numberFieldSize(Number(sequence)) + numberFieldSize(delivery);
 }
 
-/** Bytes of a list of leases, each with its head. */
+/** The size of a list of leases, including their tags and lengths. */
 function leasesSize(leases: readonly Lease[]): number {
   let sizeBytes = 0;
   for (const lease of leases) sizeBytes += 2 + leaseSize(lease);

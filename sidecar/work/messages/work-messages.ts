@@ -1,7 +1,8 @@
 /**
- * Work messages ↔ bytes. What a peer sent is bounded here, so that the engines need not distrust
- * it. The messages of every item go by hand (work-encode.ts, work-decode.ts), all others by the
- * generated codec.
+ * Encodes and decodes the messages between a Demand and its providers. The limits on what a peer
+ * sends are enforced here, so that the engines can rely on them. The messages that every item
+ * causes have hand-written codecs (work-encode.ts, work-decode.ts). All others use the generated
+ * codec.
  */
 import { toBinary } from "@bufbuild/protobuf";
 import {
@@ -16,40 +17,40 @@ import { encodeHotToDemand, encodeHotToProvider } from "./work-encode.ts";
 import { errorText } from "../../../runtime/error-text.ts";
 import { readMessage } from "../../../runtime/pure/read-message.ts";
 
-/** Bounds of work messages; docs/limits.md lists them. */
+/** docs/limits.md lists these limits. */
 export const workMessageLimits = {
-  /** Leases of one Renew, Started, Hello, Admit or Settled. */
+  /** Leases in one Renew, Started, Hello, Admit or Settled. */
   leases: maxEntries,
-  /** Items of one Deliver. */
+  /** Items in one Deliver. */
   deliveries: maxEntries,
-  /** Names, codes and tickets, characters. */
+  /** Characters in a name, code or ticket. */
   nameLength: 512,
-  /** Hash of a contract, bytes. */
+  /** The size of a contract's hash. */
   hashBytes: 32,
-  /** Sentences and error messages, characters. */
+  /** Characters in a reason or an error message. */
   sentenceLength: 4_096,
-  /** JSON details of an application error, characters. */
+  /** Characters in the JSON details of an application error. */
   detailsLength: 16 * 1024,
 } as const;
 
-/** A message, or why the bytes are none. */
+/** A message, or why the bytes are invalid. */
 export type WorkDecodeResult<M> =
   | { readonly ok: true; readonly value: M }
   | { readonly ok: false; readonly reason: string };
 
-/** @returns bytes that nobody else holds. */
+/** @returns bytes that the caller owns. */
 export function encodeToDemand(message: ToDemand): Uint8Array {
   return encodeHotToDemand(message) ?? toBinary(ToDemandSchema, message);
 }
 
-/** @returns bytes that nobody else holds. */
+/** @returns bytes that the caller owns. */
 export function encodeToProvider(message: ToProvider): Uint8Array {
   return encodeHotToProvider(message) ?? toBinary(ToProviderSchema, message);
 }
 
 /**
- * @param bytes may be a view that ends with the turn: payloads of the result are copies.
- * @param room the queue's or pool's own, where the copies lie.
+ * @param bytes may be a view that is only valid in this tick. Payloads are copied.
+ * @param slabs the queue's allocator for these copies.
  */
 export function decodeToDemand(
   bytes: Uint8Array,
@@ -62,8 +63,8 @@ export function decodeToDemand(
 }
 
 /**
- * @param bytes may be a view that ends with the turn: payloads of the result are copies.
- * @param room the queue's or pool's own, where the copies lie.
+ * @param bytes may be a view that is only valid in this tick. Payloads are copied.
+ * @param slabs the pool's allocator for these copies.
  */
 export function decodeToProvider(
   bytes: Uint8Array,
@@ -82,13 +83,13 @@ function decode<M extends { kind: { case?: string | undefined } }>(
 ): WorkDecodeResult<M> {
   let value: M;
   try {
-    // One copy of the whole: the decoder makes payload fields views of what it reads.
+    // Copy the whole message, because the decoder returns payloads as views of its input.
     value = parse(new Uint8Array(bytes));
   } catch (error) {
     const reason = errorText(error);
     return { ok: false, reason: `the work message cannot be read: ${reason}` };
   }
-  // A kind of a later version is no fault of its sender's: the engines leave it be.
+  // A message type from a newer version is not an error. The engines ignore it.
   return bounded(value, breachOf);
 }
 
@@ -172,7 +173,7 @@ function breachOfToProvider(message: ToProvider): string | undefined {
   }
 }
 
-/** It is sent back in Hello, so it has to be a number that is kept exactly. */
+/** The incarnation is sent back in Hello, so it must fit a number exactly. */
 function incarnationBreach(incarnation: bigint): string | undefined {
   return incarnation > BigInt(Number.MAX_SAFE_INTEGER)
     ? `the incarnation is ${String(incarnation)}; allowed: ${String(Number.MAX_SAFE_INTEGER)}`

@@ -1,6 +1,7 @@
 /**
- * Calls that cover the queues of all pods of a Demand: lists, redrive and discard. A pod that does
- * not respond fails no call. The response names it, so that nobody takes a part for the whole.
+ * Calls that cover the queues of all pods of a Demand: list, redrive and discard. A pod that does
+ * not respond does not fail the call. The response names that pod, so that the caller knows that
+ * the result is partial.
  */
 import type { WallClock } from "../../../runtime/index.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
@@ -12,7 +13,6 @@ import type { DeadItemsQuery, DeadItemsResult, ItemsPage, ItemsQuery } from "../
 import type { QueueCalls } from "./queue-calls.ts";
 import type { OtherQueue, QueueDirectory } from "./queue-directory.ts";
 
-/** What it works with. */
 export interface AllQueuesComponents {
   readonly self: { readonly nodeId: NodeId };
   readonly wallClock: WallClock;
@@ -22,7 +22,7 @@ export interface AllQueuesComponents {
 
 type Action = "redrive" | "discard";
 
-/** Sends a call to this pod's queue and to the others, and joins the responses. */
+/** Sends a call to this pod's queue and to all others, and merges the responses. */
 export class AllQueues {
   readonly #own: Demands;
   readonly #components: AllQueuesComponents;
@@ -32,13 +32,15 @@ export class AllQueues {
     this.#components = components;
   }
 
-  /** Every queue sends its page after the cursor. Each is merged as it comes, to bound memory. */
+  /**
+   * Every queue sends its page after the cursor. Pages are merged as they arrive, to limit memory.
+   */
   async items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>> {
     const own = this.#own.items(demand, query);
     if (!own.ok) return own;
     const { self, directory } = this.#components;
     const { present, missing } = directory.queuesOf(demand);
-    // What a queue has after its hand-over is out of date.
+    // After a hand-over, this pod's items are out of date.
     const isGiven = this.#own.hosts.get(demand)?.isGiven === true;
     const unavailable = isGiven ? [...missing, self.nodeId] : [...missing];
     let merged: ItemsPage = isGiven ? { items: [], more: false } : own.value;
@@ -53,8 +55,9 @@ export class AllQueues {
   }
 
   /**
-   * This pod goes first. The others count their items at the same time, so that silent pods cost
-   * one timeout together. Then those that have items use up the limit, one after the other.
+   * This pod goes first. The others then count their matching items in parallel, so that
+   * unresponsive pods cause only one timeout. Finally those with items use up the rest of the
+   * limit, one after the other.
    */
   async deadItems(
     demand: string,

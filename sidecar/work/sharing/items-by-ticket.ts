@@ -1,18 +1,27 @@
 /**
- * Items by their tickets, wherever they are. A ticket names its Demand and the pod that issued it,
- * but the item may have moved since: with a hand-over, a failover or a disk.
+ * How any pod of a Demand responds for any of its tickets.
  *
- * A pod looks in its own queue first, then asks the issuer, then all other pods of the Demand. The
- * result is the first of these that applies:
+ * **The problem.** Each pod has its own queue, and a load balancer sends a client to any pod. A
+ * ticket names its Demand and the pod that issued it, but the item may have moved since: by a
+ * hand-over, a failover, or with its disk.
  *
- * 1. `UNKNOWN_DEMAND`: this pod does not have the Demand, so it cannot ask anybody.
- * 2. A pod has the item, and its response is passed on.
- * 3. `OUTCOME_DROPPED`: a pod has, or continues, the queue in which the item ended.
- * 4. `QUEUE_AWAY`: a pod did not respond, a queue is moving, or a place that may have the item
- *    cannot be asked (queue-directory.ts). Every pod that is asked adds its own doubts.
- * 5. `QUEUE_LOST`: every place is accounted for, and none knows the item.
+ * **Search.** A pod looks in its own queue first, then asks the issuer, then all other pods in
+ * parallel (queue-calls.ts). They respond from their own queue and never forward the request
+ * (queue-responder.ts). The result is the first of these that applies:
+ * - `UNKNOWN_DEMAND`: this pod does not have the Demand, so it cannot ask other pods.
+ * - A pod has the item, and its response is passed on.
+ * - `OUTCOME_DROPPED`: a pod has the queue in which the item ended, or has taken that queue over.
+ * - `QUEUE_AWAY`: a pod did not respond, a queue is moving, or a pod or disk that may have the item
+ *   is unreachable (queue-directory.ts). Each pod that is asked also reports its own doubts.
+ * - `QUEUE_LOST`: all pods and disks are accounted for, and none has the item.
  *
- * A call that waits for an outcome repeats the search until its time is over, also after
+ * **Invariant.** `QUEUE_LOST` makes a program add its item again, so any doubt gives `QUEUE_AWAY`
+ * instead. That includes the first 7 s of a pod without a roster, which may not know all others
+ * yet.
+ *
+ * **Failures.** A request times out after 3 s. After that, one request at a time probes the pod,
+ * and other searches skip it. A cancel or redrive that timed out may still have taken effect. A
+ * call that waits for an outcome repeats the search until its time is over, even after
  * `QUEUE_AWAY`. A queue wakes its waiters when it is handed over, so they follow the item at once.
  */
 import { type Item, ItemVerb } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
@@ -30,7 +39,6 @@ import { awayAt, doubtOf, inOtherProject, inTransit } from "./queue-away.ts";
 import type { Answered, QueueCalls } from "./queue-calls.ts";
 import { hearsOfOthersMs, type OtherQueue, type QueueDirectory } from "./queue-directory.ts";
 
-/** What it works with. */
 export interface ItemsByTicketComponents {
   readonly clock: Clock;
   readonly wallClock: WallClock;
@@ -39,17 +47,16 @@ export interface ItemsByTicketComponents {
   readonly callsTo: (queue: OtherQueue) => QueueCalls;
 }
 
-/** What is asked of a queue. */
+/** A request about an item, and how to read its response. */
 interface Wish<T> {
   readonly verb: ItemVerb;
   readonly waitMs?: number;
-  /** @returns undefined: the answer is none. */
+  /** @returns undefined if the response is missing or has an unexpected type. */
   readonly read: (answer: Answered, queue: OtherQueue) => T | undefined;
 }
 
-/** What the pods that do not have an item have responded. */
+/** The responses of the pods that do not have the item. */
 interface Misses {
-  /** Pods that responded. */
   readonly responded: Set<NodeId>;
   /** `OUTCOME_DROPPED` and `QUEUE_AWAY`. */
   readonly refusals: Refusal[];
@@ -57,16 +64,16 @@ interface Misses {
 
 type ByTicket = Pick<ProducerService, "item" | "explain" | "waitForItem" | "cancel" | "redrive">;
 
-/** Who waits for an item that cannot be found looks again after this, ms. */
+/** The delay before a waiting call repeats its search. */
 const lookAgainMs = 500;
 
 /**
- * Searches that run at once, and how long a further one waits. Each pod that issued tickets has a
- * semaphore of its own, so that a pod that is unavailable does not delay the tickets of others.
+ * Limits concurrent searches, and how long a further one waits. Each issuer has its own semaphore,
+ * so that an unavailable pod does not delay the tickets of others.
  */
 const searches = { permits: 1_000, maxWaitMs: 10_000 } as const;
 
-/** Waits at other pods. Whoever waits beyond it looks now and again. */
+/** The limit of concurrent waits at other pods. Further callers poll instead. */
 const maxWaits = 900;
 
 const tooMany: Refusal = {
@@ -77,12 +84,12 @@ const tooMany: Refusal = {
   retryAfterMs: 1_000,
 };
 
-/** See the head of the file. */
+/** Looks up, explains, cancels and redrives items, whichever pod has them. */
 export class ItemsByTicket implements ByTicket {
   readonly #own: Demands;
   readonly #components: ItemsByTicketComponents;
   readonly #startedMs: number;
-  /** By the pod that is asked; of all others together by an empty name. */
+  /** Keyed by issuer. Searches at all other pods share the empty key. */
   readonly #searches: KeyedSemaphore;
   #waits = 0;
 
@@ -113,7 +120,7 @@ export class ItemsByTicket implements ByTicket {
     return this.#orElsewhere(ticket, await this.#own.redrive(ticket), this.#wish(ItemVerb.REDRIVE));
   }
 
-  /** The item may go to another pod meanwhile, also to this one. */
+  /** During the wait, the item may move to any pod, including this one. */
   async waitForItem(
     ticket: string,
     waitMs: number,
@@ -129,7 +136,7 @@ export class ItemsByTicket implements ByTicket {
       const isOver = leftMs() === 0 || signal?.aborted === true || this.#own.isClosed;
       if (isOver || (found.ok && found.value.outcome !== undefined)) return found;
       if (!found.ok && found.refusal.code !== "QUEUE_AWAY") return found;
-      // Another pod may answer at once, whatever wait it was asked for.
+      // Another pod may respond at once, whatever wait was requested.
       if (clock.nowMs() < beganMs + lookAgainMs) await this.#pause(lookAgainMs);
     }
   }
@@ -166,7 +173,7 @@ export class ItemsByTicket implements ByTicket {
     return isLost(own) ? ((await this.#search(ticket, wish)) ?? own) : own;
   }
 
-  /** First the issuer of the ticket, then all others. @returns undefined: the item is lost. */
+  /** Asks the issuer of the ticket, then all other pods. @returns undefined if the item is lost. */
   async #search<T>(ticket: string, wish: Wish<T>): Promise<Result<T> | undefined> {
     const parts = parseTicket(ticket);
     if (parts === undefined) return undefined;
@@ -179,7 +186,7 @@ export class ItemsByTicket implements ByTicket {
     for (const [name, some] of [[issuer, issuers] as const, ["", others] as const]) {
       if (some.length === 0) continue;
       const search = () => firstOf(some.map(ask));
-      // Waits have a limit of their own.
+      // Waits have their own limit, `maxWaits`.
       const found: SemaphoreResult<Result<T> | undefined> =
         wish.waitMs === undefined
           ? await this.#searches.run(name, search)
@@ -187,12 +194,14 @@ export class ItemsByTicket implements ByTicket {
       if (found.type !== "done") return { ok: false, refusal: tooMany };
       if (found.value !== undefined) return found.value;
     }
-    // It may have come here meanwhile.
+    // The item may have moved to this pod during the search.
     const refusal = isLost(this.#own.item(ticket)) ? this.#whyNotLost(parts, misses) : inTransit;
     return refusal && { ok: false, refusal };
   }
 
-  /** No pod has responded with the item. @returns undefined: it is certainly lost. */
+  /**
+   * The refusal for an item that no pod has returned. @returns undefined if it is certainly lost.
+   */
   #whyNotLost(ticket: TicketParts, { responded, refusals }: Misses): Refusal | undefined {
     const { clock, directory } = this.#components;
     const host = this.#own.hosts.get(ticket.demand);
@@ -211,17 +220,17 @@ export class ItemsByTicket implements ByTicket {
     return doubtOf(host, { ...queues, missing }) ?? refusals[0] ?? (isNew ? inTransit : undefined);
   }
 
-  /** @returns undefined: the pod has not responded with the item, and `misses` says how. */
+  /** @returns undefined if the pod does not return the item. `misses` then records its response. */
   async #ask<T>(
     queue: OtherQueue,
     ticket: string,
     { verb, waitMs = 0, read }: Wish<T>,
     misses: Misses,
   ): Promise<Result<T> | undefined> {
-    // What is left of a wait is seldom a whole number, and the message takes no other.
+    // The remaining time is usually fractional, and the field is an integer.
     const value = { ticket, verb, waitMs: Math.ceil(waitMs) };
     const calls = this.#components.callsTo(queue);
-    // One call finds out when it is back: each that waited for it would keep others waiting.
+    // One request is already probing the pod. More would only hold permits until they time out.
     if (calls.isSilent) return undefined;
     const answer = await calls.ask({ case: "item", value }, waitMs);
     if (answer?.case !== "refused") {
@@ -229,7 +238,7 @@ export class ItemsByTicket implements ByTicket {
       return found === undefined ? undefined : { ok: true, value: found };
     }
     const refusal = refusalOf(answer.value);
-    // The Demand has just been taken from that pod, which may still retain its items.
+    // The Demand has just been removed from that pod, which may still retain its items.
     if (refusal?.code === "UNKNOWN_DEMAND") return undefined;
     const isMiss = refusal?.code === "QUEUE_AWAY" || refusal?.code === "OUTCOME_DROPPED";
     if (refusal !== undefined && !isMiss) return { ok: false, refusal };
@@ -249,7 +258,7 @@ function isLost(own: Result<unknown>): boolean {
   return !own.ok && own.refusal.code === "QUEUE_LOST";
 }
 
-/** @returns the first that is not undefined; undefined when all are. */
+/** Resolves to the first defined result, or to undefined if there is none. */
 function firstOf<T>(answers: readonly Promise<T | undefined>[]): Promise<T | undefined> {
   return new Promise((resolve) => {
     let left = answers.length;

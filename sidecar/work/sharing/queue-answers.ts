@@ -1,4 +1,3 @@
-/** Answers other pods of a Demand: about items of this pod's queue, and copies of theirs. */
 import {
   type DeadItemsCall,
   type ItemCall,
@@ -22,10 +21,9 @@ import type { ItemView } from "../work-service.ts";
 import { doubtOf, inTransit } from "./queue-away.ts";
 import type { QueueDirectory } from "./queue-directory.ts";
 
-/** Longest wait of one call, ms: who waits for longer asks again. */
+/** The longest wait of one request. A client that wants to wait longer repeats it. */
 export const longestWaitMs = 10_000;
 
-/** What it works with. */
 export interface QueueAnswersComponents {
   readonly links: Pick<Links, "refuse" | "sendLazily">;
   readonly wallClock: WallClock;
@@ -35,7 +33,10 @@ export interface QueueAnswersComponents {
 
 const notHere: QueueAnswer = { case: "refused", value: {} };
 
-/** One link of another pod. */
+/**
+ * Serves one channel from another pod of the Demand. The requests are about items of this pod's
+ * queue, or about the replica of that pod's queue.
+ */
 export class QueueAnswers implements LinkOwner {
   readonly #demand: string;
   readonly #demands: Demands;
@@ -70,7 +71,7 @@ export class QueueAnswers implements LinkOwner {
     this.#gone.abort();
   }
 
-  /** Whatever fails, also an answer that is no message: it does not end the process. */
+  /** Turns any error into a response, so that it cannot end the process. */
   async #answerOrFailure({ kind }: ToQueue): Promise<QueueAnswer> {
     try {
       return await this.#answer(kind);
@@ -94,7 +95,7 @@ export class QueueAnswers implements LinkOwner {
   }
 
   async #answer(kind: ToQueue["kind"]): Promise<QueueAnswer> {
-    // Whoever sent a kind of a later version knows that this one may be older.
+    // A request type from a newer version. Its sender expects that older pods do not know it.
     if (kind.case === undefined) return notHere;
     if (kind.case === "item") return this.#item(kind.value);
     if (kind.case === "list") return this.#list(kind.value);
@@ -103,10 +104,12 @@ export class QueueAnswers implements LinkOwner {
     return (await host?.podAsked(this.#pod, kind)) ?? notHere;
   }
 
-  /** "Not here" is a vote for `QUEUE_LOST`, so this pod says it only if it has no doubt itself. */
+  /**
+   * "Not here" is a vote for `QUEUE_LOST`, so this pod only responds with it if it has no doubt.
+   */
   async #item(call: ItemCall): Promise<QueueAnswer> {
     const ticket = parseTicket(call.ticket);
-    // A pod of one Demand has no business with the items of others.
+    // A pod of one Demand must not access the items of other Demands.
     if (ticket?.demand !== this.#demand) return notHere;
     const answer = await this.#carryOut(call);
     const host = this.#demands.hosts.get(this.#demand);

@@ -1,10 +1,10 @@
-/** The reasons for `QUEUE_AWAY`: an item that nobody has found may still exist. */
+/** The reasons for `QUEUE_AWAY`, which means that an item was not found but may still exist. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Refusal } from "../../http/refusal.ts";
 import type { DemandHost } from "../demand-host.ts";
 import type { QueuesOfDemand } from "./queue-directory.ts";
 
-/** Pods that one refusal names. */
+/** The maximum number of pods that one refusal lists. */
 const maxNamed = 5;
 
 function away(detail: string): Refusal {
@@ -16,7 +16,7 @@ export const inTransit = away(
   "The item may be moving to another pod, or this pod does not know all others yet. Try again.",
 );
 
-/** Each project of `spillway up` has a state directory of its own. */
+/** Each project of `spillway up` has its own state directory. */
 export const inOtherProject = away(
   "Another project issued this ticket, and may still have the item. A project is known by the " +
     "`name` in apps.yaml, or else by the real path of its folder. If one of these has changed, " +
@@ -29,7 +29,7 @@ const onUnknownClaim = away(
     "had a claim, look for the event ItemsLost.",
 );
 
-/** These pods may have the item. */
+/** The refusal if these unreachable pods may have the item. */
 export function awayAt(nodeIds: readonly NodeId[]): Refusal {
   const more = nodeIds.length > maxNamed ? ` and ${nodeIds.length - maxNamed} more` : "";
   return away(
@@ -38,7 +38,9 @@ export function awayAt(nodeIds: readonly NodeId[]): Refusal {
   );
 }
 
-/** @returns why this pod cannot rule out that an item exists which no present pod has. */
+/**
+ * @returns why an item may exist although no present pod has it. Undefined if there is no doubt.
+ */
 export function doubtOf(
   host: Pick<DemandHost, "expectsItems" | "isOnDisk">,
   { missing, hasRoster }: QueuesOfDemand,

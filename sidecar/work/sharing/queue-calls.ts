@@ -1,19 +1,17 @@
-/** Calls to the queue that another pod has of the same Demand. */
 import type { FromQueue } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import { KeptLink, type KeptLinkComponents } from "../../peers/named-links.ts";
 import { answerOfBytes, bytesOfCall, type QueueCall } from "../messages/queue-messages.ts";
 
-/** The service of queues that belong together, as channels name it. */
+/** The service name of the channels between the queues of one Demand. */
 export const queuesService = "queues";
 
-/** What another pod says; undefined: nothing, and what was asked may be done all the same. */
+/** Undefined if there was no response. The request may still have been carried out. */
 export type Answered = FromQueue["kind"] | undefined;
 
-/** A pod that does not answer for so long does not know, ms. */
+/** The timeout of a request, not counting the wait that it asks for. */
 const patienceMs = 3_000;
 
-/** What it works with. */
 export interface QueueCallsComponents extends KeptLinkComponents {
   readonly clock: Clock;
 }
@@ -21,21 +19,24 @@ export interface QueueCallsComponents extends KeptLinkComponents {
 interface OpenCall {
   readonly bytes: Uint8Array;
   readonly answered: (answer: Answered) => void;
-  /** Its answer may take long, and says nothing of the other pod until then. */
+  /** The request asks for a wait, so a late response does not mean that the pod is unavailable. */
   readonly isWait: boolean;
   isSent: boolean;
 }
 
-/** See the head of the file. */
+/**
+ * The client for another pod's queue of the same Demand. It matches responses to requests by
+ * number. Requests wait for the channel to open, and are never resent after it is lost.
+ */
 export class QueueCalls {
   readonly #components: QueueCallsComponents;
   readonly #link: KeptLink;
   readonly #calls = new Map<number, OpenCall>();
   #last = 0;
-  /** Without those that wait. */
+  /** The calls in flight, without those that ask for a wait. */
   #openQuestions = 0;
   #usedMs: number;
-  /** The last call had no answer. */
+  /** The last call got no response. */
   #isAway = false;
 
   constructor(
@@ -66,26 +67,26 @@ export class QueueCalls {
     );
   }
 
-  /** When nothing has been under way since; Infinity while something is. */
+  /** When the last call ended, or Infinity while one is in flight. */
   get idleSinceMs(): number {
     return this.#calls.size > 0 ? Infinity : this.#usedMs;
   }
 
-  /** It left a call without an answer, and is being asked again. */
+  /** Whether the last call got no response, and another one is already probing the pod. */
   get isSilent(): boolean {
     return this.#isAway && this.#openQuestions > 0;
   }
 
   /**
-   * Asks as soon as there is a connection.
-   * @param waitMs how long the other pod may take longer than usual.
+   * Sends a request as soon as the channel is open.
+   * @param waitMs how long the request asks the other pod to wait. It extends the timeout.
    */
   ask(kind: QueueCall, waitMs = 0): Promise<Answered> {
     return new Promise((resolve) => {
       const { timers } = this.#components;
       this.#last += 1;
       const number = this.#last;
-      // Here an error is the caller's. When the connection opens it would end the process.
+      // Encode now, so that an error rejects this call. In `opened` it would end the process.
       const bytes = bytesOfCall(number, kind);
       let cancelTimer = timers.after(patienceMs, () => {
         if (!call.isSent || waitMs === 0) {

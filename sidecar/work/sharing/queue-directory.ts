@@ -1,10 +1,10 @@
 /**
- * Where the items of a Demand can be, and whether this pod can ask all of these places.
+ * Tracks where the items of a Demand can be, and whether this pod can reach all of these places.
  *
- * `QUEUE_LOST` makes a program add its item again, so it needs proof. That no known pod has the
- * item is no proof: discovery hears of a new pod late, and forgets a pod that is frozen, cut off or
- * restarting. So besides the pods that are *present* in discovery, this file tracks those that are
- * *missing*: they may have items, and cannot be asked.
+ * `QUEUE_LOST` makes a program add its item again, so it needs proof. It is not enough that no
+ * known pod has the item: discovery learns of a new pod late, and forgets a pod that is frozen, cut
+ * off or restarting. So besides the pods that are *present* in discovery, this file tracks those
+ * that are *missing*: they may have items, but cannot be asked.
  *
  * Under `spillway up` the configuration has a roster of all queues of the Demand, including those
  * on disks that no sidecar reads. Whatever is on the roster and not present is missing. A roster
@@ -15,8 +15,8 @@
  * The pod that issued a ticket needs the same confirmation, even if this pod has never seen it.
  * Without an operator nothing is ever confirmed, and the doubt stays.
  *
- * Nobody knows whether a pod that is gone had a claim, or what is on it. So without a roster, a
- * Demand with `durability: Disk` never calls an item lost.
+ * It is unknown whether a terminated pod had a volume claim, or what is on it. So without a roster,
+ * a Demand with `durability: Disk` never reports an item as lost.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
@@ -31,18 +31,21 @@ export interface OtherQueue {
 
 /** The other pods that have a queue of one Demand. */
 export interface QueuesOfDemand {
-  /** Discovery lists them. They may still fail to respond. */
+  /** The pods that discovery lists. They may still fail to respond. */
   readonly present: readonly NodeId[];
-  /** They may have items, and cannot be asked. */
+  /** The pods that may have items, but cannot be asked. */
   readonly missing: readonly NodeId[];
-  /** Whether these are all places that can have items, disks included. */
+  /** Whether the two lists cover all places that can have items, including disks. */
   readonly hasRoster: boolean;
 }
 
-/** A pod that has just started may hear of others only at their next announcement, ms. */
+/**
+ * A pod that has just started may need this long to discover the others, by their next
+ * announcement.
+ */
 export const hearsOfOthersMs = 7_000;
 
-/** Sizes of what is remembered. Beyond them the oldest entry is forgotten. */
+/** The limits of the remembered pods. Beyond them, the oldest entry is evicted. */
 const remembered = { departed: 10_000, issuers: 32, terminated: 10_000 } as const;
 
 /** Knows the other queues of each Demand of this pod. */
@@ -52,7 +55,7 @@ export class QueueDirectory {
   #rosters: ReadonlyMap<string, QueueRoster | undefined> = new Map();
   readonly #present = new Map<string, ReadonlySet<NodeId>>();
   readonly #departed = new RecentMap<string, OtherQueue>(remembered.departed);
-  /** Issuers of tickets that were asked for. Visitors can invent any number of them. */
+  /** The unknown issuers of requested tickets. Visitors can invent any number of them. */
   readonly #issuers = new RecentMap<NodeId, true>(remembered.issuers);
   readonly #terminated = new RecentMap<NodeId, true>(remembered.terminated);
 
@@ -62,7 +65,7 @@ export class QueueDirectory {
     this.#discovered = discovered;
   }
 
-  /** Takes the rosters of a new configuration. */
+  /** Applies the rosters of a new configuration. */
   configure(demands: readonly { readonly name: string; readonly roster?: QueueRoster }[]): void {
     this.#rosters = new Map(demands.map(({ name, roster }) => [name, roster]));
     for (const name of this.#present.keys()) {
@@ -70,7 +73,7 @@ export class QueueDirectory {
     }
   }
 
-  /** Notes who has left. Call it with every change of discovery. */
+  /** Records which pods have left. Call it after every change in discovery. */
   update(demand: string, pods: readonly OtherPod[]): void {
     const present = new Set(pods.map(({ nodeId }) => nodeId));
     for (const nodeId of this.#present.get(demand) ?? []) {
@@ -103,8 +106,9 @@ export class QueueDirectory {
   }
 
   /**
-   * Whether the pod that issued a ticket is missing too. If so, the operator is asked about it.
-   * @param queues of the ticket's Demand.
+   * Checks whether the pod that issued a ticket is missing too. If so, the next report asks the
+   * operator about it.
+   * @param queues the queues of the ticket's Demand.
    */
   checkIssuer(
     nodeId: NodeId,
@@ -118,13 +122,13 @@ export class QueueDirectory {
     return "missing";
   }
 
-  /** Pods of which the operator is to confirm that they have terminated, the latest first. */
+  /** The pods whose termination the operator should confirm, newest first. */
   unconfirmed(): readonly NodeId[] {
     const departed = [...this.#departed.values()].map(({ nodeId }) => nodeId);
     return [...new Set([...departed, ...this.#issuers.keys()].reverse())];
   }
 
-  /** The operator says that these pods have ended or were deleted. */
+  /** Records that the operator has confirmed these pods as terminated or deleted. */
   confirmTerminated(nodeIds: readonly NodeId[]): void {
     for (const nodeId of nodeIds) {
       this.#terminated.set(nodeId, true);

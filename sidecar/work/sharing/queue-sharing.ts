@@ -1,4 +1,3 @@
-/** This pod's queues and those that other pods have of the same Demands. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { LinkId, LinkOwner, LinkPeer } from "../../peers/links.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
@@ -13,28 +12,30 @@ import { ItemsByTicket } from "./items-by-ticket.ts";
 import { hearsOfOthersMs, type OtherQueue, QueueDirectory } from "./queue-directory.ts";
 import { type Answered, QueueCalls, queuesService } from "./queue-calls.ts";
 
-/** What it works with. */
 export interface QueueSharingComponents
   extends Pick<HostComponents, "self" | "clock" | "wallClock" | "timers" | "logger" | "memory"> {
   readonly neighbourhood: Pick<Neighbourhood, "links" | "want">;
-  /** Nodes that have a queue of the same Demand, by its name. */
+  /** The other pods that have a queue of each Demand, by its name. */
   readonly queues: () => ReadonlyMap<string, readonly OtherPod[]>;
 }
 
-/** Connections that nobody used for so long are given up, ms. */
+/** A client that has been idle for this long is closed. */
 const idleMs = 30_000;
 
 /**
- * How long a pod keeps its links after it has left the Demand, ms. A pod that was deleted by force
- * still runs for a while, and its copy must get these last changes.
+ * How long a pod may keep its channels after it has left the Demand. A pod that was deleted by
+ * force still runs for a while, and its backup must get these last changes.
  */
 const leavingMs = 30_000;
 
 const ending: QueueAnswer = { case: "ending", value: {} };
 
-/** See the head of the file. */
+/**
+ * Connects this pod's queues with the queues that other pods have for the same Demands. It owns the
+ * clients for those pods, and serves their channels. items-by-ticket.ts explains the search for an
+ * item.
+ */
 export class QueueSharing {
-  /** Items of all these queues. */
   readonly items: ItemsByTicket;
   readonly allQueues: AllQueues;
   readonly directory: QueueDirectory;
@@ -42,11 +43,13 @@ export class QueueSharing {
   readonly #components: QueueSharingComponents;
   readonly #served: NamedLinks;
   readonly #calls = new Map<string, { readonly queue: OtherQueue; readonly calls: QueueCalls }>();
-  /** Links of other pods, by the Demand that they are for. */
+  /** The incoming channels, by Demand. */
   readonly #links = new Map<string, Map<LinkId, NodeId>>();
-  /** Pods that left the Demand with an open link, each with what cancels its timer. */
+  /**
+   * Pods that left the Demand with an open channel, each with a function that cancels its timer.
+   */
   readonly #leaving = new Map<OtherQueue, () => void>();
-  /** Other pods, by Demand, as they were told last. */
+  /** The other pods of each Demand, as last reported to its host. */
   readonly #pods = new Map<string, readonly OtherPod[]>();
   readonly #startedMs: number;
   #cancelLook: (() => void) | undefined;
@@ -67,7 +70,7 @@ export class QueueSharing {
     this.allQueues = new AllQueues(demands, withOthers);
   }
 
-  /** Queues of this pod or of others came or went. */
+  /** Call it when a queue of this pod or of another pod has appeared or disappeared. */
   review(): void {
     const queues = this.#components.queues();
     for (const name of this.#pods.keys()) {
@@ -114,7 +117,7 @@ export class QueueSharing {
     }
   }
 
-  /** A request that is no message has no answer, and does not end the process. */
+  /** A request that cannot be encoded gets no response, and does not end the process. */
   async #asked(queue: OtherQueue, request: CopyRequest): Promise<Answered> {
     try {
       return await this.#callsTo(queue).ask(request);
@@ -159,7 +162,7 @@ export class QueueSharing {
   #dropCopies(): void {
     for (const name of this.#pods.keys()) {
       if (this.#demands.hosts.get(name)?.dropCopies() !== true) continue;
-      // Whoever loses the link knows that its copy is lost, and has another one made.
+      // Closing its channel tells a primary that its replica is lost, so that it makes a new one.
       this.#served.serve(name, undefined);
       this.#serve(name);
     }
@@ -221,7 +224,7 @@ export class QueueSharing {
       this.#cancelLook = undefined;
       const untilMs = this.#components.clock.nowMs() - idleMs;
       for (const [key, { calls, queue }] of this.#calls) {
-        // Who has a copy says when it is ending.
+        // The channel to a backup stays open, because the backup announces its shutdown on it.
         const { copyPods = [] } = this.#demands.hosts.get(queue.demand) ?? {};
         if (calls.idleSinceMs > untilMs || copyPods.includes(queue.nodeId)) continue;
         calls.close();

@@ -31,7 +31,7 @@ export interface EntryCodec<Entry> {
   sizeOf(entry: Entry): number;
   /** Only called for an entry that has a size. */
   write(writer: FieldWriter, entry: Entry): void;
-  /** The result counts only if the reader has reached the entry's end. */
+  /** The result is only valid if the reader has reached the entry's end. */
   read(reader: FieldReader): Entry | undefined;
 }
 

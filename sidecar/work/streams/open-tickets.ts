@@ -12,18 +12,17 @@ import { resultOf } from "../item-pages.ts";
 import type { ItemView, OutcomeEvent, Unsubscribe, WorkService } from "../work-service.ts";
 import { smallResultBytes } from "../worker-backpressure.ts";
 
-/** Lookups in flight. */
+/** The limit of concurrent lookups. */
 const maxLookups = 32;
 
 /** The time between two lookups of an unfinished item at another pod. */
 const pollMs = 500;
 
-/** What `OpenTickets` works with. */
 export interface OpenTicketsComponents {
   readonly work: WorkService;
   readonly timers: Timers;
   readonly stream: Pick<ServerStream<unknown>, "isFull" | "end">;
-  /** Gets an item that has an outcome, or the reason why there will never be one. */
+  /** Receives an item that has an outcome, or the reason why it will never have one. */
   readonly onOutcome: (number: bigint, ticket: string, found: Result<ItemView>) => void;
 }
 
@@ -36,7 +35,7 @@ export class OpenTickets {
   readonly #unmatched = new Map<string, OutcomeEvent>();
   readonly #toLookUp = new Set<string>();
   readonly #toPoll = new Set<string>();
-  /** Tickets whose queue has not heard their `cancel` yet. */
+  /** Tickets whose `cancel` has not reached their queue yet. */
   readonly #toCancel = new Set<string>();
   #demand = "";
   #name: string | undefined;
@@ -52,7 +51,9 @@ export class OpenTickets {
     return this.#numbers.size;
   }
 
-  /** @param name its unacknowledged outcomes are reported too, with the number 0. */
+  /**
+   * @param name the producer's name. Its unacknowledged outcomes are reported with the number 0.
+   */
   subscribe(demand: string, name: string | undefined): Refusal | undefined {
     const { work, stream } = this.#components;
     const options = {
@@ -86,7 +87,7 @@ export class OpenTickets {
     else this.#onEvent(early);
   }
 
-  /** Cancels an item. If it is open here, that is repeated while its queue cannot be reached. */
+  /** Cancels an item. For a ticket of this stream, it retries while the queue is unreachable. */
   async cancel(ticket: string): Promise<void> {
     const cancelled = await this.#components.work.cancel(ticket);
     const isHeard =
@@ -173,7 +174,9 @@ export class OpenTickets {
   }
 }
 
-/** Not Found and Gone. After any other refusal, the item may still be found. */
+/**
+ * Whether the status is Not Found or Gone. After any other refusal, the item may still be found.
+ */
 function isFinal({ code }: Refusal): boolean {
   return problemStatus[code] === 404 || problemStatus[code] === 410;
 }

@@ -1,19 +1,27 @@
 /**
- * The sidecar's side of `Produce`. work.proto has the protocol as a client sees it.
+ * The sidecar's side of the `Produce` stream, on which a program adds items and receives their
+ * outcomes. work.proto describes the protocol as a client sees it.
  *
- * An add is *pending* from its arrival until its `added` or `refused` has been sent. The window
- * limits the pending adds, so the sidecar can always read: a queue that is full holds up adds, but
- * never a `cancel` behind them. It also limits what a program that does not read can make the
- * sidecar queue. After `added` the ticket is *open*, until its outcome is queued (open-tickets.ts).
+ * **States.** An add is *pending* from its arrival until its `added` or `refused` has been sent.
+ * After `added` its ticket is *open*, until the outcome is queued (open-tickets.ts). After a
+ * half-close, the stream ends when no add is pending and no ticket is open.
  *
- * Invariants: each add or watch gets one response; each `added` is followed by one outcome, on this
- * stream or, after a `watch`, on a later one; no outcome precedes its `added`.
+ * **Flow control.** A window limits the pending adds, so the sidecar can always read: a full queue
+ * holds up adds, but never a `cancel` behind them. The window also limits how much the sidecar
+ * buffers for a program that does not read.
  *
- * The stream itself has no state that a reconnect needs. The program knows which tickets it waits
- * for, and the queue knows which (producer id, number) it has accepted, because that is a part of
- * the item's record. So all failures look alike. Whether the connection broke or the sidecar was
- * killed, the program watches its tickets and repeats its pending adds. If the program dies, its
- * items continue, and its adds that wait for capacity are withdrawn.
+ * **Invariants.** Each add or watch gets one response. Each `added` is followed by one outcome, on
+ * this stream or, after a `watch`, on a later one. No outcome precedes its `added`.
+ *
+ * **Reconnects.** The stream has no state that a reconnect needs. The program knows which tickets
+ * it waits for. The queue knows which (producer id, number) it has accepted, because that is part
+ * of the item's record. So whether the connection broke or the sidecar was killed, the program
+ * opens a new stream, watches its open tickets and repeats its pending adds. A repeat gets the
+ * ticket of the first add. If the old stream of a named producer still seems open, the new one
+ * replaces it.
+ *
+ * If the program dies, its items continue, and its adds that wait for capacity are withdrawn. A
+ * program that restarts under the same name gets the outcomes that were not acknowledged.
  *
  * Source of the numbering: D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, §6.3.
  */
@@ -42,13 +50,12 @@ import { smallResultBytes } from "../worker-backpressure.ts";
 import { OpenTickets } from "./open-tickets.ts";
 import { ProgramContract } from "./program-contract.ts";
 
-/** The open stream of each name, by Demand and name. A sidecar has one for all its listeners. */
+/** The open stream of each named producer, by Demand and name. All listeners share one map. */
 export type ProducerNames = Map<
   string,
   { readonly producerId: string; readonly stream: ServerStream<ProduceEvent> }
 >;
 
-/** What the handler of a `Produce` stream works with. */
 export interface ProduceContext {
   readonly work: WorkService;
   readonly timers: Timers;
@@ -57,7 +64,7 @@ export interface ProduceContext {
 
 const maxProducerIdLength = 64;
 
-/** Makes the handler of a `Produce` stream. */
+/** Creates the handler of a `Produce` stream. */
 export function produceHandler(
   stream: ServerStream<ProduceEvent>,
   context: ProduceContext,
@@ -74,7 +81,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   readonly #open: OpenProducer;
   readonly #contract: ProgramContract;
   readonly #tickets: OpenTickets;
-  /** Withdraw the adds that may be waiting for capacity. */
+  /** Aborting these withdraws the adds that may be waiting for capacity. */
   readonly #waiting = new Set<AbortController>();
   /** The queued events with large results. */
   readonly #unread = new Map<ProduceEvent, ItemView>();
@@ -128,7 +135,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
         return tooLong ?? this.#takeCredit(number, 0) ?? this.#accept(number, ticket, true);
       }
       case "cancel":
-        // Whether it came in time is told by the item's outcome.
+        // The item's outcome shows whether the cancel came in time.
         void this.#tickets.cancel(kind.value);
         return undefined;
       case "acknowledge":
@@ -152,14 +159,14 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
 
   onHalfClose(): void {
     this.#isHalfClosed = true;
-    // Not before the outcomes of earlier producers with this name have been found.
+    // Deferred until the outcomes of earlier producers with this name have been found.
     setImmediate(() => this.#endIfDone());
   }
 
   onClose(): void {
     this.#isClosed = true;
     this.#tickets.close();
-    // The newest first. Else a small add could overtake a large one that was just withdrawn.
+    // Newest first. Otherwise a small add could overtake a large one that was just withdrawn.
     for (const waiting of [...this.#waiting].reverse()) waiting.abort();
     for (const event of this.#unread.keys()) this.#markRead(event);
     const { names } = this.#context;
@@ -180,7 +187,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     const inUse = { code: "NAME_IN_USE", detail } as const;
     if (holder !== undefined && (producerId === "" || holder.producerId !== producerId))
       return inUse;
-    // The same producer has reconnected before its old stream was seen to close.
+    // The same producer has reconnected before the sidecar noticed that its old stream closed.
     holder?.stream.end(inUse);
     this.#context.names.set(this.#nameKey, { producerId, stream: this.#stream });
     return undefined;
@@ -277,7 +284,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   }
 
   #send(kind: ProduceEvent["kind"], sizeBytes = 0): ProduceEvent {
-    // Without `create`, which costs as much as the encoding.
+    // Avoids `create`, which takes as long as the encoding.
     const event: ProduceEvent = { $typeName: "spillway.app.v1.ProduceEvent", kind };
     this.#stream.send(event, sizeBytes);
     return event;

@@ -1,4 +1,3 @@
-/** Compares the contract that a program was built with and the one that its manifest has now. */
 import type { Contract } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import {
   type ContractNames,
@@ -13,7 +12,7 @@ import { refusal, type Result } from "../../http/refusal.ts";
 import { contractOf } from "../http/work-context.ts";
 import type { WorkService } from "../work-service.ts";
 
-/** The contract of one stream. */
+/** Compares the contract that a stream's program was built with to the one in its manifest now. */
 export class ProgramContract {
   readonly #work: WorkService;
   readonly #owner: "demand" | "capability";
@@ -23,7 +22,9 @@ export class ProgramContract {
   #compared: ResolvedContract | undefined;
   #result: Result<ResolvedContract> | undefined;
 
-  /** @param program undefined if the program did not send one: then every contract fits. */
+  /**
+   * @param program undefined if the program did not send a contract. Then every contract matches.
+   */
   constructor(
     work: WorkService,
     owner: "demand" | "capability",
@@ -37,8 +38,8 @@ export class ProgramContract {
   }
 
   /**
-   * The manifest's contract, if the program fits it. It is compared again only after a change.
-   * Refusals: UNKNOWN_DEMAND, UNKNOWN_CAPABILITY, CONTRACT_MISMATCH.
+   * The manifest's contract, if the program is compatible with it. The comparison is cached until
+   * the contract changes. Refusals: UNKNOWN_DEMAND, UNKNOWN_CAPABILITY, CONTRACT_MISMATCH.
    */
   current(): Result<ResolvedContract> {
     const found = contractOf(this.#work, this.#owner, this.#name);

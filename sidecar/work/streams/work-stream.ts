@@ -1,20 +1,26 @@
 /**
- * The sidecar's side of `Work`. work.proto has the protocol as a client sees it.
+ * The sidecar's side of the `Work` stream, on which a program takes items and settles them.
+ * work.proto describes the protocol as a client sees it.
  *
- * The stream is a presence: while it is open, the sidecar renews the leases of its items. It needs
- * no sign of life from the program, so a blocked event loop keeps its leases.
+ * **Leases.** The stream is a presence: while it is open, the sidecar renews the leases of its
+ * items. The program need not send heartbeats, so it keeps its leases even if its event loop is
+ * blocked.
  *
- * The program's credit becomes pulls. Each unit is unused, in a waiting pull, or spent on an item,
- * so the program never gets more items than it asked for. An item is a *delivery* from then until
- * its `settle`. The program need not wait for the result of a `settle`, and sends new credit in the
- * same message. It hears only of those that are refused.
+ * **Credit.** The program's credit becomes pulls. Each unit is unused, in a waiting pull, or spent
+ * on an item, so the program never gets more items than it asked for. An item is a *delivery* from
+ * then until its `settle`. The program need not wait for the result of a `settle`, and sends new
+ * credit in the same message. Only refused settlements are reported back.
  *
- * When the stream ends, the items that are still in its queue go back at once, because the program
- * cannot have started them. All other deliveries count as failed attempts, because one of them may
- * be what ended the program. Settlements that have arrived are carried out in any case.
+ * **States.** A stream is *working* until the program sends `drain`. It is then *draining*, and
+ * *drained* once its pulls have returned. No item follows the event `drained`. After a half-close,
+ * the stream ends when its pulls and settlements have returned. If the manifest's contract becomes
+ * incompatible with the program, the stream is *suspended*: its deliveries can finish, but it pulls
+ * nothing until the two match again.
  *
- * If the manifest's contract changes so that the program no longer fits it, the stream stays open
- * and its deliveries can finish. It is *suspended*: it pulls nothing until the two fit again.
+ * **Reconnects.** Deliveries and credit belong to one stream, so a program that reconnects starts
+ * from nothing. When a stream closes, the items that it has not sent yet are released, because the
+ * program cannot have started them. All other deliveries count as failed attempts, because one of
+ * them may have crashed the program. Settlements that have arrived are still carried out.
  */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
@@ -46,16 +52,15 @@ import type {
 } from "../work-service.ts";
 import { ProgramContract } from "./program-contract.ts";
 
-/** What the handler of a `Work` stream works with. */
 export interface WorkStreamContext {
   readonly work: WorkService;
   readonly timers: Timers;
 }
 
-/** Pulls that wait at once. Further credit is merged into the next one. */
+/** The limit of concurrent pulls. Further credit is merged into the next pull. */
 const maxPulls = 8;
 
-/** The most that the engine gives to one pull. */
+/** The engine's limit of items for one pull. */
 const maxPullItems = 1_000;
 
 /** A suspended stream checks this often whether it can continue. */
@@ -68,7 +73,7 @@ interface Delivery {
   isCancelled: boolean;
 }
 
-/** Makes the handler of a `Work` stream. */
+/** Creates the handler of a `Work` stream. */
 export function workHandler(
   stream: ServerStream<WorkEvent>,
   context: WorkStreamContext,
@@ -86,7 +91,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
   readonly #capability: string;
   readonly #contract: ProgramContract;
   readonly #deliveries = new Map<number, Delivery>();
-  /** Aborts at `drain`, at the half-close and at the end. */
+  /** Aborts on `drain`, on a half-close, and when the stream closes. */
   readonly #pulling = new AbortController();
   #presence: { readonly id: string; readonly close: () => void } | undefined;
   #lastDelivery = 0;
@@ -129,7 +134,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
   onCommand({ kind }: WorkCommand): Refusal | undefined {
     switch (kind.case) {
       case "credit":
-        // After the whole message, so that its credit makes one pull.
+        // Deferred, so that all credit in this message becomes one pull.
         if (this.#unusedCredit === 0) queueMicrotask(() => this.#pull());
         this.#unusedCredit += kind.value;
         return undefined;
@@ -220,7 +225,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
       const id = BigInt(this.#lastDelivery);
       const delivery: Delivery = { lease, ticket, unsubscribe: undefined, isCancelled: false };
       this.#deliveries.set(this.#lastDelivery, delivery);
-      // Without `create`, which costs as much as the encoding.
+      // Avoids `create`, which takes as long as the encoding.
       const value = {
         $typeName: "spillway.app.v1.Item",
         delivery: id,
