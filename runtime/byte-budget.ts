@@ -17,9 +17,9 @@ import { Semaphore } from "./semaphore.ts";
 
 /** One user of a budget. */
 export interface ByteHolder {
-  /** The bytes that it has reserved and not released. */
+  /** The bytes that this holder has reserved and not released. */
   readonly heldBytes: number;
-  /** @returns false if the bytes do not fit now, others wait already, or the holder is closed. */
+  /** @returns false if the bytes do not fit now, others are waiting, or the holder is closed. */
   tryReserve(bytes: number): boolean;
   /**
    * Waits until the bytes fit. The reservations of one holder are granted in order.
@@ -27,9 +27,9 @@ export interface ByteHolder {
    */
   reserve(bytes: number, signal?: AbortSignal): Promise<boolean>;
   /**
-   * Waits until an estimate fits, and then runs `make`, which makes the bytes and calls `resize`.
-   * The holders of a budget do this one at a time. Otherwise all estimates would be granted before
-   * the first one is corrected. The holder must hold nothing yet.
+   * Waits until an estimate fits, and then runs `make`, which produces the bytes and calls
+   * `resize`. The holders of a budget do this one at a time. Otherwise all estimates would be
+   * granted before the first one is corrected. The holder must hold nothing yet.
    * @returns undefined if `signal` aborted or the holder was closed first.
    */
   withEstimate<T>(
@@ -38,13 +38,13 @@ export interface ByteHolder {
     signal?: AbortSignal,
   ): Promise<T | undefined>;
   /**
-   * Corrects an estimate: it holds so many bytes from now on. This never waits, because the bytes
-   * exist already. Others wait instead until the budget is met again.
+   * Corrects an estimate by setting the number of bytes held. This never waits, because the bytes
+   * exist already. Other holders wait instead until usage is within the budget again.
    */
   resize(bytes: number): void;
-  /** Returns bytes to the budget, at most those that it holds. */
+  /** Returns bytes to the budget, at most `heldBytes`. */
   release(bytes: number): void;
-  /** Returns all its bytes and ends its waits. It can be called more than once. */
+  /** Releases all bytes and cancels pending reservations. Idempotent. */
   close(): void;
 }
 
@@ -84,10 +84,10 @@ export class ByteBudget {
   }
 
   /**
-   * Creates a holder. It costs the budget nothing while it neither holds nor waits.
-   * @param limitBytes what it may hold at once. The default, a quarter of the budget, suits a
-   *   stream. A holder that has nothing may make one larger reservation, so that no message is
-   *   too large to be sent.
+   * Creates a holder. An idle holder uses none of the budget.
+   * @param limitBytes how much the holder may hold at once. The default, a quarter of the budget,
+   *   suits a stream. An empty holder may make one larger reservation, so that no message is too
+   *   large to be sent.
    */
   open(limitBytes = this.limitBytes / 4): ByteHolder {
     const account: Account = { limitBytes, waiters: new Set(), heldBytes: 0, isClosed: false };
@@ -173,7 +173,7 @@ export class ByteBudget {
     this.#isContended = false;
     for (const waiter of this.#waiters) {
       const { account, bytes } = waiter;
-      // A holder at its own limit waits for itself, and holds up nobody else.
+      // A holder at its own limit waits only for itself, and does not block others.
       if (first(account.waiters) !== waiter || !fitsHolder(account, bytes)) continue;
       if (this.#fitsBudget(account, bytes)) {
         this.#take(account, bytes);

@@ -1,6 +1,4 @@
-/**
- * Issues certificates over keys that the issuer never sees, and those of servers that are no peers.
- */
+/** Issues certificates for signing requests (CSRs), and for servers that are not peers. */
 import { createPublicKey, webcrypto } from "node:crypto";
 import { leafSubject } from "./certificate-name.ts";
 import { leafExtensions, type LeafRequest } from "./certificate.ts";
@@ -20,17 +18,16 @@ import {
 } from "./x509.ts";
 import { errorText } from "./error-text.ts";
 
-/** Longest request that is looked at; one over P-256 has 190 bytes. */
+/** The size limit of a CSR. One for a P-256 key has 190 bytes. */
 export const maxCertificateRequestBytes = 4_096;
 
 /**
- * Issues the leaf of a node over the key of its request. Name and roles are the issuer's word:
- * subject and attributes of the request are not read.
- * @param authority as `createAuthority` made it.
- * @param requestDer a CertificationRequest (PKCS #10, RFC 2986) over P-256, from anybody.
- * @returns PEM of the leaf, with a final newline.
- * @throws {RuntimeError} `CERTIFICATE_REQUEST_INVALID` for the request; otherwise as `issueLeaf`.
- * Cost: 3–5 ms, most of it in WebCrypto's threads.
+ * Issues a node's leaf certificate for the key in its CSR. The issuer decides the name and roles:
+ * the subject and attributes of the CSR are ignored. Takes 3–5 ms, mostly in WebCrypto's threads.
+ * @param ca from `createCa`.
+ * @param requestDer an untrusted CertificationRequest (PKCS #10, RFC 2986) for a P-256 key.
+ * @returns the leaf as PEM, with a final newline.
+ * @throws {RuntimeError} `CERTIFICATE_REQUEST_INVALID` for a bad CSR; otherwise like `issueLeaf`.
  */
 export async function issueForRequest(
   authority: IssuedCertificate,
@@ -55,16 +52,16 @@ export async function issueForRequest(
   return endedPem(certificate.toString("pem"));
 }
 
-/** A server that sidecars dial and that is no peer of theirs. */
+/** The certificate of a server that sidecars dial but that is not their peer. */
 export interface ServerRequest extends Validity {
-  /** Names that a client may check it by, one or more. */
+  /** The names that a client may verify. At least one. */
   readonly dnsNames: readonly string[];
 }
 
 /**
- * Issues the certificate of a server. It carries DNS names and no `spiffe:` name, so that no peer
- * takes it for a node's, and no node's is taken for it.
- * @throws {RuntimeError} `CERTIFICATE_NAME_INVALID` without a name; otherwise as `issueLeaf`.
+ * Issues a server certificate. It has DNS names and no `spiffe:` URI, so server and node
+ * certificates cannot be mistaken for each other.
+ * @throws {RuntimeError} `CERTIFICATE_NAME_INVALID` without a name; otherwise like `issueLeaf`.
  */
 export async function issueServer(
   authority: IssuedCertificate,

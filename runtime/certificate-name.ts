@@ -1,6 +1,6 @@
 /**
- * The name a certificate proves: one SAN URI, `spiffe://CLUSTER/ns/NAMESPACE/node/NODEID`.
- * Whatever issues and whatever checks certificates builds and reads it here.
+ * The identity in a node's certificate: one SAN URI, `spiffe://CLUSTER/ns/NAMESPACE/node/NODEID`.
+ * Both issuers and verifiers use this file to build and parse it.
  */
 
 /** A node's full name, as its certificate states it. */
@@ -14,17 +14,17 @@ export interface CertificateName {
 }
 
 /**
- * Subject of every certificate but an authority's. Node takes a common name for a host's name where
- * a certificate has no DNS name: no host is called this.
+ * The subject of every certificate except a CA's. If a certificate has no DNS name, Node treats its
+ * common name as a host name, so this is not a valid host name.
  */
 export const leafSubject = "CN=spillway certificate";
 
-/** What a node's certificate says of the discovery agent of a machine, besides its name. */
+/** The role in the certificate of a host's discovery agent. */
 export const discoveryAgentRole = "discovery-agent";
 
 /**
- * The DNS name by which TLS shows that a certificate has a role. Certificates of nodes without a
- * role carry no DNS name, so none of them is taken for who has it.
+ * The DNS name that stands for a role, so that TLS itself can verify the role. A node without a
+ * role has no DNS name in its certificate and cannot pass that check.
  */
 export function serverNameOfRole(role: string): string {
   return `${role}.spillway.dev`;
@@ -34,15 +34,15 @@ const namePattern =
   /^spiffe:\/\/([-a-z0-9.]{1,63})\/ns\/([-a-z0-9]{1,63})\/node\/([-A-Za-z0-9.]{1,63})$/;
 
 /**
- * @returns the SAN URI of a node; undefined when a part is outside its alphabet or length, so that
- *   no name can be read as another's.
+ * @returns the SAN URI of a node, or undefined if a part has invalid characters or length. This
+ *   prevents one name from being parsed as another.
  */
 export function certificateUri(name: CertificateName): string | undefined {
   const uri = `spiffe://${name.clusterId}/ns/${name.namespace}/node/${name.nodeId}`;
   return parseCertificateUri(uri) === undefined ? undefined : uri;
 }
 
-/** @returns the name in a SAN URI; undefined when it is no name of ours. */
+/** @returns undefined if the URI is not the name of a node. */
 export function parseCertificateUri(uri: string): CertificateName | undefined {
   const match = namePattern.exec(uri);
   if (match === null) return undefined;
@@ -51,13 +51,13 @@ export function parseCertificateUri(uri: string): CertificateName | undefined {
 }
 
 /**
- * Reads the name from the subject alternative names as Node prints them
- * (`URI:spiffe://…, DNS:…`). Exactly one `spiffe:` URI must stand there: with two, it would depend
- * on the reader who the certificate is.
- * @returns undefined when there is none, more than one, or one that is no name of ours.
+ * Finds the node name in the subject alternative names as Node prints them (`URI:spiffe://…,
+ * DNS:…`). There must be exactly one `spiffe:` URI: with two, verifiers could disagree about the
+ * identity.
+ * @returns undefined if there is none, more than one, or a malformed one.
  */
 export function nameInSubjectAltName(subjectAltName: string): CertificateName | undefined {
-  // A quoted entry (JSON string) is how Node marks one with odd characters; ours has none.
+  // Node quotes an entry that has unusual characters. Ours never have any.
   if (subjectAltName.includes('"')) return undefined;
   const uris = subjectAltName.split(", ").filter((entry) => entry.startsWith("URI:spiffe:"));
   const [only] = uris;

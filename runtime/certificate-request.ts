@@ -1,15 +1,15 @@
 /**
- * A key pair made here and the request for a certificate over it (PKCS #10, RFC 2986): the request
- * goes out, the key never does. P-256 with SHA-256. The subject is empty: who the holder is, the
- * issuer says.
+ * Generates a key pair and a certificate signing request (CSR; PKCS #10, RFC 2986), with P-256 and
+ * SHA-256. Only the CSR leaves the process. Its subject is empty, because the issuer decides the
+ * identity.
  *
- * Written by hand: a request is 40 lines of DER, and `@peculiar/x509` costs 24 MB of memory, which
- * each sidecar of a cluster would pay for one request in eight hours.
+ * The DER is written by hand. `@peculiar/x509` needs 24 MB of memory, which every sidecar would pay
+ * for one request in eight hours.
  */
 import { createSign, generateKeyPair, type KeyObject } from "node:crypto";
 import { promisify } from "node:util";
 
-/** A new key, and the request that proves its possession. */
+/** A new private key, and the CSR that proves its possession. */
 export interface CertificateRequest {
   /** DER of the CertificationRequest. */
   readonly requestDer: Uint8Array;
@@ -22,7 +22,7 @@ const tag = { integer: 0x02, bitString: 0x03, sequence: 0x30, attributes: 0xa0 }
 /** OBJECT IDENTIFIER 1.2.840.10045.4.3.2, ecdsa-with-SHA256 (RFC 5758 §3.2), encoded. */
 const ecdsaWithSha256 = Buffer.from("06082a8648ce3d040302", "hex");
 
-/** Makes a key pair and asks for a certificate over it. Cost: under 1 ms. */
+/** Takes less than 1 ms. */
 export async function createCertificateRequest(): Promise<CertificateRequest> {
   const keys = await promisify(generateKeyPair)("ec", { namedCurve: "P-256" });
   return {
@@ -42,7 +42,7 @@ function certificationRequest(publicKey: KeyObject, privateKey: KeyObject): Uint
   return der(tag.sequence, info, algorithm, der(tag.bitString, unusedBits, signature));
 }
 
-/** One DER element of at most 255 bytes; a whole request over P-256 has 190. */
+/** Encodes one DER element of at most 255 bytes. A whole P-256 request has 190. */
 function der(type: number, ...parts: readonly Buffer[]): Buffer {
   const content = Buffer.concat(parts);
   const { length } = content;

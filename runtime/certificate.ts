@@ -1,6 +1,6 @@
 /**
- * Issues the certificates that peers prove themselves with: a private authority, leaves under it,
- * and self-signed leaves for `noCa`.
+ * Issues the certificates with which peers authenticate: a private CA, leaves signed by it, and
+ * self-signed leaves for `noCa`.
  */
 import { type webcrypto, X509Certificate } from "node:crypto";
 import {
@@ -27,20 +27,18 @@ import { errorText } from "./error-text.ts";
 
 export type { IssuedCertificate, Validity };
 
-/** What a new authority is. */
 export interface AuthorityRequest extends Validity {
-  /** Cluster that it speaks for; becomes its common name. */
+  /** Becomes part of the CA's common name. */
   readonly clusterId: string;
 }
 
-/** What a leaf says. */
 export interface LeafRequest extends Validity {
   readonly name: CertificateName;
-  /** What the node may be besides a peer, `[a-z][-a-z]{0,31}` each, at most 16. Default none. */
+  /** The node's roles besides being a peer: at most 16, each `[a-z][-a-z]{0,31}`. Default: none. */
   readonly roles?: readonly string[];
 }
 
-/** What stands in a leaf. */
+/** The parsed contents of a leaf certificate. */
 export interface LeafContent {
   readonly name: CertificateName;
   readonly roles: readonly string[];
@@ -51,20 +49,20 @@ export interface LeafContent {
 }
 
 /**
- * The extension that holds a leaf's roles: a UTF8String, space-separated. An OID under 2.25 needs
- * no registration (ITU-T X.667); the number is "SPIL" in ASCII, since the library encodes no arc
- * above 32 bits.
+ * The extension that holds a leaf's roles, as a space-separated UTF8String. An OID under 2.25 needs
+ * no registration (ITU-T X.667). The number is "SPIL" in ASCII, because the library cannot encode
+ * an arc above 32 bits.
  */
 export const rolesExtensionOid = "2.25.1397770572";
 
 const maxRoles = 16;
-/** Its name would be the operator's own, `control.spillway.dev`. */
+/** Reserved: the DNS name of this role would be the operator's, `control.spillway.dev`. */
 const controlRole = "control";
 const rolePattern = /^[a-z][-a-z]{0,31}$/;
 const clusterPattern = /^[-a-z0-9.]{1,63}$/;
 
 /**
- * Makes the private authority of a cluster. It may sign leaves only (path length 0).
+ * Creates the private CA of a cluster. It may sign only leaves (path length 0).
  * @throws {RuntimeError} `CERTIFICATE_NAME_INVALID`, `CERTIFICATE_VALIDITY_INVALID`.
  */
 export async function createAuthority(request: AuthorityRequest): Promise<IssuedCertificate> {
@@ -96,9 +94,9 @@ export async function createAuthority(request: AuthorityRequest): Promise<Issued
 }
 
 /**
- * Issues a leaf under an authority.
- * @param authority as `createAuthority` made it.
- * @throws {RuntimeError} any of its codes. Cost: 7–10 ms.
+ * Generates a key and issues a leaf certificate for it. Takes 7–10 ms.
+ * @param ca from `createCa`.
+ * @throws {RuntimeError} if the name, roles, validity or CA are invalid.
  */
 export async function issueLeaf(
   authority: IssuedCertificate,
@@ -123,8 +121,8 @@ export async function issueLeaf(
 }
 
 /**
- * Makes a leaf that proves nothing but carries a name: for `noCa`, in development.
- * @throws {RuntimeError} any of its codes.
+ * Creates a self-signed leaf, which carries a name but proves nothing. For `noCa` in development.
+ * @throws {RuntimeError} if the name, roles or validity are invalid.
  */
 export async function selfSigned(request: LeafRequest): Promise<IssuedCertificate> {
   const dates = validityDates(request);
@@ -142,9 +140,8 @@ export async function selfSigned(request: LeafRequest): Promise<IssuedCertificat
 }
 
 /**
- * Reads what a leaf says; trusts nothing about who signed it.
- * @param certificatePem PEM of one certificate.
- * @throws {RuntimeError} `CERTIFICATE_MALFORMED` when it is no leaf of ours.
+ * Parses one leaf certificate without verifying its signature.
+ * @throws {RuntimeError} `CERTIFICATE_MALFORMED` if it is not the certificate of a node.
  */
 export async function readLeaf(certificatePem: string): Promise<LeafContent> {
   const library = await loadX509();
@@ -170,7 +167,7 @@ export async function readLeaf(certificatePem: string): Promise<LeafContent> {
 }
 
 /**
- * What a leaf of a node carries.
+ * The X.509 extensions of a node's leaf.
  * @throws {RuntimeError} `CERTIFICATE_NAME_INVALID`, `CERTIFICATE_ROLE_INVALID`.
  */
 export async function leafExtensions(
@@ -215,7 +212,7 @@ function checkRoles(roles: readonly string[]): void {
   );
 }
 
-/** DER of a UTF8String up to 16 roles × 33 bytes: the long form has two length bytes at most. */
+/** Encodes a DER UTF8String. Two length bytes are enough for 16 roles of 33 bytes. */
 function encodeUtf8String(text: string): Buffer {
   const bytes = Buffer.from(text, "utf8");
   const length =

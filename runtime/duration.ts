@@ -6,13 +6,11 @@
 import { durationMsOf, durationText } from "./pure/duration-text.ts";
 import { RuntimeError } from "./runtime-error.ts";
 
-/** Longest text that is looked at. */
 const maxTextLength = 64;
 
-/** Longest duration that can be said: 100 years; anything beyond is a slip of the unit. */
+/** 100 years. Anything longer is probably a wrong unit. */
 export const maxDurationMs = 100 * 365 * 24 * 3_600_000;
 
-/** A parsed duration, or why it is none. */
 export type ParsedDuration =
   | { readonly ok: true; readonly valueMs: number }
   | { readonly ok: false; readonly error: RuntimeError };
@@ -24,10 +22,10 @@ function malformed(text: string): ParsedDuration {
 }
 
 /**
- * Reads a duration.
+ * Parses a duration.
  * @param text at most 64 characters: numbers (decimal fractions allowed), each with one of the
  *   units h, m, s, ms; or a bare `0`.
- * @returns whole milliseconds (fractions of one are rounded), 0 … 100 years; else a RuntimeError
+ * @returns rounded milliseconds from 0 to 100 years, or a RuntimeError with the code
  *   `DURATION_MALFORMED` or `DURATION_OUT_OF_RANGE`.
  */
 export function parseDuration(text: string): ParsedDuration {

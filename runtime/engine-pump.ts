@@ -1,29 +1,50 @@
 /**
- * Drives a sans-IO engine with real time: inputs in, effects out, one timer. Nothing is decided
- * here.
+ * Pumps connect engines to the real world.
+ *
+ * An *engine* is a sans-IO state machine: it takes an input and the time, and returns *effects*,
+ * such as "send this message". It has no clock, timers or sockets, so a simulation can run it
+ * deterministically. A pump supplies what the engine lacks. It reads the clock, passes inputs in,
+ * performs the effects, and keeps one timer armed for the engine's next deadline (scheduler.ts). It
+ * makes no decisions itself.
+ *
+ * There are two pumps. `EnginePump` handles each input at once, and suits engines with little
+ * traffic. `BatchPump` (batch-pump.ts) collects inputs into batches, and suits the hot paths.
+ *
+ * **Invariants** of both:
+ * - The engine is never re-entered. Performing an effect may produce a new input synchronously.
+ *   That input is queued until the effects of the current one have been performed.
+ * - Inputs are handled in the order of their arrival, and effects are performed in the order in
+ *   which the engine returned them.
+ * - After `close`, no effect is performed and the timer is cancelled.
+ *
+ * **Failures.** `EnginePump` does not catch: an exception from the engine or from `perform` reaches
+ * the caller of `handle`, or the timer's callback.
+ *
+ * Source: the methods of quinn-proto (`handle_event`, `poll_timeout`, `handle_timeout`).
  */
 import type { Clock } from "./pure/ports.ts";
 import type { Timers } from "./clock.ts";
 import { Scheduler } from "./scheduler.ts";
 
-/** The surface that every engine of runtime/pure has. */
+/** A sans-IO state machine. */
 export interface Engine<Input, Effect> {
   handle(input: Input, nowMs: number): readonly Effect[];
-  /** On the clock that `handle` is given; Infinity = idle. */
+  /**
+   * When to call `advance`, on the clock that `handle` is given. Infinity if the engine is idle.
+   */
   nextDeadlineMs(): number;
-  /** Extra calls are harmless. */
+  /** Does the work that is due. Early or extra calls are harmless. */
   advance(nowMs: number): readonly Effect[];
 }
 
-/** What a pump works with. */
 export interface EnginePumpComponents<Effect> {
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Carries an effect out. What it causes in turn comes back as a further input. */
+  /** Performs an effect. Its consequences come back as new inputs. */
   readonly perform: (effect: Effect) => void;
 }
 
-/** One engine and its timer. */
+/** Drives one engine, one input at a time. */
 export class EnginePump<Input, Effect> {
   readonly #engine: Engine<Input, Effect>;
   readonly #components: EnginePumpComponents<Effect>;
@@ -45,10 +66,7 @@ export class EnginePump<Input, Effect> {
     });
   }
 
-  /**
-   * Gives the engine an input. One that arises while effects are being carried out waits for them,
-   * so that the engine is never entered twice and effects keep their order.
-   */
+  /** Passes an input to the engine, or queues it if effects are being performed. */
   handle(input: Input): void {
     if (this.#closed) {
       return;
@@ -67,7 +85,7 @@ export class EnginePump<Input, Effect> {
     this.#scheduler.arm();
   }
 
-  /** Stops for good: no effect is carried out after it. */
+  /** Stops the pump permanently. No effect is performed afterwards. */
   close(): void {
     this.#closed = true;
     this.#waiting.length = 0;

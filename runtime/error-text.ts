@@ -1,4 +1,4 @@
-/** What was thrown, in words: anything can be. */
+/** The message of a thrown value, which need not be an `Error`. */
 export function errorText(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }

@@ -4,13 +4,14 @@ import { runInNewContext } from "node:vm";
 /** Collects garbage at once. Source: V8, `src/extensions/gc-extension.cc`. */
 export type GarbageCollector = (options: {
   readonly type: "major" | "minor";
-  /** Also frees the pages that V8 would keep for later. It takes three times as long. */
+  /** Also frees the pages that V8 would retain for reuse. Takes three times as long. */
   readonly flavor?: "last-resort";
 }) => void;
 
 /**
- * Gets V8's `gc` for a program that was started without `--expose-gc`. To set a flag later is
- * documented as unsafe if the running VM relies on it. This one is read when a context is made.
+ * Returns V8's `gc` in a program that was started without `--expose-gc`. Setting a flag at run time
+ * is documented as unsafe if the running VM relies on it, but this flag is only read when a context
+ * is created.
  */
 export function garbageCollector(): GarbageCollector {
   setFlagsFromString("--expose-gc");

@@ -1,21 +1,16 @@
-/**
- * Readiness as a list of reasons: each component says why it is not ready, or takes it back.
- * Ready = nobody has a reason.
- */
-
-/** Whether the process is ready, and if not, why: sentences, in the order they arose. */
+/** Whether the process is ready, and if not, the reasons in the order in which they arose. */
 export interface Readiness {
   readonly ready: boolean;
   readonly reasons: readonly string[];
 }
 
-/** Collects reasons. */
+/** Collects the not-ready reasons of components. The process is ready when there are none. */
 export class Health {
   readonly #reasons = new Map<string, string>();
 
   /**
-   * @param component who speaks; one reason each.
-   * @param reason one sentence, or undefined when it is ready.
+   * Sets or clears the reason of a component. Each component has at most one.
+   * @param reason one sentence, or undefined if the component is ready.
    */
   set(component: string, reason: string | undefined): void {
     if (reason === undefined) this.#reasons.delete(component);

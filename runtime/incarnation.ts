@@ -1,18 +1,14 @@
-/**
- * The incarnation of a node: a number that grows with each start, so that peers tell a restarted
- * node from the one they knew.
- */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Incarnation } from "./pure/ports.ts";
 
 /**
- * Takes the next incarnation and keeps it. The greater of (last + 1) and the start time in ms, so
- * that neither a clock set back nor a lost file makes it shrink by itself.
- * @param folder where the last one is kept, made when missing (0700); empty: nothing is kept.
- * @param nowEpochMs wall clock, ms since 1970.
- * @throws the file system's error when the folder cannot be written: a node that forgets its
- *   incarnation could answer for leases of the one before.
+ * Computes and stores the node's next incarnation: a number that grows with each start, so that
+ * peers can detect a restart. It is the greater of (last + 1) and the start time in ms, so it still
+ * grows if either the clock is set back or the file is lost.
+ * @param folder where the number is stored; created with mode 0700. If empty, nothing is stored.
+ * @throws the file system's error if the folder is not writable. A node that forgets its
+ *   incarnation could respond for the leases of its predecessor.
  */
 export function nextIncarnation(folder: string, nowEpochMs: number): Incarnation {
   if (folder === "") {
@@ -21,7 +17,7 @@ export function nextIncarnation(folder: string, nowEpochMs: number): Incarnation
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const file = join(folder, "incarnation");
   const next = Math.max(lastIncarnation(file) + 1, nowEpochMs);
-  // Written beside and renamed: a kill in between leaves the old number, not half a number.
+  // Write and rename, so that a crash leaves the old number and not a partial one.
   writeFileSync(`${file}.new`, `${String(next)}\n`, { mode: 0o600 });
   renameSync(`${file}.new`, file);
   return next;

@@ -1,6 +1,6 @@
 /**
- * The process's own parts: logger, metrics, durations, real clock, timers and chance, the pump of
- * an engine, readiness, orderly end. Invariant: nothing here knows of work, peers or tables.
+ * Process infrastructure: logger, metrics, durations, clocks, timers, readiness and graceful
+ * shutdown. Nothing here knows about work, peers or tables.
  */
 export { realClock, realRandom, realTimers, realWallClock } from "./clock.ts";
 export type { Timers, WallClock } from "./clock.ts";

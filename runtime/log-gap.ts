@@ -1,12 +1,11 @@
-/** Keeps trouble that repeats from filling the log: the counters have all of it. */
 import type { Clock } from "./pure/ports.ts";
 
-/** The same thing is logged this often at most. */
+/** The minimum interval between two log lines with the same key. */
 const logGapMs = 60_000;
-/** Things that are told apart; with more, everything may be logged again. */
+/** With more keys than this, all are forgotten and may be logged again. */
 const maxThings = 1_000;
 
-/** Remembers what was logged when. */
+/** Keeps a repeating error from flooding the log. Metrics still count every occurrence. */
 export class LogGap {
   readonly #clock: Clock;
   readonly #loggedAtMs = new Map<string, number>();
@@ -15,11 +14,13 @@ export class LogGap {
     this.#clock = clock;
   }
 
-  /** @returns whether a line about this may be written now; then not again for a minute. */
+  /**
+   * @returns whether a line with this key may be logged now. If so, the key is muted for a minute.
+   */
   take(what: string): boolean {
     const nowMs = this.#clock.nowMs();
     if (nowMs - (this.#loggedAtMs.get(what) ?? -Infinity) < logGapMs) return false;
-    // Names of interfaces come and go; the bound keeps their number from mattering.
+    // Keys such as network interface names come and go, so the map needs a limit.
     if (this.#loggedAtMs.size >= maxThings) this.#loggedAtMs.clear();
     this.#loggedAtMs.set(what, nowMs);
     return true;

@@ -1,19 +1,19 @@
 /**
- * Where log lines go: a descriptor, without blocking. pino's own destination (sonic-boom 4.2)
- * retries a write for ever in `flushSync` when the reader is gone (EPIPE), and calls that at the
- * exit of the process: a sidecar whose parent was killed then never ended. This one gives up at the
- * first error that waiting can't mend.
+ * A non-blocking log destination. pino's own (sonic-boom 4.2) retries a write forever in
+ * `flushSync` when the reader is gone (EPIPE), and calls `flushSync` at process exit. A sidecar
+ * whose parent was killed would then never exit. This destination gives up at the first error other
+ * than EAGAIN.
  */
 import { write } from "node:fs";
 import type { DestinationStream } from "pino";
 
-/** Characters that may wait for a slow reader; what comes beyond is dropped and counted. */
+/** How much is buffered for a slow reader. Further lines are dropped and counted. */
 export const maxWaitingCharacters = 1024 * 1024;
 
-/** The reader's buffer is full: ask again after this. */
+/** The retry delay when the reader's buffer is full. */
 const retryMs = 20;
 
-/** Lines on their way to a descriptor. */
+/** Writes lines to a file descriptor. */
 export class LogOutput implements DestinationStream {
   readonly #fd: number;
   #waiting: string[] = [];
@@ -43,7 +43,7 @@ export class LogOutput implements DestinationStream {
     if (!this.#writing) this.#next();
   }
 
-  /** @returns resolves when nothing waits, or after `timeoutMs`: a reader that stands still. */
+  /** Resolves when the buffer is empty, or after `timeoutMs` if the reader has stalled. */
   flush(timeoutMs: number): Promise<void> {
     if (!this.#writing) return Promise.resolve();
     return new Promise((resolve) => {

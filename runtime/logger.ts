@@ -1,16 +1,16 @@
 /**
- * One logger for the process, passed down; each component gets its own view of it. Lines are JSON,
- * and five field names are fixed so that one ticket's life over three processes is one grep.
- * Payloads and secrets are never given to it. Source: https://getpino.io (pino 10).
+ * One logger for the process, of which each component gets a child. Lines are JSON. Five field
+ * names are the same in all processes, so that one grep follows a ticket through all of them.
+ * Payloads and secrets are never logged. Source: https://getpino.io (pino 10).
  */
 import { pino, stdTimeFunctions } from "pino";
 import type { DestinationStream, Logger as PinoLogger } from "pino";
 import { LogOutput } from "./log-output.ts";
 
-/** Least important line that is written. */
+/** The lowest level that is written. */
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "fatal" | "silent";
 
-/** Facts of a line. The first five names are fixed over all processes. */
+/** The fields of a log line. The first five names are the same in all processes. */
 export interface LogFields {
   readonly ticket?: string;
   /** Name of the demand. */
@@ -23,14 +23,14 @@ export interface LogFields {
   readonly traceId?: string;
   /** A caught error: type, code, message and stack are written. */
   readonly err?: unknown;
-  /** Names end in their unit, values are numbers, flags and short texts. */
+  /** Other fields are numbers, flags or short strings. A name ends in its unit. */
   readonly [field: string]: unknown;
 }
 
-/** Writes one line. The message is a constant sentence; what varies stands in the fields. */
+/** Writes one line. The message is constant; variable parts go into the fields. */
 export type LogMethod = (fields: LogFields, message: string) => void;
 
-/** What every component is given. */
+/** The logger of a component. */
 export interface Logger {
   readonly trace: LogMethod;
   readonly debug: LogMethod;
@@ -38,35 +38,34 @@ export interface Logger {
   readonly warn: LogMethod;
   readonly error: LogMethod;
   readonly fatal: LogMethod;
-  /** @returns the same logger with these fields on each line. */
+  /** @returns a child logger that adds these fields to each line. */
   with(fields: LogFields): Logger;
 }
 
 /** The process's logger. */
 export interface RootLogger {
   /**
-   * @param component `process:room`, for example `sidecar:work`; the field `component` of its
-   *   lines.
+   * @param component `process:module`, for example `sidecar:work`. It becomes the field
+   *   `component`.
    */
   forComponent(component: string): Logger;
-  /** Resolves when what waits is written out, at most 300 ms later; called last of all. */
+  /** Resolves when buffered lines are written, or after 300 ms. Call it last before exit. */
   flush(): Promise<void>;
 }
 
-/** How the process logs. */
 export interface LoggerOptions {
   /** @default "info" */
   readonly level?: LogLevel;
   /**
-   * Where lines go. @default standard output, without blocking: when its reader stands still, lines
-   * beyond 1 MiB are dropped rather than the event loop held.
+   * Where lines go. @default standard output, without blocking: if its reader stalls, lines beyond
+   * 1 MiB are dropped.
    */
   readonly destination?: DestinationStream;
   /** Fields on every line, for example `{ node }`. */
   readonly fields?: LogFields;
 }
 
-/** A reader that stands still costs the end of the process no more than this. */
+/** The longest time that a stalled reader can delay the exit of the process. */
 const flushTimeoutMs = 300;
 
 function view(line: PinoLogger): Logger {
@@ -93,10 +92,7 @@ function view(line: PinoLogger): Logger {
   };
 }
 
-/**
- * Makes the process's logger; called once, in a main file.
- * Cost: a line that its level leaves out costs one comparison.
- */
+/** Creates the process's logger. Call it once, in a main file. */
 export function createLogger(options: LoggerOptions = {}): RootLogger {
   const own = options.destination === undefined ? new LogOutput(1) : undefined;
   const root = pino(
@@ -114,7 +110,7 @@ export function createLogger(options: LoggerOptions = {}): RootLogger {
   };
 }
 
-/** A logger that writes nothing: for tests and for the SDK without one. */
+/** A logger that discards everything, for tests and as the SDK's default. */
 export const silentLogger: Logger = {
   trace: () => undefined,
   debug: () => undefined,

@@ -1,13 +1,14 @@
 /**
- * The alarm for the memory of a sidecar as a whole. Each queue and buffer has its own limit, but
- * their sum is more than a container has.
+ * The memory alarm of a sidecar. Each queue and buffer has its own limit, but their sum is more
+ * than a container has.
  *
  * - `ok`: nothing is restricted.
  * - `high`: queues refuse adds beyond a small floor, and the sidecar takes no new replicas.
- * - `critical`: it also drops its replicas of other pods' queues, and its oldest outcomes.
+ * - `critical`: the sidecar also drops its replicas of other pods' queues, and its oldest outcomes.
  *
- * The sidecar's main file makes one and passes it down. A node that runs inside a program has none,
- * because a library may not collect the garbage of its host.
+ * The sidecar's main file creates one alarm and passes it down. An embedded node has none, because
+ * a library must not force garbage collections on its host program.
+ *
  * Source: RabbitMQ, "Memory Alarms"; OpenTelemetry Collector, `memorylimiterprocessor`.
  */
 import { readFileSync } from "node:fs";
@@ -15,41 +16,40 @@ import { getHeapStatistics } from "node:v8";
 import type { Timers } from "./clock.ts";
 import type { Clock, MemoryLevel } from "./pure/ports.ts";
 
-/** The shares of the memory above which each level begins. The rest is for buffers and garbage. */
+/** The share of memory above which each level begins. The rest is for buffers and garbage. */
 const shares = { high: 0.65, critical: 0.75 } as const;
 
-/** Above `shares.high`, garbage is collected once a second, in at most a twentieth of the time. */
+/** Above `thresholds.high`, garbage is collected once a second, using at most 5 % of the time. */
 const atRest = { everyMs: 1_000, mostTime: 1 / 20 } as const;
 
-/** And after growth by `step`: in at most a quarter of the time, or at once above `urgentShare`. */
+/** After growth by `step` it may use 25 % of the time, and above `urgentShare` it runs at once. */
 const growing = { step: 1 / 32, mostTime: 1 / 4, urgentShare: 0.72 } as const;
 
-/** The next sample comes before memory that grows at 1 GB/s can be short. */
+/** The next sample is taken before memory that grows at 1 GB/s could reach the threshold. */
 const sampling = { bytesPerMs: 1_000_000, leastMs: 10, mostMs: 1_000 } as const;
 
-/** What a process uses. */
+/** The memory usage of a process. */
 export interface MemoryUse {
-  /** The larger of two shares, 0 to 1: of `limitBytes`, and of the heap's limit. */
+  /** From 0 to 1: the used share of `limitBytes` or of the heap's limit, whichever is larger. */
   readonly share: number;
-  /** The limit of the container or the machine, less shared memory. */
+  /** The limit of the container or the host, minus shared memory. */
   readonly limitBytes: number;
 }
 
 /** One measurement. */
 export interface MemorySample extends MemoryUse {
   readonly level: MemoryLevel;
-  /** What must be freed to return to `ok`. It is known only after a collection, and else 0. */
+  /** How much must be freed to return to `ok`. Known only after a collection, otherwise 0. */
   readonly excessBytes: number;
 }
 
-/** What the parts of a node know of the memory. */
+/** The view of the memory level that the components of a node get. */
 export interface MemoryAlarm {
   readonly level: MemoryLevel;
-  /** Reports each sample. @returns a function that ends this. */
+  /** Reports each sample. @returns a function that unsubscribes. */
   listen(listener: (sample: MemorySample) => void): () => void;
 }
 
-/** What a monitor works with. */
 export interface MemoryMonitorComponents {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -114,8 +114,8 @@ export class MemoryMonitor implements MemoryAlarm {
 }
 
 /**
- * Measures this process. Pages of files do not count: Linux takes them back when memory is needed.
- * @param containerBytes the limit of the container or the machine.
+ * Measures this process. File-backed pages do not count, because Linux can reclaim them.
+ * @param containerBytes the limit of the container or the host.
  */
 export function readMemoryUse(containerBytes: number): MemoryUse {
   const status = readStatus();
@@ -127,7 +127,7 @@ export function readMemoryUse(containerBytes: number): MemoryUse {
   return { share, limitBytes };
 }
 
-/** @returns nothing on other systems than Linux, and when no file can be opened. */
+/** @returns an empty string on systems other than Linux, or if the file cannot be opened. */
 function readStatus(): string {
   try {
     return readFileSync("/proc/self/status", "latin1");

@@ -1,20 +1,19 @@
-/**
- * Metrics as a listener tells them. Making the text takes milliseconds, and anybody who reaches the
- * listener may ask: it is made once a second at most.
- */
 import type { Clock } from "./pure/ports.ts";
 import { realClock } from "./clock.ts";
 
 const keptMs = 1_000;
 
-/** Metrics in text form. */
+/** Metrics in the Prometheus text format. */
 export interface MetricsSource {
   /** Media type of `expose`. */
   readonly contentType: string;
   expose(): Promise<string>;
 }
 
-/** See the head of the file. */
+/**
+ * Joins several sources and caches the result for a second. Rendering takes milliseconds, and
+ * anybody who can reach the listener can request it.
+ */
 export class MetricsText implements MetricsSource {
   readonly contentType: string;
   readonly #sources: readonly MetricsSource[];

@@ -1,7 +1,7 @@
 /**
- * Metrics: each room declares its few in a file `metrics.ts` as data, so that docs/metrics.md is
- * made from the declarations, and registers them where the process is wired. Declaring has no
- * effect; there is no global registry. Source: https://github.com/siimon/prom-client (15).
+ * Each module declares its metrics as data in a file `metrics.ts`, from which docs/metrics.md is
+ * generated. They are registered where the process is wired up. Declaring has no side effect, and
+ * there is no global registry. Source: https://github.com/siimon/prom-client (15).
  */
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import {
@@ -13,22 +13,21 @@ import {
 } from "prom-client";
 import { RuntimeError } from "./runtime-error.ts";
 
-/** One metric. */
 export interface MetricDeclaration {
   readonly kind: "counter" | "gauge" | "histogram";
-  /** `spillway_ROOM_NOUN[_UNIT][_total]`; counters end in `_total`, units are base units. */
+  /** `spillway_MODULE_NOUN[_UNIT][_total]`. Counters end in `_total`, and units are base units. */
   readonly name: string;
   /** One sentence: what is counted. */
   readonly help: string;
   /** Label names; each value comes from a small closed set or a configured name. */
   readonly labels: readonly string[];
-  /** Upper bounds of a histogram's buckets, rising. @default prom-client's, 5 ms … 10 s */
+  /** Upper bounds of a histogram's buckets, ascending. @default prom-client's, 5 ms … 10 s */
   readonly buckets?: readonly number[];
 }
 
-/** The declarations of a room, by the name its code uses. */
+/** The declarations of a module, keyed by the names that its code uses. */
 export interface MetricSet<D extends Readonly<Record<string, MetricDeclaration>>> {
-  /** Room, for the docs: `sidecar/http`. */
+  /** The module's folder, for the docs: `sidecar/http`. */
   readonly room: string;
   readonly declarations: D;
 }
@@ -36,45 +35,42 @@ export interface MetricSet<D extends Readonly<Record<string, MetricDeclaration>>
 /** Values of the declared labels. */
 export type Labels<D extends MetricDeclaration> = Readonly<Record<D["labels"][number], string>>;
 
-/** Only grows. */
 export interface Counter<D extends MetricDeclaration> {
   /** @param by 0 or more. @default 1 */
   inc(labels: Labels<D>, by?: number): void;
 }
 
-/** Goes up and down. */
 export interface Gauge<D extends MetricDeclaration> {
   set(labels: Labels<D>, value: number): void;
-  /** Forgets every series; used before a collection sets those that still exist. */
+  /** Removes all series. Call it before a collection sets those that still exist. */
   reset(): void;
 }
 
-/** Counts observations in buckets; about 1 µs each. */
+/** An observation takes about 1 µs. */
 export interface Histogram<D extends MetricDeclaration> {
   observe(labels: Labels<D>, value: number): void;
 }
 
-/** What registering a declaration gives. */
+/** The handle of a registered metric. */
 export type Handle<D extends MetricDeclaration> = D["kind"] extends "counter"
   ? Counter<D>
   : D["kind"] extends "gauge"
     ? Gauge<D>
     : Histogram<D>;
 
-/** What registering a set gives. */
+/** The handles of a registered set. */
 export type Handles<D extends Readonly<Record<string, MetricDeclaration>>> = {
   readonly [K in keyof D]: Handle<D[K]>;
 };
 
-/** Series of one metric at most; further label values are counted as one series `other`. */
+/** The cardinality limit of a metric. Further label values share one series, `other`. */
 export const maxSeriesPerMetric = 1_000;
 
 const namePattern = /^spillway_[a-z0-9]+(_[a-z0-9]+)*$/;
 
 /**
- * Declares a room's metrics; pure.
- * @throws {RuntimeError} `METRIC_INVALID` for a name outside the pattern or a counter without
- *   `_total`.
+ * Validates a module's declarations, without registering them.
+ * @throws {RuntimeError} `METRIC_INVALID` for a malformed name or a counter without `_total`.
  */
 export function declareMetrics<const D extends Readonly<Record<string, MetricDeclaration>>>(
   room: string,
@@ -93,30 +89,29 @@ export function declareMetrics<const D extends Readonly<Record<string, MetricDec
 export interface Metrics {
   /** @throws {RuntimeError} `METRIC_DECLARED_TWICE` when a name is taken. */
   register<D extends Readonly<Record<string, MetricDeclaration>>>(set: MetricSet<D>): Handles<D>;
-  /** Calls back before each exposition: for gauges that mirror state. */
+  /** Registers a callback that runs before each scrape, for gauges that mirror state. */
   onCollect(collect: () => void): void;
-  /** @returns the Prometheus text form. */
+  /** @returns the Prometheus text format. */
   expose(): Promise<string>;
   /** Media type of `expose`. */
   readonly contentType: string;
 }
 
-/** Settings of `createMetrics`. */
 export interface MetricsOptions {
-  /** Adds prom-client's process figures (memory, CPU, event-loop lag). @default false */
+  /** Adds prom-client's process metrics (memory, CPU, event-loop lag). @default false */
   readonly processFigures?: boolean;
 }
 
 type AnyLabels = Readonly<Record<string, string>>;
 
-/** Keeps a metric's series within the bound, whatever its callers pass. */
+/** Enforces `maxSeriesPerMetric`, whatever labels callers pass. */
 function boundSeries(labelNames: readonly string[]) {
   const [first, ...rest] = labelNames;
   const known = new Set<string>();
   const other = Object.fromEntries(labelNames.map((name) => [name, "other"]));
   const within = (labels: AnyLabels): AnyLabels => {
     if (first === undefined) return labels;
-    // With one label no string is allocated. Histograms come here twice for each item.
+    // With one label, no string is allocated. Histograms run this twice for each item.
     let key = labels[first] ?? "";
     for (const name of rest) key += `\u0000${labels[name] ?? ""}`;
     if (known.has(key)) return labels;
@@ -124,7 +119,6 @@ function boundSeries(labelNames: readonly string[]) {
     known.add(key);
     return labels;
   };
-  /** No series exists any more. */
   const forget = (): void => {
     known.clear();
   };
@@ -138,7 +132,7 @@ interface AnyHandle {
   observe(labels: AnyLabels, value: number): void;
 }
 
-/** A handle of every kind in one; the declared kind decides at compile time what is callable. */
+/** Creates a handle with the methods of all kinds. The declared kind decides which ones compile. */
 function createHandle(registry: Registry, declaration: MetricDeclaration): AnyHandle {
   const { kind, name, help } = declaration;
   const labelNames = [...declaration.labels];
@@ -179,7 +173,7 @@ function createHandle(registry: Registry, declaration: MetricDeclaration): AnyHa
   }
 }
 
-/** Between two samples of the event loop's delay. */
+/** The sampling interval of the event loop's delay. */
 const lagSampleMs = 250;
 
 /**
@@ -206,13 +200,13 @@ export function addProcessMetrics(registry: Registry): void {
   registry.registerMetric(lag);
 }
 
-/** Makes an empty set of metrics; once per process, or per embedded node. */
+/** Creates an empty registry: one for each process or embedded node. */
 export function createMetrics(options: MetricsOptions = {}): Metrics {
   const registry = new Registry();
   const collectors: (() => void)[] = [];
   if (options.processFigures === true) addProcessMetrics(registry);
 
-  // The overload is the typed face: which verbs a handle has follows from its declared kind.
+  // The overload gives each handle the type of its declared kind.
   function register<D extends Readonly<Record<string, MetricDeclaration>>>(
     set: MetricSet<D>,
   ): Handles<D>;

@@ -1,9 +1,11 @@
 import { CodedError } from "./pure/coded-error.ts";
 
 /**
- * `CONFIG_INVALID`: a configuration is refused. `CONTRACT_UNRESOLVED`: its messages are not in its
- * descriptors. `RESTART_NEEDED`: the change can't be taken while running. `IDENTITY_INVALID`: a
- * certificate or key can't be used. `START_FAILED`: a listener or folder can't be used.
+ * - `CONFIG_INVALID`: a configuration is rejected.
+ * - `CONTRACT_UNRESOLVED`: a contract's messages are not in its descriptors.
+ * - `RESTART_NEEDED`: the change cannot be applied to a running node.
+ * - `IDENTITY_INVALID`: a certificate or key is unusable.
+ * - `START_FAILED`: a listener or folder is unusable.
  */
 export type NodeErrorCode =
   | "CONFIG_INVALID"
@@ -12,5 +14,5 @@ export type NodeErrorCode =
   | "IDENTITY_INVALID"
   | "START_FAILED";
 
-/** The error of the node room; match on `code`. */
+/** An error in starting or configuring a node. */
 export class NodeError extends CodedError<NodeErrorCode> {}

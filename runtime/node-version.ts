@@ -1,14 +1,14 @@
 /**
- * Whether this Node can run Spillway. Imported before everything else, by a Node of any age: it
- * must import nothing itself.
+ * Checks the version of Node. This file runs first, on any old Node, so it must not import
+ * anything.
  */
 
-/** As `engines` asks for, and what the package's own folder brings for its development. */
+/** Matches `engines` in package.json. */
 const leastMajor = 24;
 
 /**
- * @param version as `process.versions.node`.
- * @returns why it cannot run here and what to do; undefined when it can.
+ * @param version in the format of `process.versions.node`.
+ * @returns an error message, or undefined if the version is supported.
  */
 export function nodeVersionProblem(version: string): string | undefined {
   if (Number.parseInt(version, 10) >= leastMajor) return undefined;

@@ -1,15 +1,15 @@
 /**
- * Whether a connection on loopback comes from a program of this user. Linux lists its connections
- * with the user that each belongs to. Others can make that list long: one reading is for all who
- * ask before it begins, and it is gone through once.
+ * Checks whether a loopback connection comes from a process of the same user, by looking it up in
+ * /proc/net/tcp. Other users can make that table long, so all callers that arrive before a scan
+ * starts share that scan.
  */
 import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 
-/** A connection from 127.0.0.1 to itself: both ports, and at last the user. */
+/** A row for a connection from 127.0.0.1 to itself. It captures both ports and the uid. */
 const row = / 0100007F:(\w{4}) 0100007F:(\w{4}) \w\w \S+ \S+ \S+ +(\d+) /g;
 
-/** @param connection that was accepted. */
+/** @param connection an accepted connection. */
 export async function isOfOwnUser(
   connection: Pick<Socket, "remoteAddress" | "remotePort" | "localPort">,
 ): Promise<boolean> {

@@ -1,8 +1,7 @@
-/** Which version of the program this is. */
 import { readFileSync } from "node:fs";
 import { findPackageJSON } from "node:module";
 
-/** @returns the version of the package that this file belongs to; `unknown` where there is none. */
+/** @returns the version in the nearest package.json, or `unknown`. */
 export function packageVersion(): string {
   const file = findPackageJSON(import.meta.url);
   const found: unknown = file === undefined ? undefined : JSON.parse(readFileSync(file, "utf8"));

@@ -1,8 +1,9 @@
 /**
- * The pipe that `spillway up` holds open to each sidecar. While it is open the parent lives; its
- * end of file means that the parent is gone, however it died, and that the sidecar ends with the
- * program it stands beside. Each line is JSON: {"program": {"pid": 4711, "startTime": "…"}}, the
- * latest wins; {"program": null} when there is none.
+ * The pipe that `spillway up` holds open to each sidecar. End of file means that the parent has
+ * died, however that happened. The sidecar then terminates its program and itself.
+ *
+ * Each line is JSON and replaces the previous one: `{"program": {"pid": 4711, "startTime": "…"}}`,
+ * or `{"program": null}` if no program is running.
  */
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
@@ -10,15 +11,15 @@ import { processStartTime } from "./process-start-time.ts";
 
 /** A program that runs beside the sidecar. */
 export interface ProgramProcess {
-  /** Also its process group. */
+  /** Also the id of its process group. */
   readonly pid: number;
-  /** As `processStartTime` reads it: a pid alone may be somebody else's by now. */
+  /** From `processStartTime`. A pid alone may have been reused. */
   readonly startTime: string;
 }
 
 /**
- * Reads the pipe until its end.
- * @param onEnd called once, with the program that ran last.
+ * Reads the pipe until end of file.
+ * @param onEnd called once, with the program that was reported last.
  */
 export function watchParent(pipe: Readable, onEnd: (program: ProgramProcess | null) => void): void {
   let program: ProgramProcess | null = null;
@@ -39,8 +40,8 @@ export function watchParent(pipe: Readable, onEnd: (program: ProgramProcess | nu
 }
 
 /**
- * Ends a program's process group, unless the pid belongs to another process by now.
- * @returns false when nothing of it was there.
+ * Signals a program's process group, unless the pid has been reused.
+ * @returns false if the program no longer exists.
  */
 export function signalProgram(program: ProgramProcess, signal: "SIGTERM" | "SIGKILL"): boolean {
   if (processStartTime(program.pid) !== program.startTime) {
@@ -50,7 +51,7 @@ export function signalProgram(program: ProgramProcess, signal: "SIGTERM" | "SIGK
     process.kill(-program.pid, signal);
     return true;
   } catch {
-    // Gone between the two calls.
+    // The process exited between the two calls.
     return false;
   }
 }

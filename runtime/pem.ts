@@ -1,9 +1,7 @@
-/** PEM texts that hold several certificates. */
-
 /**
- * Splits a text into its certificates. Node, given a joined text, silently loses what follows a
- * missing newline.
- * @returns one PEM each, with a final newline; none when the text holds none.
+ * Splits a PEM bundle into its certificates. Given a bundle, Node silently ignores everything after
+ * a missing newline.
+ * @returns one PEM string for each certificate, with a final newline.
  */
 export function splitCertificates(pem: string): string[] {
   const blocks = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;

@@ -1,6 +1,5 @@
 import { CodedError } from "./pure/coded-error.ts";
 
-/** Everything that can be refused here. */
 export type RuntimeErrorCode =
   | "DURATION_MALFORMED"
   | "DURATION_OUT_OF_RANGE"
@@ -15,5 +14,5 @@ export type RuntimeErrorCode =
   | "NODE_UNSUPPORTED"
   | "CLOSED";
 
-/** The error of the runtime room; match on `code`. */
+/** The error class of the runtime module. */
 export class RuntimeError extends CodedError<RuntimeErrorCode> {}

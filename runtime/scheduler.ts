@@ -1,21 +1,18 @@
-/**
- * The pump between a sans-IO engine and real time: one timer per engine, armed for its next
- * deadline. It decides nothing; an early or an extra wake-up is harmless by the engine's contract.
- */
 import type { Clock } from "./pure/ports.ts";
 import type { Timers } from "./clock.ts";
 
-/** What a scheduler works with. */
 export interface SchedulerOptions {
   readonly clock: Clock;
   readonly timers: Timers;
-  /** The engine's next deadline on `clock`, ms; Infinity = idle. Cheap: asked after every input. */
+  /**
+   * The engine's next deadline on `clock`, or Infinity. Called after every input: keep it cheap.
+   */
   readonly nextDeadlineMs: () => number;
-  /** Called when the deadline has come: run `advance(nowMs)` and carry out its effects. */
+  /** Called at the deadline. It should run `advance(nowMs)` and perform the effects. */
   readonly onDeadline: (nowMs: number) => void;
 }
 
-/** Keeps one timer armed for an engine. */
+/** Keeps one timer armed for the next deadline of an engine (see engine-pump.ts). */
 export class Scheduler {
   readonly #options: SchedulerOptions;
   #armedForMs = Infinity;
@@ -27,9 +24,9 @@ export class Scheduler {
   }
 
   /**
-   * To be called after every `handle` and `advance`; extra calls are harmless. A timer that comes
-   * too early stays and is set anew when it fires: deadlines mostly move on with every input.
-   * Cost: one comparison when the deadline did not come nearer.
+   * Call this after every `handle` and `advance`. Extra calls are harmless. Most inputs postpone
+   * the deadline, so a timer that is now too early is left alone and re-armed when it fires. That
+   * case takes one comparison.
    */
   arm(): void {
     if (this.#closed) return;
@@ -41,14 +38,14 @@ export class Scheduler {
     if (deadlineMs >= this.#armedForMs) return;
     this.#disarm();
     this.#armedForMs = deadlineMs;
-    // Rounded up: Node cuts fractions off, and waking 0.4 ms early would spin until the deadline.
+    // Round up. Node truncates fractions, and waking 0.4 ms early would spin until the deadline.
     const delayMs = Math.max(0, Math.ceil(deadlineMs - this.#options.clock.nowMs()));
     this.#cancel = this.#options.timers.after(delayMs, () => {
       this.#wake();
     });
   }
 
-  /** Stops for good; no callback comes after it. */
+  /** Stops the scheduler permanently. No callback runs afterwards. */
   close(): void {
     this.#closed = true;
     this.#disarm();
@@ -58,7 +55,7 @@ export class Scheduler {
     this.#disarm();
     if (this.#closed) return;
     const nowMs = this.#options.clock.nowMs();
-    // The deadline has moved on, or was beyond Node's longest timer: only arm again.
+    // If the deadline was postponed, or is beyond Node's longest timer, only re-arm.
     if (nowMs >= this.#options.nextDeadlineMs()) this.#options.onDeadline(nowMs);
     this.arm();
   }

@@ -1,27 +1,25 @@
-/**
- * Ends a process in order: what was started last ends first, each step within its own time, so that
- * one step that hangs or fails costs its time and not the rest.
- */
 import type { Timers } from "./clock.ts";
 import type { Logger } from "./logger.ts";
 import { RuntimeError } from "./runtime-error.ts";
 
-/** One thing to end. */
+/** One component to stop. */
 export interface ShutdownStep {
   /** For the log: `api`, `peer listener`. */
   readonly name: string;
-  /** Time it may take, ms; after it the next step runs regardless. */
+  /** After this time the next step runs regardless. */
   readonly timeoutMs: number;
   readonly end: () => Promise<void> | void;
 }
 
-/** What a Shutdown works with. */
 export interface ShutdownComponents {
   readonly timers: Timers;
   readonly logger: Logger;
 }
 
-/** Collects steps while things start, runs them once, last first. */
+/**
+ * Graceful shutdown. Steps are added as components start, and run once in reverse order. Each has a
+ * timeout, so a step that hangs or fails does not prevent the others.
+ */
 export class Shutdown {
   readonly #components: ShutdownComponents;
   readonly #steps: ShutdownStep[] = [];
@@ -37,8 +35,8 @@ export class Shutdown {
   }
 
   /**
-   * Adds a step; it will run before those added earlier.
-   * @throws {RuntimeError} `CLOSED` once `run` was called: what starts then would never be ended.
+   * Adds a step, which will run before those added earlier.
+   * @throws {RuntimeError} `CLOSED` after `run` was called, because the step would never run.
    */
   add(step: ShutdownStep): void {
     if (this.begun) {
@@ -48,8 +46,8 @@ export class Shutdown {
   }
 
   /**
-   * Runs the steps; a second call waits for the first.
-   * @returns true when every step ended well and in time.
+   * Runs the steps. A second call waits for the first.
+   * @returns true if every step succeeded in time.
    */
   run(): Promise<boolean> {
     this.#running ??= this.#runSteps();

@@ -1,9 +1,7 @@
-/** When a ServiceAccount token ends: a sidecar shows the next one before that. */
-
 /**
- * When a token ends by its own word. No signature is checked here: the API server judges a token;
- * this only tells when the next one is needed.
- * @returns ms since 1970; undefined when it is no JWT or names no end (RFC 7519 §4.1.4).
+ * The expiry that a ServiceAccount token claims, so that a sidecar can present a new token in time.
+ * The signature is not checked: the API server validates tokens.
+ * @returns ms since 1970, or undefined if the token is not a JWT or has no `exp` (RFC 7519 §4.1.4).
  */
 export function tokenEndMs(token: string): number | undefined {
   const [, payload] = token.split(".");
@@ -12,7 +10,7 @@ export function tokenEndMs(token: string): number | undefined {
   try {
     claims = JSON.parse(Buffer.from(payload, "base64url").toString("utf8"));
   } catch {
-    // Not a JWT: it may be good all the same, only its end is not known.
+    // Not a JWT. The token may still be valid, but its expiry is unknown.
     return undefined;
   }
   if (typeof claims !== "object" || claims === null || !("exp" in claims)) return undefined;

@@ -1,63 +1,78 @@
 /**
- * Drives a sans-IO engine that takes the inputs of one turn of the event loop together: a chunk
- * from a peer holds a hundred messages, and what follows from them is decided once. A turn of the
- * engine is short, though: with more inputs than `maxInputs` there are several, and what one said
- * goes out before the next, so that the other side works at the same time. Inputs that take long
- * leave the event loop to others in between. Nothing is decided here.
+ * A pump that drives an engine in batches. engine-pump.ts explains engines, pumps and their
+ * invariants.
+ *
+ * One chunk from a peer can hold a hundred messages, and their consequences are best computed once.
+ * So `later` collects the inputs of one tick of the event loop. A batch then calls `begin` once,
+ * `take` for each input and `finish` once, and performs the effects. `handle` and `flush` run the
+ * pending inputs at once, and a deadline runs a batch even without inputs.
+ *
+ * **Latency.** A batch has at most `maxInputs` inputs. Output is flushed between batches, so that
+ * the peer can work on one batch while this side computes the next.
+ *
+ * **Fairness.** A run that was started by `later` or by a deadline yields to the event loop after
+ * `maxBlockMs`, and a timer continues it. A run that was started by `handle` or `flush` does not
+ * yield, so the caller's input has been handled when the call returns, unless the call came from an
+ * effect.
+ *
+ * **Failures.** An exception from the engine or from an effect is a bug. It is reported to
+ * `onFailure`, with the input if there is one, and the pump continues with the next input or
+ * effect.
  */
 import type { Clock } from "./pure/ports.ts";
 import type { Timers } from "./clock.ts";
 import { Scheduler } from "./scheduler.ts";
 
-/** After this the event loop has its turn, once the input at hand is taken, ms. */
+/** The pump yields to the event loop after this time, once the current input is handled. */
 export const maxHoldMs = 50;
 
-/** An engine whose turns have a beginning, inputs and an end. */
+/** An engine that handles its inputs in batches. */
 export interface TurnEngine<Input, Effect> {
-  /** Does what is due. */
+  /** Starts a batch, and does the work that is due. */
   begin(nowMs: number): void;
-  /** Takes one input of the turn. @param nowMs the same for the whole turn. */
+  /** Handles one input. @param nowMs is the same for the whole batch. */
   take(input: Input, nowMs: number): void;
-  /** Does what follows from the turn. @returns its effects, in order. */
+  /** Completes the batch. @returns its effects, in order. */
   finish(nowMs: number): readonly Effect[];
-  /** On the clock that `begin` is given; Infinity = idle. A turn without inputs is due then. */
+  /** When an empty batch is due, on the clock that `begin` is given. Infinity if idle. */
   nextDeadlineMs(): number;
 }
 
-/** What a pump works with. */
 export interface TurnPumpComponents<Input, Effect> {
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Inputs of one turn of the engine at most. */
+  /** The maximum size of a batch. */
   readonly maxInputs: number;
-  /** Calls back once the running turn of the event loop is over. */
+  /** Runs the callback at the end of the current tick of the event loop. */
   readonly afterTurn: (callback: () => void) => void;
-  /** Carries an effect out. What it causes in turn comes back as a further input. */
+  /** Performs an effect. Its consequences come back as new inputs. */
   readonly perform: (effect: Effect) => void;
-  /** Inputs begin to wait for the end of the turn, or all of them were taken. */
+  /**
+   * Called with true when inputs start to wait for a later batch, and with false when none is left.
+   */
   readonly onWaiting: (waits: boolean) => void;
-  /** The engine has run, and its effects were carried out. @default nothing */
+  /** Called after the engine has run and its effects have been performed. */
   readonly onRan?: () => void;
-  /** A turn was carried out and more inputs wait: what it said should go out now. */
+  /** Called between two batches, to send the output of the first. */
   readonly flush: () => void;
   /**
-   * The engine failed to take an input, or (undefined) an effect could not be carried out: a bug.
-   * The pump goes on with the next one.
+   * Reports a bug: the engine threw while handling `input`, or something else threw (`input` is
+   * undefined). The pump continues.
    */
   readonly onFailure: (error: unknown, input: Input | undefined) => void;
 }
 
-/** One engine and its timer. */
+/** Drives one engine in batches. */
 export class TurnPump<Input, Effect> {
   readonly #engine: TurnEngine<Input, Effect>;
   readonly #components: TurnPumpComponents<Input, Effect>;
   readonly #scheduler: Scheduler;
   #waiting: Input[] = [];
-  /** Of these, the next one: to take them out would copy all others each time. */
+  /** The index of the next pending input. `shift` would copy the rest of the array each time. */
   #next = 0;
   #running = false;
   #scheduled = false;
-  /** What `onWaiting` was told last. */
+  /** The last value passed to `onWaiting`. */
   #toldWaiting = false;
   #closed = false;
 
@@ -75,9 +90,8 @@ export class TurnPump<Input, Effect> {
   }
 
   /**
-   * Gives the engine an input now, after those that wait for the end of the turn. One that arises
-   * while effects are being carried out waits for them, so that the engine is never entered twice
-   * and effects keep their order.
+   * Runs the pending inputs and then this one. If effects are being performed, the input is queued
+   * until they are done.
    */
   handle(input: Input): void {
     if (this.#closed) return;
@@ -86,8 +100,8 @@ export class TurnPump<Input, Effect> {
   }
 
   /**
-   * Gives the engine an input at the end of the turn, together with all others of the turn. When
-   * they take long, the rest of the process runs in between: what other pods send comes this way.
+   * Queues an input for the batch at the end of this tick. Messages from other pods use this
+   * method, because it yields to the event loop when they take long.
    */
   later(input: Input): void {
     if (this.#closed) return;
@@ -98,12 +112,12 @@ export class TurnPump<Input, Effect> {
     this.#components.afterTurn(this.#turnOver);
   }
 
-  /** Gives the engine the inputs that wait for the end of the turn now. */
+  /** Runs the pending inputs now. */
   flush(): void {
     if (!this.#running && this.#waits) this.#run();
   }
 
-  /** Stops for good: no effect is carried out after it. */
+  /** Stops the pump permanently. No effect is performed afterwards. */
   close(): void {
     this.#closed = true;
     this.#clear();
@@ -125,7 +139,7 @@ export class TurnPump<Input, Effect> {
     this.#scheduler.arm();
   }
 
-  /** @param holdMs what waits after it is left for another turn of the event loop. */
+  /** @param blockMs inputs that are still pending after this time wait for a later tick. */
   #runTurns(nowMs: number, holdMs: number): void {
     const untilMs = nowMs + holdMs;
     this.#running = true;
@@ -198,7 +212,9 @@ export class TurnPump<Input, Effect> {
     }
   }
 
-  /** What inputs came to is not known when it fails: each of them has failed. */
+  /**
+   * If `finish` throws, the results of the batch are unknown, so all its inputs count as failed.
+   */
   #finish(inputs: readonly Input[], nowMs: number): readonly Effect[] {
     try {
       return this.#engine.finish(nowMs);

@@ -1,17 +1,17 @@
-/** A page in a browser of this machine can reach loopback, also through a forwarded port. */
+/** A web page in a local browser can reach loopback ports, including forwarded ones. */
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 
 /**
- * A page is told by its `Origin`, and a name that was made to point here (DNS rebinding) by a
- * `Host` that is not an address.
+ * Whether a request may come from a web page: it has an `Origin`, or its `Host` is a name other
+ * than localhost, which may have been pointed here by DNS rebinding.
  */
 export function mayBeWebPage({ origin, host = "" }: IncomingHttpHeaders): boolean {
   const name = host.replace(/:\d*$/, "").replace(/^\[|\]$/g, "");
   return origin !== undefined || (name !== "localhost" && isIP(name) === 0);
 }
 
-/** @param address of this end of a connection. */
+/** @param address the local address of a connection. */
 export function isLoopback(address: string | undefined): boolean {
   return address !== undefined && /^(::1|(::ffff:)?127\..*)$/.test(address);
 }

@@ -1,8 +1,8 @@
 /**
- * What issuing certificates shares: the library, keys, serial numbers, dates. P-256 throughout.
+ * Helpers for issuing certificates: the library, P-256 keys, serial numbers and dates.
  *
- * Node can check certificates but not make them, so `@peculiar/x509` does, on WebCrypto. It is
- * loaded at the first call: a sidecar whose certificates come from elsewhere never pays for it.
+ * Node can verify certificates but not create them, so `@peculiar/x509` does that, on WebCrypto. It
+ * is loaded lazily: a sidecar that gets its certificates from elsewhere never loads it.
  */
 import { randomBytes, webcrypto } from "node:crypto";
 import type * as X509Library from "@peculiar/x509";
@@ -16,10 +16,10 @@ export interface IssuedCertificate {
   readonly privateKeyPem: string;
 }
 
-/** From when and how long a certificate is good. */
+/** The validity period of a certificate. */
 export interface Validity {
   /**
-   * Wall clock, ms since 1970. The certificate begins 5 minutes earlier, for clocks that differ.
+   * Wall clock, ms since 1970. The certificate is backdated by 5 minutes to allow for clock skew.
    */
   readonly nowMs: number;
   /** 1 minute to 10 years. */
@@ -33,7 +33,6 @@ const clockToleranceMs = 5 * minuteMs;
 /** P-256 keys, ECDSA with SHA-256. */
 export const keyAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 
-/** The library, loaded. */
 export type X509 = typeof X509Library;
 let x509: Promise<X509> | undefined;
 
@@ -49,7 +48,7 @@ export async function loadX509(): Promise<X509> {
 }
 
 /**
- * Reads an authority for signing.
+ * Parses a CA's certificate and key for signing.
  * @throws {RuntimeError} `CERTIFICATE_MALFORMED`.
  */
 export async function readAuthority(library: X509, authority: IssuedCertificate) {
@@ -69,10 +68,7 @@ export async function readAuthority(library: X509, authority: IssuedCertificate)
   }
 }
 
-/**
- * First and last moment of a certificate.
- * @throws {RuntimeError} `CERTIFICATE_VALIDITY_INVALID`.
- */
+/** @throws {RuntimeError} `CERTIFICATE_VALIDITY_INVALID` if `validForMs` is out of range. */
 export function validityDates(validity: Validity): { notBefore: Date; notAfter: Date } {
   const { nowMs, validForMs } = validity;
   if (!(validForMs >= minuteMs && validForMs <= tenYearsMs)) {
@@ -85,19 +81,21 @@ export function validityDates(validity: Validity): { notBefore: Date; notAfter: 
   return { notBefore: new Date(nowMs - clockToleranceMs), notAfter: new Date(nowMs + validForMs) };
 }
 
-/** A fresh key pair, exportable. */
+/** Generates an exportable key pair. */
 export async function generateKeys() {
   return webcrypto.subtle.generateKey(keyAlgorithm, true, ["sign", "verify"]);
 }
 
-/** 16 random bytes with the top bit clear: positive, never two alike (RFC 5280 §4.1.2.2). */
+/**
+ * 16 random bytes with the top bit clear, so the number is positive and unique (RFC 5280 §4.1.2.2).
+ */
 export function serialNumber(): string {
   const bytes = randomBytes(16);
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;
   return bytes.toString("hex");
 }
 
-/** PEM of a certificate and its key. */
+/** Exports a certificate and its key as PEM. */
 export async function issued(
   certificatePem: string,
   privateKey: webcrypto.CryptoKey,
@@ -110,7 +108,7 @@ export async function issued(
   };
 }
 
-/** The library leaves the last newline out; two PEMs joined without one lose the second. */
+/** The library omits the final newline. If two PEMs are joined without one, the second is lost. */
 export function endedPem(pem: string): string {
   return `${pem.trimEnd()}\n`;
 }

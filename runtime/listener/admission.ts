@@ -8,33 +8,33 @@ import { ConnectionTable } from "./connection-table.ts";
 
 /** The limits on a listener's connections. */
 export interface AdmissionOptions {
-  /** Connections at once, without those that are kept. One more ends another one. */
+  /** The maximum number of connections, not counting exempt ones. One more evicts another. */
   readonly max: number;
-  /** How long each may wait until it is kept. @default as long as the server itself lets it */
+  /** A deadline for becoming exempt. @default only the server's own timeouts */
   readonly wait?: {
     /** Above 0. */
     readonly maxMs: number;
     /** The timers that enforce the deadline. */
     readonly timers: Timers;
   };
-  /** Called before one is ended: there were too many, or it waited too long. @default nothing */
+  /** Called before a connection is evicted (`full`) or times out (`late`). @default nothing */
   readonly onEnding?: (why: "full" | "late", end: OtherEnd) => void;
 }
 
-/** The other end of a connection, as every kind of socket shows it; a unix socket has none. */
+/** The remote end of a connection, which every kind of socket exposes. A unix socket has none. */
 export interface OtherEnd {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
 }
 
-/** Counts connections from their first packet on, those in their handshake included. */
+/** Counts connections from the moment they are accepted, including those in their handshake. */
 export class ConnectionAdmission {
   readonly #options: AdmissionOptions;
   readonly #table: ConnectionTable<Socket>;
   readonly #sockets = new Map<string | OtherEnd, Socket>();
   readonly #cancelWait = new Map<Socket, () => void>();
 
-  /** @param server not listening yet. */
+  /** @param server must not be listening yet. */
   constructor(server: Server, options: AdmissionOptions) {
     this.#options = options;
     this.#table = new ConnectionTable(options.max);
@@ -49,25 +49,25 @@ export class ConnectionAdmission {
     });
   }
 
-  /** A whole request of somebody who may send it came: unused connections give way first. */
+  /** Records a complete, authorized request. Unused connections are evicted first. */
   used(end: OtherEnd): void {
     const socket = this.#sockets.get(keyOf(end));
     if (socket !== undefined) this.#table.used(socket);
   }
 
-  /** Its owner is proven, and something else bounds how many of them there are: it stays. */
+  /** Exempts an authenticated connection from the limits. The caller must limit their number. */
   keep(end: OtherEnd): void {
     const socket = this.#sockets.get(keyOf(end));
     if (socket !== undefined) this.#uncount(socket);
   }
 
-  /** It is like a new one again. Without effect on one that is not kept. */
+  /** Revokes the exemption, so that the connection counts as new. No effect if it is not exempt. */
   release(end: OtherEnd): void {
     const socket = this.#sockets.get(keyOf(end));
     if (socket !== undefined && !this.#table.has(socket)) this.#count(socket);
   }
 
-  /** Ends one, also a kept one, and drops what its other end has not taken. */
+  /** Resets a connection, exempt or not, and discards its unsent data. */
   end(end: OtherEnd): void {
     const socket = this.#sockets.get(keyOf(end));
     if (socket === undefined) return;
@@ -75,7 +75,7 @@ export class ConnectionAdmission {
     reset(socket);
   }
 
-  /** Ends all of them now, the kept ones too. */
+  /** Destroys all connections, including exempt ones. */
   cut(): void {
     for (const socket of this.#sockets.values()) socket.destroy();
   }
@@ -105,20 +105,20 @@ export class ConnectionAdmission {
 }
 
 /**
- * Ends a connection and drops what it has not taken: after an ordinary end the kernel keeps that
- * for as long as the other side reads nothing, in this process's share of memory.
+ * Closes a connection and discards its unsent data. After an ordinary close, the kernel retains
+ * that data for as long as the peer does not read, and charges the memory to this process.
  */
 function reset(socket: Socket): void {
-  // In this moment a reset fails, and Node never closes the connection then.
+  // While the shutdown is in flight a reset fails, and Node then never closes the connection.
   const isShutting =
     socket.writableEnded && socket.writableLength === 0 && !socket.writableFinished;
-  // A unix socket can't be reset, and keeps nothing.
+  // A unix socket cannot be reset, and retains nothing.
   if (socket.remoteAddress !== undefined && !isShutting) socket.resetAndDestroy();
-  // By itself a reset waits until everything is written, which may never be.
+  // On its own, a reset waits until everything is written, which may never happen.
   socket.destroy();
 }
 
-/** Inside TLS and HTTP/2 a connection has another socket, with the same other end. */
+/** TLS and HTTP/2 wrap a connection in other sockets, which have the same remote end. */
 function keyOf(end: OtherEnd): string | OtherEnd {
   const { remoteAddress = "", remotePort } = end;
   return remotePort === undefined ? end : `${remoteAddress} ${remotePort.toString()}`;

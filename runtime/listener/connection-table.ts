@@ -1,19 +1,19 @@
 /**
  * Chooses the connection to evict when there are too many. The newest one is always admitted,
- * because an honest client is there for milliseconds, or authenticates. The network with the most
- * connections loses one for it, so that many connections from one host take nothing from others.
+ * because an honest client either finishes within milliseconds or authenticates. The victim comes
+ * from the network with the most connections, so a flood from one host does not affect others.
  */
 import { networkOf } from "../pure/client-network.ts";
 
-/** Connections of one network, each in the order in which they may go. */
+/** The connections of one network, in eviction order. */
 interface Held<Connection> {
-  /** No whole request has come over them yet. */
+  /** Those without a complete request so far, oldest first. */
   readonly unused: Set<Connection>;
-  /** One has; used longest ago first. */
+  /** The others, least recently used first. */
   readonly used: Set<Connection>;
 }
 
-/** Keeps count of connections, by network. */
+/** Counts connections by network. */
 export class ConnectionTable<Connection> {
   readonly #max: number;
   readonly #networks = new Map<string, Held<Connection>>();
@@ -24,7 +24,6 @@ export class ConnectionTable<Connection> {
     this.#max = max;
   }
 
-  /** Connections that are there. */
   get size(): number {
     return this.#networkOf.size;
   }
@@ -34,11 +33,10 @@ export class ConnectionTable<Connection> {
   }
 
   /**
-   * One more is there; it was not before.
-   * @param address IPv4 or IPv6; empty where there is none.
+   * Adds a new connection. If the table is full, this walks all networks.
+   * @param address IPv4 or IPv6, or empty.
    * @param ownAddress see `networkOf`.
-   * @returns the one to end for it: it is out of the table already.
-   * Cost: only where the table is full, a walk of the networks.
+   * @returns the evicted connection, which the caller must close.
    */
   opened(connection: Connection, address: string, ownAddress = ""): Connection | undefined {
     const network = networkOf(address, ownAddress);
@@ -49,7 +47,7 @@ export class ConnectionTable<Connection> {
     return gives;
   }
 
-  /** A whole request came over it: others of its network go before it. */
+  /** Records a complete request, which moves the connection to the end of the eviction order. */
   used(connection: Connection): void {
     const network = this.#networkOf.get(connection);
     if (network === undefined) return;
@@ -59,7 +57,7 @@ export class ConnectionTable<Connection> {
     used.add(connection);
   }
 
-  /** It is over, or does not count any more. Extra calls are harmless. */
+  /** Removes a connection that has closed or no longer counts. Idempotent. */
   closed(connection: Connection): void {
     const network = this.#networkOf.get(connection);
     if (network === undefined) return;
@@ -76,13 +74,13 @@ export class ConnectionTable<Connection> {
     return held;
   }
 
-  /** Of the network that has the most, once the new connection of `opening` is there. */
+  /** Picks from the largest network, counting the new connection of the network `opening`. */
   #firstToGo(opening: string): Connection | undefined {
     let largest: Held<Connection> | undefined;
     let most = 0;
     for (const [network, held] of this.#networks) {
       const { unused, used } = held;
-      // Of several that have as many, one with an unused connection.
+      // In a tie, prefer a network with an unused connection.
       const tie = unused.size > 0 ? 0.5 : 0;
       const weight = unused.size + used.size + (network === opening ? 1 : 0) + tie;
       if (weight <= most) continue;

@@ -1,7 +1,8 @@
 /**
- * Throttles TLS handshakes. The client decides how long one takes: Node verifies the signatures of
- * a hundred untrusted certificates with rare keys for half a second. So handshakes are read in
- * small batches from a fair queue, and after a slow batch the rest of the process has as much time.
+ * Throttles TLS handshakes. The client controls how long one takes: Node spends half a second on
+ * the signatures of a hundred untrusted certificates with unusual keys. So handshakes are read in
+ * small batches from a fair queue. After a slow batch, the throttle pauses for as long as that
+ * batch took.
  */
 import type { Socket } from "node:net";
 import { setImmediate as nextTick, setTimeout as sleep } from "node:timers/promises";
@@ -16,28 +17,28 @@ import {
   requestsCertificates,
 } from "./node-internals.ts";
 
-/** Handshakes that are read at once: greetings, or two of those that may show certificates. */
+/** A batch has eight ClientHellos, or two handshakes that may present certificates. */
 const atOnce = 8;
 const certificatesAtOnce = 2;
-/** When none of them has sent anything, the next batch is read after this, ms. */
+/** The pause after a batch in which no client sent anything. */
 const silentMs = 2;
-/** Longer is no honest client's part of a handshake, unless the process is busy anyway, ms. */
+/** An honest batch takes less time than this, unless the process is busy anyway. */
 const longMs = 10;
 /**
- * Who sent more and is not accepted is costly: it was not only the greeting. Few bytes can take
- * long, so this only says who waits for others.
+ * A handshake that is unfinished after this many bytes has sent more than a ClientHello, and its
+ * network counts as costly. A few bytes can be slow too, so this only sets priority.
  */
 const mostBytes = 2_048;
 /**
- * Unfinished handshakes of one network that have sent something, where certificates are asked for.
- * Each can make OpenSSL keep 200 KiB, which a sidecar needs for its queues. Further ones wait.
+ * The limit on one network's unfinished handshakes that have sent data, if the server requests
+ * client certificates. Each can make OpenSSL hold 200 KiB. Further handshakes wait.
  */
 const maxBegunOfNetwork = 32;
-/** One that is unfinished in a batch this long after its start is closed if another waits. */
+/** A handshake that is still unfinished in a batch this long after its start can be evicted. */
 const stuckMs = 50;
-/** Networks that are remembered for a costly handshake. */
+/** How many costly networks are remembered. */
 const maxCostly = 1_000;
-/** While others wait, they wait for so many times as long as their last batch took. */
+/** While others wait, costly handshakes pause for this multiple of their last batch's duration. */
 const costlyPause = 9;
 
 interface Handshake {
@@ -52,25 +53,26 @@ interface Handshake {
 /** Takes over the handshakes of a server. */
 export class HandshakeThrottle {
   readonly #server: Server;
-  /** By their other ends: within TLS a connection has another socket. */
+  /** Keyed by remote address and port, because TLS wraps a connection in another socket. */
   readonly #open = new Map<string, Handshake>();
   /** Networks are served round robin. */
   readonly #waiting = new FairLines<Handshake>();
   /**
-   * The same of costly ones, one at a time. They have a part of the batches, however many others
-   * wait: honest clients may share their address, and others may wait without an end.
+   * The queue of costly networks, served one handshake at a time. It always gets a share of the
+   * batches, because honest clients may have the same address and the other queue may never be
+   * empty.
    */
   readonly #last = new FairLines<Handshake>();
   readonly #costly = new RecentMap<string, true>(maxCostly);
-  /** By network, the oldest first. */
+  /** Unfinished handshakes that have sent data, by network, oldest first. */
   readonly #begun = new Map<string, Set<Handshake>>();
   #lastDueMs = 0;
   #wasLast = false;
   #isBusy = false;
 
   /**
-   * @param server not listening yet.
-   * @param mayBegin whose handshake is read at all; the others' connections end.
+   * @param server must not be listening yet.
+   * @param mayBegin decides whether a handshake is read at all. If not, the connection is closed.
    */
   constructor(server: Server, mayBegin?: (socket: Socket) => Promise<boolean>) {
     checkTlsInternals(server);
@@ -129,7 +131,9 @@ export class HandshakeThrottle {
     handshake.begunAtMs = Math.min(handshake.begunAtMs, performance.now());
   }
 
-  /** Ends a stuck handshake of its network if need be. @returns false: it must wait. */
+  /**
+   * Evicts a stuck handshake if the network is at its limit. @returns false if this one must wait.
+   */
   #evictStuck(handshake: Handshake): boolean {
     const begun = this.#begun.get(handshake.network);
     if (begun === undefined || begun.size < maxBegunOfNetwork || begun.has(handshake)) return true;
@@ -160,7 +164,7 @@ export class HandshakeThrottle {
       const costly = left.filter(({ socket }) => socket.bytesRead > mostBytes);
       for (const { network } of costly) this.#costly.set(network, true);
       for (const handshake of left) if (!handshake.socket.destroyed) this.#wait(handshake);
-      // Nobody is read meanwhile: a greeting and certificates are never read in the same batch.
+      // All reads are stopped here, so a ClientHello and certificates never share a batch.
       if (isSilent) await sleep(silentMs);
       else if (left.length > 0 && tookMs > longMs) await sleep(tookMs);
       if (this.#wasLast) this.#lastDueMs = performance.now() + costlyPause * tookMs;
@@ -185,7 +189,7 @@ export class HandshakeThrottle {
       if (next === undefined) break;
       if (next.socket.destroyed) continue;
       if (queue === this.#waiting && this.#costly.has(next.network)) {
-        // Another one of its network was costly meanwhile.
+        // Its network has become costly since it was queued.
         this.#last.add(next.network, next);
         continue;
       }
@@ -194,7 +198,7 @@ export class HandshakeThrottle {
         continue;
       }
       some.push(next);
-      // Nobody can show certificates before the greeting is answered.
+      // A client cannot present certificates before the server has responded to its ClientHello.
       const mayShow = requestsCertificates(this.#server) && next.socket.bytesRead > 0;
       slots -= mayShow ? atOnce / certificatesAtOnce : 1;
     }

@@ -1,18 +1,27 @@
 /**
- * The guards of every listener of the sidecar, the operator and the discovery agent.
+ * How the listeners of the sidecar, the operator and the discovery agent admit connections and
+ * requests.
  *
- * Their attacker is a stranger: anybody who can reach the port, without a certificate or a token.
- * A stranger may use bandwidth and CPU, but must not end the process or keep others out.
+ * **The attacker** is an unauthenticated client: anybody who can reach the port. Such a client may
+ * use bandwidth and CPU, but must not crash the process or lock others out.
  *
- * | a stranger                                     | the guard               |
- * |------------------------------------------------|-------------------------|
- * | holds many connections open                    | `admission.ts`          |
- * | shows certificates that take long to verify    | `handshake-throttle.ts` |
- * | sends data in tiny chunks or TLS records       | `read-scheduler.ts`     |
- * | pipelines requests, or resets them at once     | `request-limits.ts`     |
+ * **A connection** passes these guards, in order:
+ * - *Admission* (admission.ts) counts it from the moment it is accepted. A full listener never
+ *   refuses the newcomer. It evicts a connection of the network that has the most, unused ones
+ *   first (connection-table.ts). With `wait`, a connection is also closed at a deadline.
+ * - *Reading.* On a public listener, all reads go through a fair queue with a time slice for each
+ *   tick, against data in tiny chunks or TLS records (read-scheduler.ts). Other TLS listeners
+ *   throttle only the handshakes, against certificates that are slow to verify
+ *   (handshake-throttle.ts). Both serve client networks round robin.
+ * - *Requests* (request-limits.ts). A connection is closed if it pipelines too many HTTP/1
+ *   requests, or opens too many HTTP/2 streams.
  *
- * Some guards need private fields of Node. `node-internals.ts` is the only file that reads them.
- * A guard checks its fields when it is installed, so a Node without them fails at start.
+ * **The listener's owner** reports what it learns about a client. `markUsed` records a valid
+ * request, which delays eviction. `exempt` takes an authenticated connection out of the count and
+ * cancels its deadline, so the owner must limit those itself. `release` undoes that.
+ *
+ * Some guards need private fields of Node, and only node-internals.ts reads them. A guard checks
+ * its fields when it is installed, so an incompatible Node fails at start.
  */
 import type { Server, Socket } from "node:net";
 import { Server as TlsServer } from "node:tls";
@@ -28,25 +37,30 @@ export { maxRequests } from "./request-limits.ts";
 /** What a listener serves, and its limits. */
 export interface ListenerOptions extends AdmissionOptions {
   /**
-   * With HTTP/1: how many requests of one connection may be without a response. One more closes
-   * the connection. @default any number
+   * For HTTP/1: the limit on one connection's requests in flight. One more closes the connection.
+   * @default no limit
    */
   readonly maxUnanswered?: number;
-  /** It serves HTTP/2 to clients that need one request on each connection. @default false */
+  /**
+   * Whether it serves HTTP/2 to clients that need one request on each connection. @default false
+   */
   readonly isHttp2?: boolean;
   /**
-   * Anybody may send data, without a certificate, so all reads are scheduled. Not together with
-   * `mayBegin`. @default only TLS handshakes are throttled
+   * Whether clients without a certificate may send data. All reads are then scheduled. Cannot be
+   * combined with `mayBegin`. @default only TLS handshakes are throttled
    */
   readonly isPublic?: boolean;
-  /** With TLS: whose handshake is read at all. Other connections are closed. @default all */
+  /**
+   * For TLS: decides whether a handshake is read. If not, the connection is closed. @default all
+   * are
+   */
   readonly mayBegin?: ((socket: Socket) => Promise<boolean>) | undefined;
 }
 
 /**
  * Installs the guards on a server.
- * @param server has its request handlers, and has not accepted a connection yet.
- * @returns its connections. The owner tells it which of them have proved to be honest.
+ * @param server must have its request handlers, and must not have accepted a connection yet.
+ * @returns the admission control, to which the caller reports authenticated connections.
  * @throws {RuntimeError} `NODE_UNSUPPORTED` if Node lacks a private field that a guard needs.
  */
 export function guardListener(server: Server, options: ListenerOptions): ConnectionAdmission {

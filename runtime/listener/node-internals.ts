@@ -1,7 +1,7 @@
 /**
- * The private fields of Node that the guards use. Each has a function that reads it, and one that
- * tries it on a connection in memory when a guard is installed. If a field is missing on a real
- * connection all the same, the guard closes that connection. It never lets it pass unguarded.
+ * The private fields of Node that the guards use. Each has an accessor, and a check that runs on an
+ * in-memory connection when a guard is installed. If a field is still missing on a real connection,
+ * the guard fails closed: it closes that connection.
  */
 import { Server as HttpServer } from "node:http";
 import type { Socket } from "node:net";
@@ -20,19 +20,19 @@ export interface HttpParser {
   onIncoming(request: unknown, keepsAlive: unknown): unknown;
 }
 
-/** @returns undefined if the socket has none, as after its end. */
+/** @returns undefined if the socket has none, for example after it has closed. */
 export function nativeReaderOf(socket: Socket): NativeReader | undefined {
   const handle = fieldOf(socket, "_handle");
   return hasMethod(handle, "readStart") && hasMethod(handle, "readStop") ? handle : undefined;
 }
 
-/** @returns undefined if the socket has none, as after its end. */
+/** @returns undefined if the socket has none, for example after it has closed. */
 export function httpParserOf(socket: object): HttpParser | undefined {
   const parser = fieldOf(socket, "parser");
   return hasMethod(parser, "onIncoming") ? parser : undefined;
 }
 
-/** The stream that a TLS socket was made from, if that was not a plain socket. */
+/** The stream that a TLS socket wraps, if that is not a plain socket. */
 export function streamBeneath(socket: TLSSocket): unknown {
   return ["_handle", "_parentWrap", "stream"].reduce(fieldOf, socket);
 }

@@ -1,8 +1,8 @@
 /**
  * Schedules the reads of all connections in a fair queue, with a time slice for each tick of the
- * event loop. Node reads 2 MiB of each connection in one tick, and the sender decides how long that
- * takes: a fifth of a second in chunks of one byte, and seconds in TLS key updates. With hundreds
- * of connections nothing else would happen for minutes.
+ * event loop. Node reads up to 2 MiB from each connection in one tick, and the sender controls how
+ * long that takes: a fifth of a second for one-byte chunks, and seconds for TLS key updates.
+ * Hundreds of such connections would block the process for minutes.
  */
 import type { Server, Socket } from "node:net";
 import { Duplex } from "node:stream";
@@ -11,26 +11,33 @@ import { networkOf } from "../pure/client-network.ts";
 import { FairLines } from "../pure/fair-lines.ts";
 import { checkTlsInternals, streamBeneath } from "./node-internals.ts";
 
-/** When reading has taken so long in one tick, the rest waits for the next one. */
+/** The time for reading in one tick. The remaining reads wait for the next tick. */
 const timeSliceMs = 5;
-/** Given to TLS at once: it keeps buffers of this size for as long as the connection. */
+/**
+ * How much is passed to TLS at once. TLS retains buffers of this size until the connection closes.
+ */
 const tlsBytes = 4_096;
 
-/** An entry of the queue. It is empty once its piece was read, or its connection has ended. */
+/**
+ * An entry of the queue. `read` is cleared when the chunk was read or its connection has closed.
+ */
 interface PendingRead {
   read?: () => void;
 }
 
 /** Takes over the reads of a server. */
 export class ReadScheduler {
-  /** At most one piece of 64 KiB for each connection. Networks are served round robin. */
+  /** At most one chunk of 64 KiB for each connection. Networks are served round robin. */
   readonly #waiting = new FairLines<PendingRead>();
   #tookMs = 0;
   #readUntilMs = 0;
   #hasAccepted = false;
   #nextTick: NodeJS.Immediate | undefined;
 
-  /** @param server not listening yet. With TLS, only Node listens for its connections so far. */
+  /**
+   * @param server must not be listening yet. With TLS, it must have only Node's own `connection`
+   *   listener.
+   */
   constructor(server: Server) {
     const streams = server instanceof TlsServer ? putStreamsBeneath(server) : undefined;
     server.on("connection", (socket: Socket) => {
@@ -48,7 +55,7 @@ export class ReadScheduler {
       });
       socket.push = (piece: Buffer | null): boolean => {
         if (piece === null) return push(piece);
-        // Where the piece has to wait, Node reads on when it was taken.
+        // If the chunk has to wait, Node stops reading until the chunk has been consumed.
         let wantsMore = false;
         const pending: PendingRead = {};
         pending.read = () => {
@@ -57,7 +64,7 @@ export class ReadScheduler {
           if (socket.destroyed) return;
           const rest = stream?.passOn(piece) ?? piece;
           if (stream === undefined || rest.length === 0) wantsMore = push(rest);
-          // HTTP/2 pauses for each answer, also to a ping. What follows needs its own time slice.
+          // HTTP/2 pauses for each response, even to a ping. The rest needs its own time slice.
           else stream.once("resume", () => socket.push(rest));
         };
         pendingReads.set(pending, piece);
@@ -65,7 +72,7 @@ export class ReadScheduler {
         this.#read();
         return wantsMore;
       };
-      // Without a listener HTTP reads past the socket.
+      // Without a `data` listener, HTTP bypasses the socket and reads from its handle.
       socket.on("data", () => undefined);
     });
   }
@@ -80,7 +87,8 @@ export class ReadScheduler {
     if (this.#nextTick !== undefined) return;
     this.#nextTick = setImmediate(() => {
       this.#nextTick = undefined;
-      // Node accepts one connection in a tick. While some wait, that has as long as reading had.
+      // Node accepts one connection in a tick. While more arrive, accepting gets as much time as
+      // reading had.
       const isAccepting = this.#hasAccepted && performance.now() < this.#readUntilMs + this.#tookMs;
       this.#hasAccepted = false;
       if (!isAccepting) this.#tookMs = 0;
@@ -89,7 +97,7 @@ export class ReadScheduler {
   }
 }
 
-/** TLS reads past a socket, but not past any other stream. */
+/** TLS bypasses a socket and reads from its handle, but it cannot bypass another kind of stream. */
 function putStreamsBeneath(server: TlsServer): WeakMap<Socket, SocketStream> {
   checkTlsInternals(server);
   const streams = new WeakMap<Socket, SocketStream>();
@@ -115,12 +123,12 @@ function putStreamsBeneath(server: TlsServer): WeakMap<Socket, SocketStream> {
   return streams;
 }
 
-/** Without this, pieces that have waited are collected late, at some 60 MiB. */
+/** Frees a chunk's memory now. Chunks that have waited would be collected only at about 60 MiB. */
 function free({ buffer }: Buffer): void {
   if (buffer instanceof ArrayBuffer) buffer.transfer(0);
 }
 
-/** A socket as a plain stream, which ends with it. */
+/** Wraps a socket in a plain stream that closes with it. */
 class SocketStream extends Duplex {
   readonly socket: Socket;
 
@@ -132,15 +140,15 @@ class SocketStream extends Duplex {
   }
 
   /**
-   * @param piece all that Node has read at once, or the rest of it.
-   * @returns what is left of it because TLS has paused.
+   * @param chunk what Node has read at once, or the remainder of that.
+   * @returns the part that was not passed on because TLS has paused.
    */
   passOn(piece: Buffer): Buffer {
     for (let at = 0; at < piece.length; at += tlsBytes) {
       if (this.readableFlowing !== true) return piece.subarray(at);
       this.push(piece.subarray(at, at + tlsBytes));
     }
-    // TLS has copied it.
+    // TLS has copied the chunk.
     const { buffer, byteOffset, length } = piece;
     const isDone = this.readableLength === 0 && buffer.byteLength === byteOffset + length;
     if (isDone) free(piece);
@@ -148,11 +156,11 @@ class SocketStream extends Duplex {
   }
 
   override _read(): void {
-    // Pieces come when it is their turn.
+    // The scheduler pushes the chunks.
   }
 
   override _write(piece: Buffer, _encoding: string, done: () => void): void {
-    // One that fails closes the socket.
+    // A failed write closes the socket.
     this.socket.write(piece, () => {
       done();
     });

@@ -9,19 +9,19 @@ import type { Server, Socket } from "node:net";
 import { Server as TlsServer } from "node:tls";
 import { checkHttpInternals, httpParserOf } from "./node-internals.ts";
 
-/** Requests on one HTTP/2 connection. A client needs one, and one more each time it is refused. */
+/** The limit for one HTTP/2 connection. A client needs one request, plus one for each refusal. */
 export const maxRequests = 4;
 
 /**
- * Headers of a request, characters. One byte can repeat a header of 4 KiB, and Node's own bound
- * holds only for clients that confirm its settings.
+ * The limit on a request's headers, in characters. One byte can repeat a header of 4 KiB (HPACK),
+ * and Node's own limit applies only to clients that acknowledge its settings.
  */
 const maxHeadersLength = 20_480;
 
 /**
- * Ends a connection with too many requests, too long headers, any trailers, or a request at which a
- * handler throws. Node and libraries throw at some headers, and that would end the process.
- * @param server has its handlers already.
+ * Closes a connection that has too many requests, oversized headers, any trailers, or a request
+ * whose handler throws. Node and libraries throw on some headers, which would crash the process.
+ * @param server must have its handlers already.
  */
 export function limitHttp2Requests(server: Server): void {
   const asked = new WeakMap<Http2Session, number>();
@@ -52,7 +52,7 @@ function lengthOf(rawHeaders: unknown): number {
 
 /**
  * Closes an HTTP/1 connection that has more than `max` requests without a response.
- * @param server has its handlers already.
+ * @param server must have its handlers already.
  */
 export function limitPipelining(server: Server, max: number, end: (socket: Socket) => void): void {
   checkHttpInternals();
@@ -61,8 +61,8 @@ export function limitPipelining(server: Server, max: number, end: (socket: Socke
 }
 
 /**
- * Runs before the request handlers of the server. A chunk of 64 KiB has two thousand small ones:
- * those behind the one that is too much are not worked on.
+ * Runs before the server's request handlers. A chunk of 64 KiB can hold two thousand small
+ * requests, and those beyond the limit never reach the handlers.
  */
 function limitUnanswered(server: Server, max: number, end: (socket: Socket) => void): void {
   const handlers = server.listeners("request");
@@ -71,7 +71,7 @@ function limitUnanswered(server: Server, max: number, end: (socket: Socket) => v
   server.on("request", (request: IncomingMessage, response: ServerResponse) => {
     const { socket } = request;
     if (socket.destroyed) return;
-    // Its client may have the whole answer before Node says that it was sent.
+    // The client may have the whole response before Node reports that it was sent.
     const waiting = (unanswered.get(socket) ?? []).filter((it) => !it.writableEnded);
     if (waiting.length >= max) {
       end(socket);
@@ -82,13 +82,14 @@ function limitUnanswered(server: Server, max: number, end: (socket: Socket) => v
   });
 }
 
-/** What tells Node's parser of HTTP to give up. */
+/** The return value that aborts Node's HTTP parser. */
 const parserFails = -1;
 
 /**
- * Ends a connection with too many requests in one turn of the event loop, answered or not. Node
- * answers some by itself, such as those without `Host`. And it parses all that it has read, also
- * after the connection's end: that takes megabytes for each connection until the turn is over.
+ * Closes a connection that sends too many requests in one tick, whether or not they got a response.
+ * Node responds to some by itself, such as those without `Host`. It also parses everything that it
+ * has read, even after the connection has closed, which takes megabytes for each connection until
+ * the tick ends.
  */
 function limitParsing(server: Server, max: number, end: (socket: Socket) => void): void {
   const inTick = new Map<Socket, number>();
@@ -103,7 +104,8 @@ function limitParsing(server: Server, max: number, end: (socket: Socket) => void
       if (inTick.size === 0) setImmediate(() => inTick.clear());
       const count = (inTick.get(socket) ?? 0) + 1;
       inTick.set(socket, count);
-      // One may have waited for this turn, and had its answer before the next one was sent.
+      // One extra: a request may have waited for this tick, and got its response before the next
+      // was sent.
       if (count <= max + 1) return Number(onIncoming(request, keepsAlive));
       if (!socket.destroyed) end(socket);
       return parserFails;

@@ -1,6 +1,6 @@
 import type { Random } from "./ports.ts";
 
-/** How long failures in a row may make somebody wait. */
+/** The parameters of an exponential backoff. */
 export interface Backoff {
   readonly initialMs: number;
   readonly maxMs: number;
@@ -9,16 +9,16 @@ export interface Backoff {
 }
 
 /**
- * The longest wait before the next try. Callers wait a random part of it, so that many who failed
- * together do not come back together.
- * @param failures in a row, 1 or more. @returns min(maxMs, initialMs × factor^(failures − 1)).
- * Source: M. Brooker, "Exponential Backoff And Jitter", AWS Architecture Blog, 2015.
+ * The maximum delay before the next attempt: min(maxMs, initialMs × factor^(failures − 1)). Callers
+ * wait for a random part of it, so that clients that failed together do not retry together. Source:
+ * M. Brooker, "Exponential Backoff And Jitter", AWS Architecture Blog, 2015.
+ * @param failures consecutive failures, 1 or more.
  */
 export function longestWaitMs({ initialMs, maxMs, factor = 2 }: Backoff, failures: number): number {
   return Math.min(maxMs, initialMs * factor ** (failures - 1));
 }
 
-/** Growing waits with jitter, so that many who lost the same server do not come back at once. */
+/** Exponential backoff with equal jitter. */
 export class JitteredBackoff {
   readonly #waits: Backoff;
   readonly #random: Random;
@@ -29,14 +29,14 @@ export class JitteredBackoff {
     this.#random = random;
   }
 
-  /** @returns the next wait, ms: between half and the whole of the longest one. */
+  /** Counts a failure. @returns a delay between half and all of the current maximum. */
   nextMs(): number {
     this.#failures += 1;
     const wholeMs = longestWaitMs(this.#waits, this.#failures);
     return wholeMs / 2 + (wholeMs / 2) * this.#random.next();
   }
 
-  /** After a success: the next wait is the first one again. */
+  /** Call this after a success. */
   reset(): void {
     this.#failures = 0;
   }

@@ -1,15 +1,15 @@
 /**
- * A Map for members that come and go quickly. V8 moves the entries of a Map with many
- * deletions to a new table, and the old table keeps both its entries and a pointer to the new one.
- * Once one such table has grown old, all that follow it outlive every small garbage collection,
- * with whatever went through the Map meanwhile. Beginning anew with a fresh Map now and then cuts
- * that chain. Source: V8, src/objects/ordered-hash-table.cc (`SetNextTable`).
+ * A Map for entries that come and go quickly. After many deletions, V8 moves a Map's entries to a
+ * new table, and the old table retains both its entries and a pointer to the new one. Once one such
+ * table is in the old generation, all its successors survive every minor collection, with
+ * everything that has passed through the Map. Replacing the Map from time to time cuts that chain.
+ * Source: V8, src/objects/ordered-hash-table.cc (`SetNextTable`).
  */
 
-/** Deletions before a fresh start, beside twice the number of members: copying stays cheap. */
+/** The Map is replaced after this many deletions plus twice its size, which amortizes the copy. */
 const leastDeletions = 1_024;
 
-/** The part of Map that is needed. Order and cost are Map's; do not `set` while iterating. */
+/** A subset of Map with the same order and complexity. Do not call `set` while iterating. */
 export class ChurnMap<K, V> {
   #map = new Map<K, V>();
   #deletions = 0;
@@ -34,7 +34,7 @@ export class ChurnMap<K, V> {
     this.#map.set(key, value);
   }
 
-  /** @returns false when it was not in it. */
+  /** @returns false if the key was absent. */
   delete(key: K): boolean {
     const deleted = this.#map.delete(key);
     if (deleted) this.#deletions += 1;

@@ -15,7 +15,7 @@ export interface ContractNames {
   readonly response: string;
 }
 
-/** What NAME in `contract: { json: NAME }` may be. */
+/** The syntax of NAME in `contract: { json: NAME }`. */
 export const jsonNameForm = {
   pattern: /^[A-Za-z0-9][-._A-Za-z0-9]*$/,
   form: "a name of letters, digits, dots, hyphens and underscores, such as welcome-mail",

@@ -1,7 +1,7 @@
 /**
- * Whether a decoded FileDescriptorSet may be made into a registry. The registry writes the full
- * name of every type, package and outer messages included, and looks through all fields of a map's
- * entry for each map: a set of 100 KB can come to gigabytes, or to minutes.
+ * Limits on a decoded FileDescriptorSet, checked before a registry is built from it. The registry
+ * builds the full name of every type, including package and outer messages, and scans all fields of
+ * a map entry for each map. So a set of 100 KB can take gigabytes or minutes.
  */
 import type {
   DescriptorProto,
@@ -10,10 +10,10 @@ import type {
   FileDescriptorSet,
 } from "@bufbuild/protobuf/wkt";
 
-/** Characters of a full name, for example `thumbnails.v1.Image.Format`. */
+/** The limit, in characters, on a full name such as `thumbnails.v1.Image.Format`. */
 export const maxFullNameLength = 512;
 
-/** Messages, fields, enums, values, services and methods of one descriptor set, all files. */
+/** The limit on the messages, fields, enums, values, services and methods in all files of a set. */
 export const maxDeclarations = 16_384;
 
 interface Named {
@@ -22,15 +22,15 @@ interface Named {
 
 /** A file or a message, and what is declared in it. */
 interface Scope {
-  /** Characters that stand before each name. */
+  /** The length of the prefix that qualifies the names in this scope. */
   readonly prefixLength: number;
   readonly messages: readonly DescriptorProto[];
   readonly others: readonly (readonly Named[])[];
 }
 
 /**
- * @returns what is too much, one clause; undefined when the set may be resolved.
- * Cost: a visit of each declaration, 16,384 at most.
+ * Checks the limits, visiting at most `maxDeclarations` declarations.
+ * @returns a clause that names the exceeded limit, or undefined if there is none.
  */
 export function descriptorExcess({ file }: FileDescriptorSet): string | undefined {
   let count = file.length;
@@ -54,7 +54,7 @@ export function descriptorExcess({ file }: FileDescriptorSet): string | undefine
   return undefined;
 }
 
-/** Names that a set within the bounds declares. */
+/** Counts the declarations of a set that is within the limits. */
 export function countDeclarations({ file }: FileDescriptorSet): number {
   let count = file.length;
   const scopes = file.map(scopeOfFile);

@@ -1,8 +1,8 @@
-/** Durations of messages ↔ milliseconds. */
+/** Converts between `google.protobuf.Duration` and milliseconds. */
 import { create } from "@bufbuild/protobuf";
 import { type Duration, DurationSchema } from "@bufbuild/protobuf/wkt";
 
-/** @returns ms, rounded; undefined stays undefined. */
+/** @returns rounded milliseconds, or undefined for an absent duration. */
 export function durationMs(duration: Duration | undefined): number | undefined {
   if (duration === undefined) return undefined;
   return Number(duration.seconds) * 1_000 + Math.round(duration.nanos / 1_000_000);

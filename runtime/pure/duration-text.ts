@@ -1,15 +1,14 @@
-/** Durations as people write and read them: Go's form, `250ms`, `5s`, `1h30m`. */
+/** Parses and formats durations in Go's format: `250ms`, `5s`, `1h30m`. */
 
-/** Largest first: also the order in which they are written. */
+/** Largest first, which is also the order of formatting. */
 const unitMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
 
-/** `ms` before `m`, so that `5ms` is not five minutes and an s. */
+/** `ms` comes before `m`, so that `5ms` does not match as five minutes. */
 const wholeText = /^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$/;
 
 /**
- * Reads a duration.
- * @param text of a bounded length.
- * @returns whole ms, fractions of one are rounded; NaN for a text that is not a duration.
+ * @param text the caller must limit its length.
+ * @returns rounded milliseconds, or NaN if `text` is not a duration.
  */
 export function durationMsOf(text: string): number {
   if (!wholeText.test(text)) return Number.NaN;
@@ -21,8 +20,8 @@ export function durationMsOf(text: string): number {
 }
 
 /**
- * A duration to the millisecond: one that was configured or asked for.
- * @param durationMs 0 or more, finite; fractions of a millisecond are rounded.
+ * Formats a duration to the millisecond, for configured or requested values.
+ * @param durationMs 0 or more, finite. Fractions of a millisecond are rounded.
  * @returns the shortest sum of whole units, largest first: `1h30m`, `1s500ms`, `0s`.
  */
 export function durationText(durationMs: number): string {
@@ -36,7 +35,7 @@ export function durationText(durationMs: number): string {
   return text === "" ? "0s" : text;
 }
 
-/** A duration to the second, one that was measured: `40s`, `1h2m5s`. */
+/** Formats a duration to the second, for measured values: `40s`, `1h2m5s`. */
 export function inSeconds(durationMs: number): string {
   return durationText(Math.round(durationMs / 1_000) * 1_000);
 }

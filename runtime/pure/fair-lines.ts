@@ -1,12 +1,12 @@
-/** Waits in one line. Places before `first` are used up: to move up all others takes long. */
+/** One FIFO queue. Entries before `head` have been consumed, because `shift` would be slow. */
 interface Line<Waiting> {
   waiting: Waiting[];
   first: number;
 }
 
-/** What waits for its turn, in several lines. Lines take turns. */
+/** A fair queue: one FIFO queue for each key, served round robin. */
 export class FairLines<Waiting> {
-  /** In the order of their turns; none is empty. */
+  /** In round-robin order. None is empty. */
   readonly #lines = new Map<string, Line<Waiting>>();
   #size = 0;
 
@@ -14,7 +14,7 @@ export class FairLines<Waiting> {
     return this.#size === 0;
   }
 
-  /** How many wait, over all lines. */
+  /** The number of entries in all queues. */
   get size(): number {
     return this.#size;
   }
@@ -26,7 +26,7 @@ export class FairLines<Waiting> {
     this.#size += 1;
   }
 
-  /** Takes out whose turn it is; undefined: nobody waits. */
+  /** Removes and returns the next entry, or undefined if there is none. */
   next(): Waiting | undefined {
     const [first] = this.#lines;
     if (first === undefined) return undefined;
@@ -37,7 +37,7 @@ export class FairLines<Waiting> {
     this.#lines.delete(name);
     if (line.first === line.waiting.length) return next;
     this.#lines.set(name, line);
-    // Once half of the places are used up: each is moved once on average.
+    // Compact once half of the array is consumed, so that each entry moves once on average.
     if (line.first >= 32 && line.first * 2 >= line.waiting.length) {
       line.waiting = line.waiting.slice(line.first);
       line.first = 0;

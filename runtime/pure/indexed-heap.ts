@@ -1,15 +1,15 @@
-/** How a heap orders its members and remembers where each one stands. */
+/** How a heap orders its members, and where it stores their indexes. */
 export interface HeapAccess<T> {
   /** True when `left` comes out first. */
   before(left: T, right: T): boolean;
-  /** @returns the place that `place` stored; -1 when outside. */
+  /** @returns the index that `setIndex` stored, or -1 if the member is not in the heap. */
   indexOf(member: T): number;
   place(member: T, index: number): void;
 }
 
 /**
- * A binary heap whose members know their place, so that any of them can be removed or moved.
- * Cost: O(log n) for every change, O(1) when members come in order (the common case here).
+ * A binary heap whose members store their index, so that any member can be removed or moved. Every
+ * change takes O(log n), and an insertion O(1) if members arrive in order.
  */
 export class IndexedHeap<T> {
   readonly #members: T[] = [];
@@ -28,7 +28,7 @@ export class IndexedHeap<T> {
     return this.#members[0];
   }
 
-  /** Adds a member, or moves one whose order changed. */
+  /** Adds a member, or moves one whose priority has changed. */
   put(member: T): void {
     const index = this.#access.indexOf(member);
     if (index < 0) {
@@ -39,7 +39,7 @@ export class IndexedHeap<T> {
     }
   }
 
-  /** Takes a member out. One that is not in it is ignored. */
+  /** Removes a member, if it is in the heap. */
   remove(member: T): void {
     const index = this.#access.indexOf(member);
     if (index < 0) return;
@@ -49,7 +49,7 @@ export class IndexedHeap<T> {
     this.#down(last, this.#up(last, index));
   }
 
-  /** Takes out the member that comes first. */
+  /** Removes and returns the first member. */
   pop(): T | undefined {
     const first = this.#members[0];
     if (first !== undefined) this.remove(first);

@@ -1,12 +1,12 @@
-/** The rule for an idempotency key, an ordering key and a submitter, wherever they enter. */
+/** Validates idempotency keys, ordering keys and submitters, for every API. */
 
 /** Unicode characters, not bytes. */
 export const maxKeyLength = 256;
 
-/** @returns the sentences of a refusal, or undefined for a valid or absent key. */
+/** @returns an error message, or undefined for a valid or absent key. */
 export function keyFault(name: string, key: string | undefined): string | undefined {
   if (key === undefined) return undefined;
-  // No header can carry the control characters of ASCII. Half of a surrogate pair has no UTF-8.
+  // A header cannot carry ASCII control characters, and a lone surrogate has no UTF-8 encoding.
   if (/[^ -~\x80-\ud7ff\ue000-\u{10ffff}]/u.test(key)) {
     return `${name} has a control character or half of a surrogate pair. Remove it.`;
   }

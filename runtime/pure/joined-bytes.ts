@@ -1,10 +1,10 @@
-/**
- * Bytes that come in pieces, in one buffer. A piece of one byte that is kept takes a hundred in
- * memory, or the 64 KiB that it was read with; here it takes one.
- */
 const firstBytes = 1_024;
 
-/** See the head of the file. */
+/**
+ * A growable buffer for bytes that arrive in chunks. Retaining the chunks themselves is expensive:
+ * a one-byte chunk takes a hundred bytes of memory, or pins the 64 KiB buffer that it was read
+ * into.
+ */
 export class JoinedBytes {
   #bytes = Buffer.alloc(0);
   #length = 0;
@@ -24,12 +24,12 @@ export class JoinedBytes {
     this.#length = length;
   }
 
-  /** What has come; a view, not a copy. */
+  /** A view of the contents, not a copy. */
   get all(): Buffer {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** Empties it. What `all` gave before stays as it is. */
+  /** Empties the buffer. Views that `bytes` returned earlier stay valid. */
   clear(): void {
     this.#bytes = Buffer.alloc(0);
     this.#length = 0;

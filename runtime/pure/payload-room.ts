@@ -1,12 +1,12 @@
-/** Payloads up to this size share memory, bytes. */
+/** Payloads up to this size share a slab. */
 const maxSharedBytes = 1_024;
-/** Memory that they share: what one payload can hold back when all others are gone, bytes. */
+/** The size of a slab, and so the most memory that one small payload can pin. */
 const roomBytes = 8 * 1_024;
 
 /**
- * Copies payloads out of what came from the network, small ones side by side: memory of its own for
- * each costs more than the copy and burdens the garbage collector. One room per queue or pool, so
- * that payloads that lie together come and go together.
+ * A slab allocator for copying payloads out of network buffers. A separate allocation for each
+ * small payload would be slower than the copy and would burden the garbage collector. Use one
+ * allocator for each queue or pool, so that the payloads of a slab have similar lifetimes.
  */
 export class PayloadRoom {
   #room = new ArrayBuffer(0);

@@ -1,25 +1,23 @@
-/**
- * The few types that every core room shares. Nothing here has behaviour beyond one line.
- */
+/** The basic types that all pure modules share. */
 
 /** A node's stable name in its cluster: `[-A-Za-z0-9.]{1,63}`. */
 export type NodeId = string;
 
 /**
- * A start of a node: a persisted counter or the start time in ms; the greater of two is the living
- * one.
+ * Identifies one start of a node: a persisted counter or the start time in ms. The greater of two
+ * is the newer.
  */
 export type Incarnation = number;
 
-/** Source of chance, injected so that a simulated run replays from its seed. */
+/** A source of random numbers. It is injected, so that a simulation can replay from its seed. */
 export interface Random {
   /** @returns a number in [0, 1). */
   next(): number;
 }
 
-/** Monotonic time, bound to the real clock only in a main file. */
+/** Monotonic time. Only a main file binds it to the real clock. */
 export interface Clock {
-  /** @returns ms since an arbitrary start; never goes back. */
+  /** @returns ms since an arbitrary origin. The value never decreases. */
   nowMs(): number;
 }
 

@@ -1,20 +1,20 @@
-/** How often something may happen. */
+/** A rate limit. */
 export interface Rate {
-  /** On average. Above 0. */
+  /** The sustained rate. Above 0. */
   readonly perSecond: number;
-  /** At once after a pause, 1 or more. */
+  /** The capacity of the bucket, 1 or more. */
   readonly burst: number;
 }
 
-/** Whether it may happen: after this wait, or not now. */
+/** A token that may be used after `waitMs`, or a refusal. */
 export type Turn =
   | { readonly ok: true; readonly waitMs: number }
   | { readonly ok: false; readonly retryAfterMs: number };
 
 /**
- * Bounds a rate with one number: the moment at which all that was allowed would have been used up
- * at the average rate (the generic cell rate algorithm, ITU-T I.371). Turns are handed out in
- * order.
+ * A token bucket, implemented as the generic cell rate algorithm (GCRA, ITU-T I.371). Its only
+ * state is the time at which all granted tokens would have been used at the sustained rate. Tokens
+ * are granted in order.
  */
 export class RateBucket {
   readonly #intervalMs: number;
@@ -26,14 +26,14 @@ export class RateBucket {
     this.#toleranceMs = (burst - 1) * this.#intervalMs;
   }
 
-  /** ms until a turn may be taken without a wait; 0: now. Nothing is taken. */
+  /** The time until a token is available, or 0 if one is available now. Takes no token. */
   waitMs(nowMs: number): number {
     return Math.max(0, this.#usedUpToMs - this.#toleranceMs - nowMs);
   }
 
   /**
-   * Takes a turn.
-   * @param maxWaitMs longest wait that is accepted; a turn that would be later is not taken.
+   * Reserves a token.
+   * @param maxWaitMs if the token would be available later than this, none is taken.
    */
   take(nowMs: number, maxWaitMs = 0): Turn {
     const waitMs = this.waitMs(nowMs);

@@ -1,9 +1,9 @@
-/** Decodes a message of our own protocols that another process wrote. */
+/** Decodes untrusted messages of Spillway's own protocols. */
 import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
 import { countValues, type ValueCount } from "./value-count.ts";
 import { WireLayouts } from "./wire-layout.ts";
 
-/** Values of one message, its absent fields included, unless a caller says otherwise. */
+/** The default limit on the values of one message, including its absent fields. */
 const maxMessageValues = 1_000_000;
 
 /** The decoder's own limit. */
@@ -14,7 +14,7 @@ const shortBytes = 4_096;
 
 const layouts = new WireLayouts();
 
-/** Counts a message as protobuf-es will decode it: with the fields that are absent. */
+/** Counts the values that protobuf-es will create for a message, including absent fields. */
 export function countMessage(
   schema: DescMessage,
   bytes: Uint8Array,
@@ -25,9 +25,9 @@ export function countMessage(
 }
 
 /**
- * Leaves out fields that the schema does not know: nobody reads them, and two bytes of them would
+ * Decodes a message and drops unknown fields. Nothing reads them, and two bytes on the wire would
  * take a hundred in memory.
- * @throws {Error} when the bytes are not such a message, or have too many values.
+ * @throws {Error} if the bytes are malformed or have too many values.
  */
 export function readMessage<D extends DescMessage>(
   schema: D,

@@ -1,8 +1,8 @@
 /**
- * A map whose keys are numbers that were given out in order: items, calls. A number names a page
- * and a place in it, and an empty page is removed. Members are not hashed, and nothing holds those
- * that have gone (see churn-map.ts for what a Map does instead).
- * Cost: O(1); memory: a page of 64 places for each 64 numbers of which one at least is in it.
+ * A map whose keys are sequence numbers, such as those of items and calls. A key selects a page and
+ * a slot in it, and an empty page is removed. Unlike a Map, it does not retain deleted members (see
+ * churn-map.ts). Operations take O(1). Memory is one page of 64 slots for each range of 64 keys
+ * that has a member.
  */
 const pageSize = 64;
 
@@ -14,7 +14,7 @@ interface Page<V> {
 /** Keys are integers, 0 … 2^53 − 1; members are never undefined. */
 export class SequenceMap<V extends object> {
   readonly #pages = new Map<number, Page<V>>();
-  /** The page that was asked for last. */
+  /** A cache of the page that was accessed last. */
   #page: Page<V> | undefined;
   #pageNumber = -1;
   #size = 0;
@@ -41,7 +41,7 @@ export class SequenceMap<V extends object> {
     page.places[place] = member;
   }
 
-  /** @returns false when it was not in it. */
+  /** @returns false if the key was absent. */
   delete(key: number): boolean {
     const page = this.#pageOf(key);
     const place = key % pageSize;
@@ -57,7 +57,7 @@ export class SequenceMap<V extends object> {
     return true;
   }
 
-  /** Members in the order of their keys, if pages were begun in that order. */
+  /** The members in key order, provided that the pages were created in that order. */
   *values(): Generator<V> {
     for (const { places } of this.#pages.values()) {
       for (const member of places) if (member !== undefined) yield member;

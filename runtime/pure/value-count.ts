@@ -34,11 +34,11 @@ export interface ValueLimits {
 /** What the walk over a message found. */
 export interface ValueCount {
   readonly values: number;
-  /** The rule that the message breaks; undefined when it may be read. */
+  /** The rule that the message breaks, or undefined if it may be decoded. */
   readonly excess: string | undefined;
 }
 
-/** Fields that are part of the one value that their message is in JSON. */
+/** How many fields of a message belong to the single value that the message is in JSON. */
 function uncountedFields(form: JsonForm | undefined): number {
   if (form === "value" || form === "wrapper") return 1;
   return form === "mapEntry" || form === "time" || form === "any" ? 2 : 0;
@@ -50,9 +50,8 @@ export function levelsOf({ form }: WireLayout): number {
 }
 
 /**
- * Validates and counts an encoded message.
- * @param around of the content of an `Any`: the levels around it, and the values counted so far.
- * Cost: linear in the bytes, without allocation but for strings outside ASCII.
+ * Validates and counts an encoded message in linear time. It allocates only for non-ASCII strings.
+ * @param outer for the content of an `Any`: the enclosing depth, and the values counted so far.
  */
 export function countValues(
   layout: WireLayout,
@@ -144,15 +143,15 @@ function isUtf8(bytes: Uint8Array, start: number, end: number): boolean {
 }
 
 /**
- * Counts JSON by its brackets and commas. It does not validate.
- * @returns the rule that it breaks; undefined when it may be parsed.
- * Cost: one pass, a few ms per MiB.
+ * Counts the values of JSON by its brackets and commas, in one pass of a few ms per MiB. It does
+ * not validate.
+ * @returns the rule that the JSON breaks, or undefined if it may be parsed.
  */
 export function jsonExcess(json: Uint8Array, limits: ValueLimits): string | undefined {
   let values = 1;
   let mostMembers = 0;
   let previous = 0;
-  /** Members of each object and array that is open. */
+  /** The number of members of each open object and array. */
   const open: number[] = [];
   for (let at = 0; at < json.length; at++) {
     const byte = json[at] ?? 0;
@@ -168,7 +167,7 @@ export function jsonExcess(json: Uint8Array, limits: ValueLimits): string | unde
       values += 1;
       if (open.push(0) > limits.maxDepth) return tooDeep(limits);
     } else if (byte === 0x7d || byte === 0x5d) {
-      // An opening bracket stands for the first value behind it, and an empty pair has none.
+      // An opening bracket counts the first value after it, but an empty pair has none.
       if (previous === byte - 2) values -= 1;
       if (open.pop() === undefined) return "is not valid JSON: it has a closing bracket too many";
     }

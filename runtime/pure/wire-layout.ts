@@ -13,7 +13,7 @@ import {
 import { WireType } from "@bufbuild/protobuf/wire";
 import { FeatureSet_FieldPresence, isWrapperDesc } from "@bufbuild/protobuf/wkt";
 
-/** What a message is in JSON. All but the first two are well-known types. */
+/** How a message is represented in JSON. All but the first two are well-known types. */
 export type JsonForm =
   | "object"
   | "mapEntry"
@@ -39,20 +39,20 @@ const wellKnownForms: ReadonlyMap<string, JsonForm> = new Map([
 export interface WireField {
   readonly number: number;
   readonly name: string;
-  /** That of an extension is `[package.name]`. */
+  /** For an extension this is `[package.name]`. */
   readonly jsonName: string;
-  /** Position in its layout. The members of a oneof share one. */
+  /** The field's position in its layout. The members of a oneof share one. */
   readonly slot: number;
   readonly kind: "single" | "list" | "map";
-  /** Of one value that is not packed. */
+  /** The wire type of one unpacked value. */
   readonly wireType: WireType;
   /** INT32 for an enum; undefined for a message or a map. */
   readonly scalar: ScalarType | undefined;
   readonly enum: DescEnum | undefined;
-  /** The type of its values; for a map, of its entries. */
+  /** The layout of its values, or for a map, of its entries. */
   readonly message: (() => WireLayout) | undefined;
   readonly isPacked: boolean;
-  /** Its zero value is the same as no value. */
+  /** Whether it has implicit presence: the zero value means the same as no value. */
   readonly isImplicit: boolean;
   readonly isRequired: boolean;
   readonly mustBeUtf8: boolean;
@@ -65,13 +65,13 @@ export interface WireLayout {
   readonly form: JsonForm;
   readonly required: readonly WireField[];
   readonly byNumber: ReadonlyMap<number, WireField>;
-  /** By both names that JSON may give them. */
+  /** Keyed by both the proto name and the JSON name. */
   readonly byName: ReadonlyMap<string, WireField>;
-  /** Fields, with each oneof counted once. */
+  /** The number of fields, with each oneof counted once. */
   readonly slotCount: number;
 }
 
-/** The layouts of the types of one registry, each made when it is first needed. */
+/** The layouts of the types of one registry, each built on first use. */
 export class WireLayouts {
   readonly #registry: Registry | undefined;
   readonly #known = new WeakMap<DescMessage, WireLayout>();
@@ -189,21 +189,21 @@ export function fieldOf({ byNumber, schema }: WireLayout, number: number): WireF
   return field;
 }
 
-/** Steps over encoded fields without allocating. Its methods throw at malformed bytes. */
+/** Steps over encoded fields without allocating. Its methods throw on malformed bytes. */
 export class WireCursor {
   readonly bytes: Uint8Array;
   at = 0;
-  /** Of the last field. */
+  /** The number and wire type of the last field. */
   number = 0;
   wireType = WireType.Varint;
-  /** Where the last value begins, behind its tag and length. It ends at `at`. */
+  /** Where the last value begins, after its tag and length. It ends at `at`. */
   start = 0;
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
   }
 
-  /** Steps over one field that must end by `end`. Of a group it steps over the tag only. */
+  /** Steps over one field, which must end by `end`. For a group it steps over the tag only. */
   nextField(end: number): void {
     const tag = this.#varint(end);
     if (tag < 8 || tag > 0xffff_ffff) throw new Error("a field has no valid number");
