@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readdirSync, realpathSync, writeFileSync } from "nod
 import { createRequire, findPackageJSON } from "node:module";
 import { dirname, join, relative, resolve } from "node:path";
 import type { Command } from "commander";
-import { errorText } from "../runtime/error-text.ts";
+import { errorMessage } from "../runtime/error-message.ts";
 import type { CommandContext } from "./command-context.ts";
 import { answering, exitCode } from "./exit-code.ts";
 import { InputError } from "./input-error.ts";
@@ -57,7 +57,7 @@ function writeFirstDemand(
     if (!isInside(ownFolder, folder)) writeFileSync(join(folder, "package.json"), packageFile);
   } catch (error) {
     if (error instanceof InputError) throw error;
-    const problem = `${folder} cannot be written: ${errorText(error)}. Write the name of another folder.`;
+    const problem = `${folder} cannot be written: ${errorMessage(error)}. Write the name of another folder.`;
     throw new InputError("REFUSED", [problem], { cause: error });
   }
 }

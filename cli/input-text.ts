@@ -1,7 +1,7 @@
 /** Text that a person names by a file, or by `-` for standard input. */
 import { createReadStream } from "node:fs";
 import { InputError } from "./input-error.ts";
-import { errorText } from "../runtime/error-text.ts";
+import { errorMessage } from "../runtime/error-message.ts";
 
 /** Longest text, bytes; manifests of a whole cluster fit. */
 const maxBytes = 64 * 2 ** 20;
@@ -27,7 +27,7 @@ export async function readInput(file: string): Promise<string> {
       chunks.push(chunk);
     }
   } catch (cause) {
-    const said = errorText(cause);
+    const said = errorMessage(cause);
     const problem = `${inputName(file)} cannot be read: ${said}. Write the name of a file, or - for standard input.`;
     throw new InputError("INPUT_UNREADABLE", [problem], { cause });
   }

@@ -15,7 +15,7 @@ import {
 } from "yaml";
 import type { Addition, Json } from "../operator/injection/index.ts";
 import { InputError } from "./input-error.ts";
-import { errorText } from "../runtime/error-text.ts";
+import { errorMessage } from "../runtime/error-message.ts";
 
 /** Documents in one text. */
 const maxDocuments = 10_000;
@@ -62,7 +62,7 @@ export function readYaml(name: string, text: string): YamlText {
     try {
       return jsonOf(document.toJS({ maxAliasCount }));
     } catch (error) {
-      const said = errorText(error);
+      const said = errorMessage(error);
       return refuse(`cannot be read, document ${String(index + 1)}: ${said}`);
     }
   });

@@ -1,4 +1,4 @@
-import { MetricsText } from "../runtime/metrics-text.ts";
+import { CachedMetrics } from "../runtime/cached-metrics.ts";
 import { guardListener } from "../runtime/listener/index.ts";
 import { HealthServer, type HealthServerOptions } from "./kubernetes/index.ts";
 
@@ -7,14 +7,14 @@ const maxConnections = 256;
 
 /** A health server that answers the kubelet whatever others do with their connections. */
 export function boundedHealthServer(options: HealthServerOptions): HealthServer {
-  const health = new HealthServer({ ...options, metrics: [new MetricsText(options.metrics)] });
+  const health = new HealthServer({ ...options, metrics: [new CachedMetrics(options.metrics)] });
   const connections = guardListener(health.server, {
     max: maxConnections,
     isPublic: true,
-    maxUnanswered: 1,
+    maxInFlight: 1,
   });
   health.server.on("request", ({ socket }) => {
-    connections.used(socket);
+    connections.markUsed(socket);
   });
   return health;
 }

@@ -5,7 +5,7 @@ import { parseArgs } from "node:util";
 import { type InjectionWay, injectionWays, ownObjects } from "./manifests/index.ts";
 import { namespaceQuotaPercent } from "../resources/index.ts";
 import { type LogLevel, parseDuration } from "../runtime/index.ts";
-import { errorText } from "../runtime/error-text.ts";
+import { errorMessage } from "../runtime/error-message.ts";
 
 /** Everything an operator is told. */
 export interface OperatorConfig {
@@ -145,7 +145,7 @@ function parse(args: readonly string[]) {
   try {
     return parseArgs({ args: [...args], options }).values;
   } catch (cause) {
-    throw new ConfigError(errorText(cause), { cause });
+    throw new ConfigError(errorMessage(cause), { cause });
   }
 }
 

@@ -4,7 +4,7 @@
  *
  * Source: https://pkg.go.dev/time#ParseDuration, without signs and units below a millisecond.
  */
-import { durationMsOf } from "../runtime/pure/duration-text.ts";
+import { parseDurationMs } from "../runtime/pure/duration-format.ts";
 import { celRule, refusedWith } from "./rule.ts";
 import { formField, matchesExpression, type TextForm } from "./text-form.ts";
 
@@ -17,7 +17,7 @@ export const durationForm: TextForm = {
 
 /** Parses a duration into whole milliseconds. Returns NaN if it is malformed. */
 export function durationMs(text: string): number {
-  return durationForm.pattern.test(text) ? durationMsOf(text) : Number.NaN;
+  return durationForm.pattern.test(text) ? parseDurationMs(text) : Number.NaN;
 }
 
 /** The range of a duration field, as duration strings. */

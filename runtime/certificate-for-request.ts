@@ -4,19 +4,19 @@ import { leafSubject } from "./certificate-name.ts";
 import { leafExtensions, type LeafRequest } from "./certificate.ts";
 import { RuntimeError } from "./runtime-error.ts";
 import {
-  endedPem,
+  withFinalNewline,
   generateKeys,
-  issued,
+  exportCertificate,
   type IssuedCertificate,
   keyAlgorithm,
   loadX509,
-  readAuthority,
+  readCa,
   serialNumber,
   type Validity,
   validityDates,
   type X509,
 } from "./x509.ts";
-import { errorText } from "./error-text.ts";
+import { errorMessage } from "./error-message.ts";
 
 /** The size limit of a CSR. One for a P-256 key has 190 bytes. */
 export const maxCertificateRequestBytes = 4_096;
@@ -30,15 +30,15 @@ export const maxCertificateRequestBytes = 4_096;
  * @throws {RuntimeError} `CERTIFICATE_REQUEST_INVALID` for a bad CSR; otherwise like `issueLeaf`.
  */
 export async function issueForRequest(
-  authority: IssuedCertificate,
+  ca: IssuedCertificate,
   requestDer: Uint8Array,
   leaf: LeafRequest,
 ): Promise<string> {
   const dates = validityDates(leaf);
   const library = await loadX509();
-  const publicKey = await keyOfRequest(library, requestDer);
+  const publicKey = await verifiedPublicKey(library, requestDer);
   const extensions = await leafExtensions(library, leaf, publicKey);
-  const { issuer, keyIdentifier, signingKey } = await readAuthority(library, authority);
+  const { issuer, keyIdentifier, signingKey } = await readCa(library, ca);
   const certificate = await library.X509CertificateGenerator.create({
     serialNumber: serialNumber(),
     subject: leafSubject,
@@ -49,7 +49,7 @@ export async function issueForRequest(
     signingKey,
     extensions: [...extensions, keyIdentifier],
   });
-  return endedPem(certificate.toString("pem"));
+  return withFinalNewline(certificate.toString("pem"));
 }
 
 /** The certificate of a server that sidecars dial but that is not their peer. */
@@ -64,7 +64,7 @@ export interface ServerRequest extends Validity {
  * @throws {RuntimeError} `CERTIFICATE_NAME_INVALID` without a name; otherwise like `issueLeaf`.
  */
 export async function issueServer(
-  authority: IssuedCertificate,
+  ca: IssuedCertificate,
   request: ServerRequest,
 ): Promise<IssuedCertificate> {
   if (request.dnsNames.length === 0) {
@@ -73,7 +73,7 @@ export async function issueServer(
   const dates = validityDates(request);
   const library = await loadX509();
   const keys = await generateKeys();
-  const { issuer, keyIdentifier, signingKey } = await readAuthority(library, authority);
+  const { issuer, keyIdentifier, signingKey } = await readCa(library, ca);
   const certificate = await library.X509CertificateGenerator.create({
     serialNumber: serialNumber(),
     subject: leafSubject,
@@ -93,10 +93,13 @@ export async function issueServer(
       keyIdentifier,
     ],
   });
-  return issued(certificate.toString("pem"), keys.privateKey);
+  return exportCertificate(certificate.toString("pem"), keys.privateKey);
 }
 
-async function keyOfRequest(library: X509, requestDer: Uint8Array): Promise<webcrypto.CryptoKey> {
+async function verifiedPublicKey(
+  library: X509,
+  requestDer: Uint8Array,
+): Promise<webcrypto.CryptoKey> {
   if (requestDer.length === 0 || requestDer.length > maxCertificateRequestBytes) {
     throw invalid(
       `${requestDer.length.toString()} bytes, allowed are 1 … ${maxCertificateRequestBytes.toString()}`,
@@ -112,7 +115,7 @@ async function keyOfRequest(library: X509, requestDer: Uint8Array): Promise<webc
     if (!(await request.verify())) throw new Error("its signature does not hold");
     return await webcrypto.subtle.importKey("spki", spki, keyAlgorithm, true, ["verify"]);
   } catch (cause) {
-    throw invalid(errorText(cause), { cause });
+    throw invalid(errorMessage(cause), { cause });
   }
 }
 

@@ -13,21 +13,21 @@ import {
 import { RuntimeError } from "./runtime-error.ts";
 import {
   generateKeys,
-  issued,
+  exportCertificate,
   type IssuedCertificate,
   keyAlgorithm,
   loadX509,
-  readAuthority,
+  readCa,
   serialNumber,
   type Validity,
   validityDates,
   type X509,
 } from "./x509.ts";
-import { errorText } from "./error-text.ts";
+import { errorMessage } from "./error-message.ts";
 
 export type { IssuedCertificate, Validity };
 
-export interface AuthorityRequest extends Validity {
+export interface CaRequest extends Validity {
   /** Becomes part of the CA's common name. */
   readonly clusterId: string;
 }
@@ -65,7 +65,7 @@ const clusterPattern = /^[-a-z0-9.]{1,63}$/;
  * Creates the private CA of a cluster. It may sign only leaves (path length 0).
  * @throws {RuntimeError} `CERTIFICATE_NAME_INVALID`, `CERTIFICATE_VALIDITY_INVALID`.
  */
-export async function createAuthority(request: AuthorityRequest): Promise<IssuedCertificate> {
+export async function createCa(request: CaRequest): Promise<IssuedCertificate> {
   if (!clusterPattern.test(request.clusterId)) {
     throw new RuntimeError(
       "CERTIFICATE_NAME_INVALID",
@@ -90,7 +90,7 @@ export async function createAuthority(request: AuthorityRequest): Promise<Issued
       await library.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  return issued(certificate.toString("pem"), keys.privateKey);
+  return exportCertificate(certificate.toString("pem"), keys.privateKey);
 }
 
 /**
@@ -99,14 +99,14 @@ export async function createAuthority(request: AuthorityRequest): Promise<Issued
  * @throws {RuntimeError} if the name, roles, validity or CA are invalid.
  */
 export async function issueLeaf(
-  authority: IssuedCertificate,
+  ca: IssuedCertificate,
   request: LeafRequest,
 ): Promise<IssuedCertificate> {
   const dates = validityDates(request);
   const library = await loadX509();
   const keys = await generateKeys();
   const extensions = await leafExtensions(library, request, keys.publicKey);
-  const { issuer, keyIdentifier, signingKey } = await readAuthority(library, authority);
+  const { issuer, keyIdentifier, signingKey } = await readCa(library, ca);
   const certificate = await library.X509CertificateGenerator.create({
     serialNumber: serialNumber(),
     subject: leafSubject,
@@ -117,7 +117,7 @@ export async function issueLeaf(
     signingKey,
     extensions: [...extensions, keyIdentifier],
   });
-  return issued(certificate.toString("pem"), keys.privateKey);
+  return exportCertificate(certificate.toString("pem"), keys.privateKey);
 }
 
 /**
@@ -136,7 +136,7 @@ export async function selfSigned(request: LeafRequest): Promise<IssuedCertificat
     keys,
     extensions: await leafExtensions(library, request, keys.publicKey),
   });
-  return issued(certificate.toString("pem"), keys.privateKey);
+  return exportCertificate(certificate.toString("pem"), keys.privateKey);
 }
 
 /**
@@ -160,7 +160,7 @@ export async function readLeaf(certificatePem: string): Promise<LeafContent> {
   } catch (cause) {
     throw new RuntimeError(
       "CERTIFICATE_MALFORMED",
-      `not a certificate of a node: ${errorText(cause)}`,
+      `not a certificate of a node: ${errorMessage(cause)}`,
       { cause },
     );
   }
@@ -203,12 +203,14 @@ export async function leafExtensions(
 
 /** @throws {RuntimeError} `CERTIFICATE_ROLE_INVALID`. */
 function checkRoles(roles: readonly string[]): void {
-  const odd = roles.find((role) => !rolePattern.test(role) || role === controlRole);
-  if (odd === undefined && roles.length <= maxRoles) return;
+  const invalidRole = roles.find((role) => !rolePattern.test(role) || role === controlRole);
+  if (invalidRole === undefined && roles.length <= maxRoles) return;
   throw new RuntimeError(
     "CERTIFICATE_ROLE_INVALID",
     `roles: at most ${maxRoles.toString()}, each [a-z][-a-z]{0,31}, none "${controlRole}"; ` +
-      (odd === undefined ? `got ${roles.length.toString()}` : `got ${JSON.stringify(odd)}`),
+      (invalidRole === undefined
+        ? `got ${roles.length.toString()}`
+        : `got ${JSON.stringify(invalidRole)}`),
   );
 }
 

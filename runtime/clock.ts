@@ -30,7 +30,7 @@ export const realClock: Clock = { nowMs: () => performance.now() };
 /**
  * The monotonic clock that all processes of a host share. `realClock` starts at 0 in each process.
  */
-export const realMachineClock: Clock = {
+export const realHostClock: Clock = {
   nowMs() {
     const time = process.hrtime();
     return time[0] * 1_000 + time[1] / 1_000_000;

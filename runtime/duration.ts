@@ -3,7 +3,7 @@
  * `1h30m`), down to whole milliseconds. Source: https://pkg.go.dev/time#ParseDuration, without
  * signs and without the units below a millisecond.
  */
-import { durationMsOf, durationText } from "./pure/duration-text.ts";
+import { parseDurationMs, formatDurationMs } from "./pure/duration-format.ts";
 import { RuntimeError } from "./runtime-error.ts";
 
 const maxTextLength = 64;
@@ -31,7 +31,7 @@ function malformed(text: string): ParsedDuration {
 export function parseDuration(text: string): ParsedDuration {
   if (text === "0") return { ok: true, valueMs: 0 };
   if (text.length === 0 || text.length > maxTextLength) return malformed(text);
-  const totalMs = durationMsOf(text);
+  const totalMs = parseDurationMs(text);
   if (Number.isNaN(totalMs)) return malformed(text);
   if (totalMs > maxDurationMs) {
     const bound = formatDuration(maxDurationMs);
@@ -51,5 +51,5 @@ export function formatDuration(durationMs: number): string {
   if (!Number.isFinite(durationMs) || durationMs < 0) {
     throw new RuntimeError("DURATION_OUT_OF_RANGE", `${String(durationMs)} ms is not a duration`);
   }
-  return durationText(durationMs);
+  return formatDurationMs(durationMs);
 }

@@ -49,7 +49,7 @@ export class EnginePump<Input, Effect> {
   readonly #engine: Engine<Input, Effect>;
   readonly #components: EnginePumpComponents<Effect>;
   readonly #scheduler: Scheduler;
-  readonly #waiting: Input[] = [];
+  readonly #pending: Input[] = [];
   #running = false;
   #closed = false;
 
@@ -72,13 +72,13 @@ export class EnginePump<Input, Effect> {
       return;
     }
     if (this.#running) {
-      this.#waiting.push(input);
+      this.#pending.push(input);
       return;
     }
     this.#running = true;
     try {
       this.#perform(this.#engine.handle(input, this.#components.clock.nowMs()));
-      if (this.#waiting.length > 0) this.#handleWaiting();
+      if (this.#pending.length > 0) this.#handlePending();
     } finally {
       this.#running = false;
     }
@@ -88,7 +88,7 @@ export class EnginePump<Input, Effect> {
   /** Stops the pump permanently. No effect is performed afterwards. */
   close(): void {
     this.#closed = true;
-    this.#waiting.length = 0;
+    this.#pending.length = 0;
     this.#scheduler.close();
   }
 
@@ -96,14 +96,14 @@ export class EnginePump<Input, Effect> {
     this.#running = true;
     try {
       this.#perform(this.#engine.advance(nowMs));
-      this.#handleWaiting();
+      this.#handlePending();
     } finally {
       this.#running = false;
     }
   }
 
-  #handleWaiting(): void {
-    for (let input = this.#waiting.shift(); input !== undefined; input = this.#waiting.shift()) {
+  #handlePending(): void {
+    for (let input = this.#pending.shift(); input !== undefined; input = this.#pending.shift()) {
       this.#perform(this.#engine.handle(input, this.#components.clock.nowMs()));
     }
   }

@@ -8,7 +8,7 @@ import { write } from "node:fs";
 import type { DestinationStream } from "pino";
 
 /** How much is buffered for a slow reader. Further lines are dropped and counted. */
-export const maxWaitingCharacters = 1024 * 1024;
+export const maxBufferedCharacters = 1024 * 1024;
 
 /** The retry delay when the reader's buffer is full. */
 const retryMs = 20;
@@ -16,8 +16,8 @@ const retryMs = 20;
 /** Writes lines to a file descriptor. */
 export class LogOutput implements DestinationStream {
   readonly #fd: number;
-  #waiting: string[] = [];
-  #waitingCharacters = 0;
+  #buffer: string[] = [];
+  #bufferedCharacters = 0;
   #writing = false;
   #broken = false;
   #dropped = 0;
@@ -34,13 +34,13 @@ export class LogOutput implements DestinationStream {
   }
 
   write(line: string): void {
-    if (this.#broken || this.#waitingCharacters + line.length > maxWaitingCharacters) {
+    if (this.#broken || this.#bufferedCharacters + line.length > maxBufferedCharacters) {
       this.#dropped += 1;
       return;
     }
-    this.#waiting.push(line);
-    this.#waitingCharacters += line.length;
-    if (!this.#writing) this.#next();
+    this.#buffer.push(line);
+    this.#bufferedCharacters += line.length;
+    if (!this.#writing) this.#writeBatch();
   }
 
   /** Resolves when the buffer is empty, or after `timeoutMs` if the reader has stalled. */
@@ -55,33 +55,33 @@ export class LogOutput implements DestinationStream {
     });
   }
 
-  #next(): void {
-    if (this.#waiting.length === 0) {
+  #writeBatch(): void {
+    if (this.#buffer.length === 0) {
       this.#writing = false;
       for (const empty of this.#onEmpty.splice(0)) empty();
       return;
     }
     this.#writing = true;
-    const batch = Buffer.from(this.#waiting.join(""));
-    this.#waiting = [];
-    this.#waitingCharacters = 0;
-    this.#out(batch);
+    const batch = Buffer.from(this.#buffer.join(""));
+    this.#buffer = [];
+    this.#bufferedCharacters = 0;
+    this.#writeAll(batch);
   }
 
-  #out(rest: Buffer): void {
+  #writeAll(rest: Buffer): void {
     write(this.#fd, rest, (error, writtenBytes) => {
       if (error === null) {
-        if (writtenBytes < rest.length) this.#out(rest.subarray(writtenBytes));
-        else this.#next();
+        if (writtenBytes < rest.length) this.#writeAll(rest.subarray(writtenBytes));
+        else this.#writeBatch();
       } else if (error.code === "EAGAIN") {
         setTimeout(() => {
-          this.#out(rest);
+          this.#writeAll(rest);
         }, retryMs).unref();
       } else {
         this.#broken = true;
-        this.#dropped += this.#waiting.length;
-        this.#waiting = [];
-        this.#next();
+        this.#dropped += this.#buffer.length;
+        this.#buffer = [];
+        this.#writeBatch();
       }
     });
   }

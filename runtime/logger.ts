@@ -68,33 +68,33 @@ export interface LoggerOptions {
 /** The longest time that a stalled reader can delay the exit of the process. */
 const flushTimeoutMs = 300;
 
-function view(line: PinoLogger): Logger {
+function wrap(logger: PinoLogger): Logger {
   return {
     trace: (fields, message) => {
-      line.trace(fields, message);
+      logger.trace(fields, message);
     },
     debug: (fields, message) => {
-      line.debug(fields, message);
+      logger.debug(fields, message);
     },
     info: (fields, message) => {
-      line.info(fields, message);
+      logger.info(fields, message);
     },
     warn: (fields, message) => {
-      line.warn(fields, message);
+      logger.warn(fields, message);
     },
     error: (fields, message) => {
-      line.error(fields, message);
+      logger.error(fields, message);
     },
     fatal: (fields, message) => {
-      line.fatal(fields, message);
+      logger.fatal(fields, message);
     },
-    with: (fields) => view(line.child(fields)),
+    with: (fields) => wrap(logger.child(fields)),
   };
 }
 
 /** Creates the process's logger. Call it once, in a main file. */
 export function createLogger(options: LoggerOptions = {}): RootLogger {
-  const own = options.destination === undefined ? new LogOutput(1) : undefined;
+  const stdout = options.destination === undefined ? new LogOutput(1) : undefined;
   const root = pino(
     {
       level: options.level ?? "info",
@@ -102,11 +102,11 @@ export function createLogger(options: LoggerOptions = {}): RootLogger {
       timestamp: stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
     },
-    own ?? options.destination,
+    stdout ?? options.destination,
   );
   return {
-    forComponent: (component) => view(root.child({ component })),
-    flush: () => own?.flush(flushTimeoutMs) ?? Promise.resolve(),
+    forComponent: (component) => wrap(root.child({ component })),
+    flush: () => stdout?.flush(flushTimeoutMs) ?? Promise.resolve(),
   };
 }
 

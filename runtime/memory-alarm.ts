@@ -17,10 +17,10 @@ import type { Timers } from "./clock.ts";
 import type { Clock, MemoryLevel } from "./pure/ports.ts";
 
 /** The share of memory above which each level begins. The rest is for buffers and garbage. */
-const shares = { high: 0.65, critical: 0.75 } as const;
+const thresholds = { high: 0.65, critical: 0.75 } as const;
 
 /** Above `thresholds.high`, garbage is collected once a second, using at most 5 % of the time. */
-const atRest = { everyMs: 1_000, mostTime: 1 / 20 } as const;
+const steady = { everyMs: 1_000, maxTimeShare: 1 / 20 } as const;
 
 /** After growth by `step` it may use 25 % of the time, and above `urgentShare` it runs at once. */
 const growing = { step: 1 / 32, mostTime: 1 / 4, urgentShare: 0.72 } as const;
@@ -62,7 +62,7 @@ export interface MemoryMonitorComponents {
 export class MemoryMonitor implements MemoryAlarm {
   readonly #components: MemoryMonitorComponents;
   readonly #listeners = new Set<(sample: MemorySample) => void>();
-  #collected = { share: 0, beganMs: -Infinity, tookMs: 0 };
+  #lastCollection = { share: 0, beganMs: -Infinity, tookMs: 0 };
   #level: MemoryLevel = "ok";
 
   constructor(components: MemoryMonitorComponents) {
@@ -81,34 +81,38 @@ export class MemoryMonitor implements MemoryAlarm {
 
   #sample(): void {
     const before = this.#components.read();
-    const isCollected = before.share > shares.high && this.#isDue(before.share);
+    const isCollected = before.share > thresholds.high && this.#isDue(before.share);
     const use = isCollected ? this.#collect() : before;
-    const overBytes = (use.share - shares.high) * use.limitBytes;
-    this.#collected.share = Math.min(use.share, this.#collected.share);
+    const overBytes = (use.share - thresholds.high) * use.limitBytes;
+    this.#lastCollection.share = Math.min(use.share, this.#lastCollection.share);
     // Nothing is dropped because of garbage: `critical` needs a collection that did not help.
-    if (this.#collected.share > shares.critical) this.#level = "critical";
+    if (this.#lastCollection.share > thresholds.critical) this.#level = "critical";
     else this.#level = overBytes > 0 ? "high" : "ok";
-    const { bytesPerMs, leastMs, mostMs } = sampling;
-    const waitMs = Math.min(Math.max(-overBytes / bytesPerMs, leastMs), mostMs);
+    const { bytesPerMs, leastMs: minMs, mostMs: maxMs } = sampling;
+    const waitMs = Math.min(Math.max(-overBytes / bytesPerMs, minMs), maxMs);
     this.#components.timers.after(waitMs, () => this.#sample());
     const excessBytes = isCollected ? Math.max(0, overBytes) : 0;
     for (const listener of this.#listeners) listener({ ...use, level: this.#level, excessBytes });
   }
 
   #isDue(share: number): boolean {
-    const { share: left, beganMs, tookMs } = this.#collected;
-    const agoMs = this.#components.clock.nowMs() - beganMs;
-    return share > left + growing.step
-      ? share > growing.urgentShare || agoMs >= tookMs / growing.mostTime
-      : agoMs >= Math.max(atRest.everyMs, tookMs / atRest.mostTime);
+    const { share: shareAfter, beganMs: startedAtMs, tookMs: durationMs } = this.#lastCollection;
+    const elapsedMs = this.#components.clock.nowMs() - startedAtMs;
+    return share > shareAfter + growing.step
+      ? share > growing.urgentShare || elapsedMs >= durationMs / growing.mostTime
+      : elapsedMs >= Math.max(steady.everyMs, durationMs / steady.maxTimeShare);
   }
 
   #collect(): MemoryUse {
     const { clock, collect, read } = this.#components;
-    const beganMs = clock.nowMs();
+    const startedAtMs = clock.nowMs();
     collect();
     const use = read();
-    this.#collected = { share: use.share, beganMs, tookMs: clock.nowMs() - beganMs };
+    this.#lastCollection = {
+      share: use.share,
+      beganMs: startedAtMs,
+      tookMs: clock.nowMs() - startedAtMs,
+    };
     return use;
   }
 }

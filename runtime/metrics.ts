@@ -28,7 +28,7 @@ export interface MetricDeclaration {
 /** The declarations of a module, keyed by the names that its code uses. */
 export interface MetricSet<D extends Readonly<Record<string, MetricDeclaration>>> {
   /** The module's folder, for the docs: `sidecar/http`. */
-  readonly room: string;
+  readonly module: string;
   readonly declarations: D;
 }
 
@@ -73,7 +73,7 @@ const namePattern = /^spillway_[a-z0-9]+(_[a-z0-9]+)*$/;
  * @throws {RuntimeError} `METRIC_INVALID` for a malformed name or a counter without `_total`.
  */
 export function declareMetrics<const D extends Readonly<Record<string, MetricDeclaration>>>(
-  room: string,
+  module: string,
   declarations: D,
 ): MetricSet<D> {
   for (const { kind, name, help } of Object.values(declarations)) {
@@ -82,7 +82,7 @@ export function declareMetrics<const D extends Readonly<Record<string, MetricDec
     }
     if (help.length === 0) throw new RuntimeError("METRIC_INVALID", `metric ${name} has no help`);
   }
-  return { room, declarations };
+  return { module, declarations };
 }
 
 /** The metrics of one process or one embedded node. */
@@ -99,17 +99,17 @@ export interface Metrics {
 
 export interface MetricsOptions {
   /** Adds prom-client's process metrics (memory, CPU, event-loop lag). @default false */
-  readonly processFigures?: boolean;
+  readonly processMetrics?: boolean;
 }
 
 type AnyLabels = Readonly<Record<string, string>>;
 
 /** Enforces `maxSeriesPerMetric`, whatever labels callers pass. */
-function boundSeries(labelNames: readonly string[]) {
+function limitSeries(labelNames: readonly string[]) {
   const [first, ...rest] = labelNames;
   const known = new Set<string>();
   const other = Object.fromEntries(labelNames.map((name) => [name, "other"]));
-  const within = (labels: AnyLabels): AnyLabels => {
+  const limit = (labels: AnyLabels): AnyLabels => {
     if (first === undefined) return labels;
     // With one label, no string is allocated. Histograms run this twice for each item.
     let key = labels[first] ?? "";
@@ -119,10 +119,10 @@ function boundSeries(labelNames: readonly string[]) {
     known.add(key);
     return labels;
   };
-  const forget = (): void => {
+  const clear = (): void => {
     known.clear();
   };
-  return { within, forget };
+  return { within: limit, forget: clear };
 }
 
 interface AnyHandle {
@@ -136,25 +136,30 @@ interface AnyHandle {
 function createHandle(registry: Registry, declaration: MetricDeclaration): AnyHandle {
   const { kind, name, help } = declaration;
   const labelNames = [...declaration.labels];
-  const { within, forget } = boundSeries(labelNames);
+  const { within: limit, forget: clear } = limitSeries(labelNames);
   const settings = { name, help, labelNames, registers: [registry] };
-  const wrong = (): never => {
+  const wrongKind = (): never => {
     throw new RuntimeError("METRIC_INVALID", `metric ${name} is a ${kind}`);
   };
-  const refused: AnyHandle = { inc: wrong, set: wrong, reset: wrong, observe: wrong };
+  const unsupported: AnyHandle = {
+    inc: wrongKind,
+    set: wrongKind,
+    reset: wrongKind,
+    observe: wrongKind,
+  };
   switch (kind) {
     case "counter": {
       const counter = new PromCounter(settings);
-      return { ...refused, inc: (labels, by = 1) => counter.inc(within(labels), by) };
+      return { ...unsupported, inc: (labels, by = 1) => counter.inc(limit(labels), by) };
     }
     case "gauge": {
       const gauge = new PromGauge(settings);
       return {
-        ...refused,
-        set: (labels, value) => gauge.set(within(labels), value),
+        ...unsupported,
+        set: (labels, value) => gauge.set(limit(labels), value),
         reset: () => {
           gauge.reset();
-          forget();
+          clear();
         },
       };
     }
@@ -164,7 +169,10 @@ function createHandle(registry: Registry, declaration: MetricDeclaration): AnyHa
         ...settings,
         ...(buckets === undefined ? {} : { buckets: [...buckets] }),
       });
-      return { ...refused, observe: (labels, value) => histogram.observe(within(labels), value) };
+      return {
+        ...unsupported,
+        observe: (labels, value) => histogram.observe(limit(labels), value),
+      };
     }
     default: {
       const never: never = kind;
@@ -204,7 +212,7 @@ export function addProcessMetrics(registry: Registry): void {
 export function createMetrics(options: MetricsOptions = {}): Metrics {
   const registry = new Registry();
   const collectors: (() => void)[] = [];
-  if (options.processFigures === true) addProcessMetrics(registry);
+  if (options.processMetrics === true) addProcessMetrics(registry);
 
   // The overload gives each handle the type of its declared kind.
   function register<D extends Readonly<Record<string, MetricDeclaration>>>(
@@ -214,7 +222,7 @@ export function createMetrics(options: MetricsOptions = {}): Metrics {
     const handles: Record<string, AnyHandle> = {};
     for (const [key, declaration] of Object.entries(set.declarations)) {
       if (registry.getSingleMetric(declaration.name) !== undefined) {
-        const message = `metric ${declaration.name} of ${set.room} is registered already`;
+        const message = `metric ${declaration.name} of ${set.module} is registered already`;
         throw new RuntimeError("METRIC_DECLARED_TWICE", message);
       }
       handles[key] = createHandle(registry, declaration);

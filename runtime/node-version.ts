@@ -4,16 +4,16 @@
  */
 
 /** Matches `engines` in package.json. */
-const leastMajor = 24;
+const minMajor = 24;
 
 /**
  * @param version in the format of `process.versions.node`.
  * @returns an error message, or undefined if the version is supported.
  */
 export function nodeVersionProblem(version: string): string | undefined {
-  if (Number.parseInt(version, 10) >= leastMajor) return undefined;
+  if (Number.parseInt(version, 10) >= minMajor) return undefined;
   return (
-    `Spillway needs Node ${leastMajor} or later, but this is ${version}. Install it. For ` +
-    `npx and npm scripts in this folder, this is enough: npm install node@${leastMajor}`
+    `Spillway needs Node ${minMajor} or later, but this is ${version}. Install it. For ` +
+    `npx and npm scripts in this folder, this is enough: npm install node@${minMajor}`
   );
 }

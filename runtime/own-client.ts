@@ -10,26 +10,28 @@ import type { Socket } from "node:net";
 const row = / 0100007F:(\w{4}) 0100007F:(\w{4}) \w\w \S+ \S+ \S+ +(\d+) /g;
 
 /** @param connection an accepted connection. */
-export async function isOfOwnUser(
+export async function isFromSameUser(
   connection: Pick<Socket, "remoteAddress" | "remotePort" | "localPort">,
 ): Promise<boolean> {
   const { remoteAddress, remotePort = 0, localPort = 0 } = connection;
-  return remoteAddress === "127.0.0.1" && (await nextReading()).has(nameOf(remotePort, localPort));
+  return (
+    remoteAddress === "127.0.0.1" && (await nextScan()).has(connectionKey(remotePort, localPort))
+  );
 }
 
-function nameOf(from: number, to: number): string {
+function connectionKey(from: number, to: number): string {
   return `${from.toString()} ${to.toString()}`;
 }
 
 let last: Promise<unknown> = Promise.resolve();
 let next: Promise<ReadonlySet<string>> | undefined;
 
-function nextReading(): Promise<ReadonlySet<string>> {
+function nextScan(): Promise<ReadonlySet<string>> {
   next ??= last.then(() => {
     next = undefined;
-    const reading = ownConnections();
-    last = reading;
-    return reading;
+    const scan = ownConnections();
+    last = scan;
+    return scan;
   });
   return next;
 }
@@ -39,7 +41,7 @@ async function ownConnections(): Promise<ReadonlySet<string>> {
   const uid = String(process.getuid?.());
   const own = new Set<string>();
   for (const [, from = "", to = "", owner] of text.matchAll(row)) {
-    if (owner === uid) own.add(nameOf(Number.parseInt(from, 16), Number.parseInt(to, 16)));
+    if (owner === uid) own.add(connectionKey(Number.parseInt(from, 16), Number.parseInt(to, 16)));
   }
   return own;
 }

@@ -32,8 +32,8 @@ export function watchParent(pipe: Readable, onEnd: (program: ProgramProcess | nu
   };
   const lines = createInterface({ input: pipe });
   lines.on("line", (line) => {
-    const told = parseLine(line);
-    if (told !== undefined) program = told;
+    const reported = parseLine(line);
+    if (reported !== undefined) program = reported;
   });
   lines.on("close", end);
   pipe.on("error", end);
@@ -70,14 +70,14 @@ function parseLine(line: string): ProgramProcess | null | undefined {
   if (program === null) {
     return null;
   }
-  const whole =
+  const isValid =
     typeof program === "object" &&
     program !== undefined &&
     "pid" in program &&
     "startTime" in program &&
     Number.isSafeInteger(program.pid) &&
     typeof program.startTime === "string";
-  if (!whole) {
+  if (!isValid) {
     return undefined;
   }
   return { pid: Number(program.pid), startTime: String(program.startTime) };

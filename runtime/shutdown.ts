@@ -30,7 +30,7 @@ export class Shutdown {
   }
 
   /** True once `run` was called. */
-  get begun(): boolean {
+  get hasStarted(): boolean {
     return this.#running !== undefined;
   }
 
@@ -39,7 +39,7 @@ export class Shutdown {
    * @throws {RuntimeError} `CLOSED` after `run` was called, because the step would never run.
    */
   add(step: ShutdownStep): void {
-    if (this.begun) {
+    if (this.hasStarted) {
       throw new RuntimeError("CLOSED", `${step.name} was started during the shutdown`);
     }
     this.#steps.push(step);
@@ -58,7 +58,7 @@ export class Shutdown {
     let clean = true;
     for (const step of [...this.#steps].reverse()) {
       try {
-        await this.#within(step);
+        await this.#runWithTimeout(step);
         this.#components.logger.debug({ step: step.name }, "ended");
       } catch (err) {
         clean = false;
@@ -68,14 +68,14 @@ export class Shutdown {
     return clean;
   }
 
-  async #within(step: ShutdownStep): Promise<void> {
-    const late = Promise.withResolvers<never>();
+  async #runWithTimeout(step: ShutdownStep): Promise<void> {
+    const timeout = Promise.withResolvers<never>();
     const cancel = this.#components.timers.after(step.timeoutMs, () => {
       const message = `${step.name} took longer than ${String(step.timeoutMs)} ms`;
-      late.reject(new RuntimeError("SHUTDOWN_STEP_TIMEOUT", message));
+      timeout.reject(new RuntimeError("SHUTDOWN_STEP_TIMEOUT", message));
     });
     try {
-      await Promise.race([Promise.resolve().then(step.end), late.promise]);
+      await Promise.race([Promise.resolve().then(step.end), timeout.promise]);
     } finally {
       cancel();
     }

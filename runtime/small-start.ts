@@ -19,7 +19,7 @@ const settleMs = 10_000;
  * Call this once the process is ready. It collects the 15 MB of start-up garbage that an idle
  * process would retain, which takes about 70 ms.
  */
-export function startIsOver(): void {
+export function finishStartup(): void {
   garbageCollector()({ type: "major", flavor: "last-resort" });
   setTimeout(() => {
     setFlagsFromString("--semi-space-growth-factor=2");

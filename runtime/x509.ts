@@ -7,7 +7,7 @@
 import { randomBytes, webcrypto } from "node:crypto";
 import type * as X509Library from "@peculiar/x509";
 import { RuntimeError } from "./runtime-error.ts";
-import { errorText } from "./error-text.ts";
+import { errorMessage } from "./error-message.ts";
 
 /** A certificate and its private key, both PEM with a final newline. */
 export interface IssuedCertificate {
@@ -51,10 +51,10 @@ export async function loadX509(): Promise<X509> {
  * Parses a CA's certificate and key for signing.
  * @throws {RuntimeError} `CERTIFICATE_MALFORMED`.
  */
-export async function readAuthority(library: X509, authority: IssuedCertificate) {
+export async function readCa(library: X509, ca: IssuedCertificate) {
   try {
-    const parsed = new library.X509Certificate(authority.certificatePem);
-    const [der] = library.PemConverter.decode(authority.privateKeyPem);
+    const parsed = new library.X509Certificate(ca.certificatePem);
+    const [der] = library.PemConverter.decode(ca.privateKeyPem);
     if (der === undefined) throw new Error("the private key is not in PEM format");
     const signingKey = await webcrypto.subtle.importKey("pkcs8", der, keyAlgorithm, false, [
       "sign",
@@ -62,7 +62,7 @@ export async function readAuthority(library: X509, authority: IssuedCertificate)
     const keyIdentifier = await library.AuthorityKeyIdentifierExtension.create(parsed.publicKey);
     return { issuer: parsed.subject, keyIdentifier, signingKey };
   } catch (cause) {
-    throw new RuntimeError("CERTIFICATE_MALFORMED", `not an authority: ${errorText(cause)}`, {
+    throw new RuntimeError("CERTIFICATE_MALFORMED", `not an authority: ${errorMessage(cause)}`, {
       cause,
     });
   }
@@ -96,19 +96,19 @@ export function serialNumber(): string {
 }
 
 /** Exports a certificate and its key as PEM. */
-export async function issued(
+export async function exportCertificate(
   certificatePem: string,
   privateKey: webcrypto.CryptoKey,
 ): Promise<IssuedCertificate> {
   const der = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", privateKey));
   const body = (der.toString("base64").match(/.{1,64}/g) ?? []).join("\n");
   return {
-    certificatePem: endedPem(certificatePem),
+    certificatePem: withFinalNewline(certificatePem),
     privateKeyPem: `-----BEGIN PRIVATE KEY-----\n${body}\n-----END PRIVATE KEY-----\n`,
   };
 }
 
 /** The library omits the final newline. If two PEMs are joined without one, the second is lost. */
-export function endedPem(pem: string): string {
+export function withFinalNewline(pem: string): string {
   return `${pem.trimEnd()}\n`;
 }

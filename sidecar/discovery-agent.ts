@@ -26,7 +26,7 @@
  *
  * Exit codes: 0 ended in order, 1 failed, 2 refused to start (arguments).
  */
-import { startIsOver } from "../runtime/small-start.ts";
+import { finishStartup } from "../runtime/small-start.ts";
 import { AgentError } from "./peers/agent/index.ts";
 import { type AgentArguments, readAgentArguments } from "./process/agent-arguments.ts";
 import { DiscoveryAgent } from "./process/agent-process.ts";
@@ -34,12 +34,12 @@ import { ApiError } from "./http/api-error.ts";
 import { ControlError } from "./control/index.ts";
 import { MulticastError } from "./peers/multicast/index.ts";
 import { createLogger, type RootLogger } from "../runtime/index.ts";
-import { errorText } from "../runtime/error-text.ts";
+import { errorMessage } from "../runtime/error-message.ts";
 
 const exitCode = { failed: 1, refused: 2 } as const;
 
 function refuse(error: unknown): never {
-  const message = errorText(error);
+  const message = errorMessage(error);
   process.stderr.write(`spillway-discovery-agent: ${message}\n`);
   process.exit(exitCode.refused);
 }
@@ -77,7 +77,7 @@ async function main(): Promise<void> {
   try {
     const agent = await DiscoveryAgent.start({ ...args, failed }, logger);
     endOnSignals(agent, logger);
-    startIsOver();
+    finishStartup();
   } catch (error) {
     const expected = [AgentError, ApiError, ControlError, MulticastError];
     if (expected.some((type) => error instanceof type)) return refuse(error);

@@ -7,7 +7,7 @@
  *     node sidecar/main.js --control HOST:PORT --token-file FILE --trust-bundle-pem TEXT
  *       --state-folder DIR --pod-ip IP[,IP] [the options of `arguments.ts`]
  */
-import { startIsOver } from "../runtime/small-start.ts";
+import { finishStartup } from "../runtime/small-start.ts";
 import type { MemoryAlarm } from "../runtime/memory-alarm.ts";
 import { Socket } from "node:net";
 import { ApiError } from "./http/api-error.ts";
@@ -19,13 +19,13 @@ import { createLogger, type RootLogger } from "../runtime/index.ts";
 import { Sidecar, type SidecarAddresses } from "./process/sidecar.ts";
 import { watchMemory } from "./process/watch-memory.ts";
 import { TransportError } from "./peers/transport/index.ts";
-import { errorText } from "../runtime/error-text.ts";
+import { errorMessage } from "../runtime/error-message.ts";
 
 /** Exit codes: 0 ended in order, 1 failed, 2 refused to start (arguments, configuration). */
 const exitCode = { failed: 1, refused: 2 } as const;
 
 function refuse(error: unknown): never {
-  const message = errorText(error);
+  const message = errorMessage(error);
   process.stderr.write(`spillway-sidecar: ${message}\n`);
   process.exit(exitCode.refused);
 }
@@ -112,7 +112,7 @@ async function main(): Promise<void> {
   endOnSignals(sidecar, logger);
   if (args.parentPipe !== undefined) endWithParent(args.parentPipe, sidecar, logger);
   await sidecar.ready();
-  startIsOver();
+  finishStartup();
   logger.forComponent("sidecar:main").info({ addresses: sidecar.addresses }, "ready");
 }
 

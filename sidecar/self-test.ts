@@ -13,7 +13,7 @@ import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { parseDuration } from "../runtime/index.ts";
-import { errorText } from "../runtime/error-text.ts";
+import { errorMessage } from "../runtime/error-message.ts";
 
 const exitCode = { failed: 1, refused: 2 } as const;
 
@@ -95,7 +95,7 @@ async function untilConfigured(socket: string, name: string, signal: AbortSignal
       last = `GET ${path} answered ${status.toString()} ${JSON.stringify(field(body, "code"))}`;
       return status === 200;
     } catch (error) {
-      if (!signal.aborted) last = errorText(error);
+      if (!signal.aborted) last = errorMessage(error);
       return false;
     }
   };
@@ -175,6 +175,6 @@ try {
   process.stdout.write(`${await test(values.socket, values.name, signal)}\n`);
 } catch (error) {
   const late = error instanceof Error && error.name === "TimeoutError";
-  const message = errorText(error);
+  const message = errorMessage(error);
   end(exitCode.failed, late ? `nothing came back within ${values.timeout}` : message);
 }

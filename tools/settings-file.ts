@@ -10,7 +10,7 @@ import { quantityForm } from "../resources/quantity.ts";
 import type { Field } from "../resources/settings/field.ts";
 import { quantityBytes } from "../resources/settings/quantity-bytes.ts";
 import { formWord, rangeWord } from "../resources/text-form.ts";
-import { durationMsOf } from "../runtime/pure/duration-text.ts";
+import { parseDurationMs } from "../runtime/pure/duration-format.ts";
 
 /** Parts of a spec that a sidecar is told otherwise, or does not carry out. */
 const leftOut = {
@@ -81,7 +81,7 @@ function fieldOf(
   }
   if (part.type === "string") {
     if (part[formWord] === durationForm.form) {
-      return { name, is: "duration", min, max, ...amount(durationMsOf) };
+      return { name, is: "duration", min, max, ...amount(parseDurationMs) };
     }
     if (part[formWord] === quantityForm.form) {
       return { name, is: "bytes", min, max, ...amount(quantityBytes) };

@@ -13,7 +13,7 @@ import { hashOf } from "./canonical-hash.ts";
 import { bad, type CheckLine, good } from "./check-line.ts";
 import { gitVersionOf, minorOf } from "./minor-version.ts";
 import type { ConfigMap, InstalledDefinition, Pod } from "./resources.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Oldest minor version of Kubernetes 1 with native sidecars and admission policies. */
 const leastMinor = 30;
@@ -170,7 +170,7 @@ export function checkTrust(
     const how = last > nowEpochMs ? `is valid until ${until} only` : `ended on ${until}`;
     return bad(subject, `${which} ${how}. The operator should have replaced it. Read its log.`);
   } catch (error) {
-    const why = errorText(error);
+    const why = errorMessage(error);
     return bad(subject, `the trustBundle in ${where} cannot be read: ${why}.`);
   }
 }

@@ -3,7 +3,7 @@ import { Agent, type ClientRequest, type IncomingMessage, request } from "node:h
 import type { Duplex } from "node:stream";
 import { type Answer, bodyOf, type Call, maxAnswerBytes } from "../inspect/index.ts";
 import { ClusterError } from "./cluster-error.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Opens one connection to the operations listener of a pod. */
 export type OpenConnection = () => Promise<Duplex>;
@@ -29,7 +29,7 @@ export async function callPod(open: OpenConnection, call: Call): Promise<Answer>
     if (late.aborted) {
       return { ok: false, reason: `no answer within ${String(call.timeoutMs)} ms` };
     }
-    return { ok: false, reason: errorText(error) };
+    return { ok: false, reason: errorMessage(error) };
   } finally {
     stream?.destroy();
   }

@@ -1,6 +1,6 @@
 /** When the sessions of a tag were used, such as those of one user: of all pods of a tier. */
 import { z } from "zod";
-import { inSeconds } from "../../runtime/pure/duration-text.ts";
+import { formatSeconds } from "../../runtime/pure/duration-format.ts";
 import { askStatus, InspectError } from "./inspect-error.ts";
 import type { Place } from "./place.ts";
 import { problemOf, reasonOf, refuseBadInput } from "./sidecar-problem.ts";
@@ -122,7 +122,7 @@ async function sessionsAt(
 
 function answerOf(body: SessionsAnswer["body"], nowMs: number): SessionsAnswer {
   const { sessions, problems } = body;
-  const between = (first: number, last: number): string => inSeconds(Math.max(0, last - first));
+  const between = (first: number, last: number): string => formatSeconds(Math.max(0, last - first));
   const lines = sessions.map(({ createdAt, lastUsedAt, expiresAt, handle, place }) => {
     const times = [
       `created ${between(Date.parse(createdAt), nowMs)} ago`,

@@ -3,7 +3,7 @@ import { askStatus, InspectError } from "./inspect-error.ts";
 import type { Answer, Place } from "./place.ts";
 import { refuseBadInput } from "./sidecar-problem.ts";
 import { demandsOf } from "./sidecar-report.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** What is sent. */
 export interface SendRequest {
@@ -36,7 +36,7 @@ export function refuseBadJson(json: string): void {
   try {
     JSON.parse(json);
   } catch (error) {
-    const why = errorText(error);
+    const why = errorMessage(error);
     const remedy = `Write the request message as JSON, in single quotes: '{"width": 128}'.`;
     throw new InspectError("ARGUMENT_INVALID", `the JSON is malformed: ${why}`, remedy);
   }

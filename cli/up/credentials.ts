@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { createAuthority, issueLeaf, type IssuedCertificate } from "../../runtime/certificate.ts";
+import { createCa, issueLeaf, type IssuedCertificate } from "../../runtime/certificate.ts";
 import type { FolderName } from "./folder-name.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 
@@ -24,7 +24,7 @@ export async function makeClusterCredentials(
   { clusterId }: FolderName,
   nowMs: number,
 ): Promise<IssuedCertificate> {
-  const authority = await createAuthority({ clusterId, nowMs, validForMs });
+  const authority = await createCa({ clusterId, nowMs, validForMs });
   writeSecret(join(stateFolder, "ca.pem"), authority.certificatePem);
   const key = randomBytes(clusterKeyBytes).toString("base64");
   writeSecret(join(stateFolder, "cluster-key"), `${key}\n`);

@@ -7,7 +7,7 @@ import type { FolderName } from "./folder-name.ts";
 import { LocalError, type Problem } from "./local-error.ts";
 import { type LocatedDocument, parseLocatedDocuments } from "./located-document.ts";
 import type { ProtoFile } from "./proto-selection.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Bounds of a folder. */
 export const folderLimits = { fileBytes: 2 * 1024 * 1024, manifestFiles: 500, folders: 20_000 };
@@ -135,7 +135,7 @@ export function readDocuments(
 }
 
 function unreadable(path: string, error: unknown): LocalError {
-  const reason = errorText(error);
+  const reason = errorMessage(error);
   const problem = { text: `${path} cannot be read: ${reason}`, remedy: "Check that it exists." };
   return new LocalError("FOLDER_UNREADABLE", [problem], { cause: error });
 }

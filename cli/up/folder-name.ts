@@ -10,7 +10,7 @@ import { parse } from "yaml";
 import { z } from "zod";
 import { appsFileName } from "./apps-file.ts";
 import { LocalError } from "./local-error.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** A folder and the names that follow from its identity. */
 export interface FolderName {
@@ -38,7 +38,7 @@ export function nameFolder(shown: string): FolderName {
     path = realpathSync(shown);
   } catch (error) {
     const absent = error instanceof Error && "code" in error && error.code === "ENOENT";
-    const why = errorText(error);
+    const why = errorMessage(error);
     const text = absent ? `${shown} does not exist` : `${shown} cannot be read: ${why}`;
     const remedy = "Write the name of a folder with manifests, .proto files and apps.yaml.";
     throw new LocalError("FOLDER_UNREADABLE", [{ text, remedy }], { cause: error });

@@ -7,7 +7,7 @@ import {
   refusalText,
 } from "../../resources/index.ts";
 import type { Problem } from "./local-error.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** A place in a file, both from 1. */
 export interface Place {
@@ -61,7 +61,7 @@ export function parseLocatedDocuments(file: string, text: string): ParsedFile {
       value = document.toJS({ maxAliasCount });
     } catch (error) {
       const place = placeAt(lines, document.range[0]);
-      const text = `cannot be read: ${errorText(error)}`;
+      const text = `cannot be read: ${errorMessage(error)}`;
       return { ok: false, problem: { file, ...place, text, remedy: "Use fewer aliases." } };
     }
     located.push({ file, value, placeOf: (path, at) => placeOf({ document, lines }, path, at) });

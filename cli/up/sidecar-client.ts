@@ -4,7 +4,7 @@ import { Agent, request } from "undici";
 import { z } from "zod";
 import { type Answer, bodyOf, type Call, maxAnswerBytes, type Place } from "../inspect/index.ts";
 import type { RecordedProgram } from "./run-record.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 const readyPollMs = 50;
 const reasonsTimeoutMs = 5_000;
@@ -81,7 +81,7 @@ async function callOps(socketPath: string, call: Call): Promise<Answer> {
     }
     return { ok: true, status: statusCode, body: bodyOf(text) };
   } catch (error) {
-    return { ok: false, reason: errorText(error) };
+    return { ok: false, reason: errorMessage(error) };
   } finally {
     await dispatcher.destroy();
   }

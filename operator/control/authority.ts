@@ -4,7 +4,7 @@
  */
 import { hkdfSync, randomBytes } from "node:crypto";
 import { issueForRequest, issueServer } from "../../runtime/certificate-for-request.ts";
-import { createAuthority, type IssuedCertificate } from "../../runtime/certificate.ts";
+import { createCa, type IssuedCertificate } from "../../runtime/certificate.ts";
 import type { WallClock } from "../../runtime/index.ts";
 import {
   type AuthorityState,
@@ -297,7 +297,7 @@ function newAuthority(
   nowMs: number,
   { authorityLifeMs }: RotationPolicy,
 ): Promise<IssuedCertificate> {
-  return createAuthority({ clusterId, nowMs, validForMs: authorityLifeMs });
+  return createCa({ clusterId, nowMs, validForMs: authorityLifeMs });
 }
 
 function conflict(): ControlError {

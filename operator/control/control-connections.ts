@@ -4,7 +4,7 @@ import type { Logger, Timers } from "../../runtime/index.ts";
 import {
   type ConnectionAdmission,
   guardListener,
-  type OtherEnd,
+  type RemoteEnd,
 } from "../../runtime/listener/index.ts";
 import { controlLimits } from "./control-limits.ts";
 
@@ -21,7 +21,7 @@ export interface ControlConnectionsComponents {
 export class ControlConnections {
   readonly #open: ConnectionAdmission;
   /** Of those past their handshake. */
-  readonly #ends = new Map<Http2Session, OtherEnd>();
+  readonly #ends = new Map<Http2Session, RemoteEnd>();
   /** By uid of the pod, the newest last. */
   readonly #ofPods = new Map<string, readonly Http2Session[]>();
 
@@ -35,7 +35,7 @@ export class ControlConnections {
       isPublic: true,
       isHttp2: true,
       wait: { maxMs: controlLimits.withoutStreamMs, timers },
-      onEnding: (why, { remoteAddress: address }) => {
+      onEvict: (why, { remoteAddress: address }) => {
         log.debug(
           { why, address },
           "closed a connection of a sidecar, because it opened no stream",
@@ -59,7 +59,7 @@ export class ControlConnections {
 
   /** A request came over it, and is being judged. */
   asked(connection: Http2Session | undefined): void {
-    this.#open.used(this.#endOf(connection));
+    this.#open.markUsed(this.#endOf(connection));
   }
 
   /**
@@ -81,7 +81,7 @@ export class ControlConnections {
 
   /** A stream of a proven pod begins. */
   attached(connection: Http2Session | undefined): void {
-    this.#open.keep(this.#endOf(connection));
+    this.#open.exempt(this.#endOf(connection));
   }
 
   /** The stream is over. Extra calls are harmless. */
@@ -96,10 +96,10 @@ export class ControlConnections {
 
   /** Ends all of them now. */
   cut(): void {
-    this.#open.cut();
+    this.#open.destroyAll();
   }
 
-  #endOf(connection: Http2Session | undefined): OtherEnd {
+  #endOf(connection: Http2Session | undefined): RemoteEnd {
     return (connection && this.#ends.get(connection)) ?? {};
   }
 }

@@ -15,7 +15,7 @@ import { type ControlPlaneHandles, controlPlaneMetrics } from "./metrics.ts";
 import type { PodAssignment } from "./pod-assignment.ts";
 import type { TokenReviews } from "./ports.ts";
 import type { SidecarState } from "./sidecar-state.ts";
-import type { Rate } from "../../runtime/pure/rate-bucket.ts";
+import type { Rate } from "../../runtime/pure/token-bucket.ts";
 import { TokenReviewer } from "./token-reviewer.ts";
 
 /** What a control plane works with. */

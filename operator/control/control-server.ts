@@ -36,7 +36,7 @@ import { codeName, refusal } from "./refusal.ts";
 import { refusalError } from "./refusal-error.ts";
 import { StreamLine } from "./stream-line.ts";
 import type { TokenReviewer } from "./token-reviewer.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { joinEnvelopes, joinUnread, UnbufferedRequest } from "./whole-envelopes.ts";
 
 /** What a server works with. */
@@ -315,5 +315,5 @@ function operatorFailed() {
 }
 
 function messageOf(cause: unknown): string {
-  return errorText(cause);
+  return errorMessage(cause);
 }

@@ -11,7 +11,7 @@ import {
   type NamespaceTrust,
   type PodAssignment,
 } from "./pod-assignment.ts";
-import { RateBucket } from "../../runtime/pure/rate-bucket.ts";
+import { TokenBucket } from "../../runtime/pure/token-bucket.ts";
 import { selectAcknowledged, selectQuiesced, selectReport } from "./selected-report.ts";
 import type { Session } from "./session.ts";
 import type { SidecarState } from "./sidecar-state.ts";
@@ -36,14 +36,14 @@ const maxAddresses = 4;
 
 /** A pod that the operator knows: what is wanted of its sidecar, and what that says. */
 export class PodRecord {
-  readonly certificates = new RateBucket({
+  readonly certificates = new TokenBucket({
     perSecond: 1_000 / controlLimits.certificateEveryMs,
     burst: controlLimits.certificateBurst,
   });
   /** Each stream begins with everything that the sidecar is to know. */
-  readonly attaches = new RateBucket(controlLimits.attachesOfPod);
+  readonly attaches = new TokenBucket(controlLimits.attachesOfPod);
   /** Each change of its address is told to all its peers. */
-  readonly #moves = new RateBucket(controlLimits.movesOfPod);
+  readonly #moves = new TokenBucket(controlLimits.movesOfPod);
   #assignment: BoundedAssignment;
   #trust: NamespaceTrust;
   #config: SnapshotHistory<ConfigPart> | undefined;

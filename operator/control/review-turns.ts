@@ -3,7 +3,7 @@
  * so that who shows tokens that nobody issued takes no turns of the others. A pod that shows its
  * token from its own address goes first, however many addresses ask.
  */
-import { type Rate, RateBucket, type Turn } from "../../runtime/pure/rate-bucket.ts";
+import { type Rate, TokenBucket, type Reservation } from "../../runtime/pure/token-bucket.ts";
 import { networkOf } from "../../runtime/pure/client-network.ts";
 import { controlLimits } from "./control-limits.ts";
 import { RecentMap } from "../../runtime/pure/recent-map.ts";
@@ -11,12 +11,12 @@ import { RecentMap } from "../../runtime/pure/recent-map.ts";
 /** Hands out turns, in order. */
 export class ReviewTurns {
   readonly #ofAddress: Rate;
-  readonly #all = new RateBucket({
+  readonly #all = new TokenBucket({
     perSecond: controlLimits.reviewsPerSecond,
     burst: controlLimits.reviewsPerSecond,
   });
   /** Least recently used first: one that is forgotten has most likely all its turns again. */
-  readonly #addresses = new RecentMap<string, RateBucket>(controlLimits.maxReviewedAddresses);
+  readonly #addresses = new RecentMap<string, TokenBucket>(controlLimits.maxReviewedAddresses);
 
   /** @param ofAddress of one address, at most that of all. */
   constructor(ofAddress: Rate) {
@@ -27,7 +27,7 @@ export class ReviewTurns {
    * Takes a turn after a wait of at most `maxReviewWaitMs`, or says when to try again.
    * @param isOfPod the pod that the token names has this address.
    */
-  take(address: string, nowMs: number, isOfPod = false): Turn {
+  take(address: string, nowMs: number, isOfPod = false): Reservation {
     const { maxReviewWaitMs, reviewHeadStartMs, reviewsOfPod } = controlLimits;
     const isFirst = isOfPod && this.#bucketOf(`pod ${address}`, reviewsOfPod).take(nowMs).ok;
     if (isFirst) return this.#all.take(nowMs, maxReviewWaitMs);
@@ -37,8 +37,8 @@ export class ReviewTurns {
     return common.ok ? { ok: true, waitMs: Math.max(turn.waitMs, common.waitMs) } : common;
   }
 
-  #bucketOf(key: string, rate: Rate): RateBucket {
-    const bucket = this.#addresses.get(key) ?? new RateBucket(rate);
+  #bucketOf(key: string, rate: Rate): TokenBucket {
+    const bucket = this.#addresses.get(key) ?? new TokenBucket(rate);
     this.#addresses.set(key, bucket);
     return bucket;
   }

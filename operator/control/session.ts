@@ -11,7 +11,7 @@ import type { ConfigPart } from "./config-part.ts";
 import { Follower } from "./follower.ts";
 import type { StreamId } from "./hub-messages.ts";
 import type { PodIdentity } from "./pod-identity.ts";
-import { RateBucket } from "../../runtime/pure/rate-bucket.ts";
+import { TokenBucket } from "../../runtime/pure/token-bucket.ts";
 
 /** One message down. */
 export type Answer = AttachResponse["kind"];
@@ -41,7 +41,7 @@ export class Session {
   readonly peers: Follower<Peer>;
   /** Hashes of the descriptor sets that it holds: named by Hello or sent, and not dropped since. */
   readonly descriptorSets: Set<string>;
-  readonly messages = new RateBucket({
+  readonly messages = new TokenBucket({
     perSecond: controlLimits.messagesPerSecond,
     burst: controlLimits.messageBurst,
   });

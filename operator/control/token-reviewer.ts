@@ -12,7 +12,7 @@ import { controlLimits } from "./control-limits.ts";
 import type { ReviewResult } from "./metrics.ts";
 import { type PodIdentity, podIdentityOf, tokenAudience } from "./pod-identity.ts";
 import type { TokenReviews, TokenReviewStatus } from "./ports.ts";
-import type { Rate } from "../../runtime/pure/rate-bucket.ts";
+import type { Rate } from "../../runtime/pure/token-bucket.ts";
 import { RecentMap } from "../../runtime/pure/recent-map.ts";
 import { refusal } from "./refusal.ts";
 import { ReviewTurns } from "./review-turns.ts";

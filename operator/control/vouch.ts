@@ -1,10 +1,10 @@
 /** One authority vouches for another: whoever trusts the first believes what the second signs. */
 import {
-  endedPem,
+  withFinalNewline,
   type IssuedCertificate,
   keyAlgorithm,
   loadX509,
-  readAuthority,
+  readCa,
   serialNumber,
   type Validity,
   validityDates,
@@ -26,7 +26,7 @@ export async function vouchFor(
   const dates = validityDates(validity);
   const library = await loadX509();
   const { subject, publicKey } = new library.X509Certificate(present);
-  const { issuer, keyIdentifier, signingKey } = await readAuthority(library, former);
+  const { issuer, keyIdentifier, signingKey } = await readCa(library, former);
   const usage = library.KeyUsageFlags.keyCertSign;
   const certificate = await library.X509CertificateGenerator.create({
     serialNumber: serialNumber(),
@@ -43,5 +43,5 @@ export async function vouchFor(
       keyIdentifier,
     ],
   });
-  return endedPem(certificate.toString("pem"));
+  return withFinalNewline(certificate.toString("pem"));
 }

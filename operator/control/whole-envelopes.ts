@@ -5,7 +5,7 @@
  */
 import { Http2ServerRequest } from "node:http2";
 import type { Readable } from "node:stream";
-import { JoinedBytes } from "../../runtime/pure/joined-bytes.ts";
+import { ByteBuffer } from "../../runtime/pure/byte-buffer.ts";
 
 const headBytes = 5;
 
@@ -14,23 +14,23 @@ export async function* wholeEnvelopes(
   pieces: AsyncIterable<Uint8Array>,
   maxBytes: number,
 ): AsyncGenerator<Uint8Array, undefined> {
-  const joined = new JoinedBytes();
+  const joined = new ByteBuffer();
   for await (const piece of pieces) {
-    joined.add(piece);
-    const { all } = joined;
+    joined.append(piece);
+    const { bytes } = joined;
     let first = 0;
-    while (all.length - first >= headBytes) {
-      const length = all.readUInt32BE(first + 1);
-      const end = length > maxBytes ? all.length : first + headBytes + length;
-      if (end > all.length) break;
+    while (bytes.length - first >= headBytes) {
+      const length = bytes.readUInt32BE(first + 1);
+      const end = length > maxBytes ? bytes.length : first + headBytes + length;
+      if (end > bytes.length) break;
       first = end;
     }
     if (first === 0) continue;
     joined.clear();
-    joined.add(all.subarray(first));
-    yield all.subarray(0, first);
+    joined.append(bytes.subarray(first));
+    yield bytes.subarray(0, first);
   }
-  if (joined.length > 0) yield joined.all;
+  if (joined.length > 0) yield joined.bytes;
 }
 
 /** Makes a request's body iterate as whole messages, for a library that reads it so. */
@@ -54,11 +54,11 @@ export class UnbufferedRequest extends Http2ServerRequest {
  */
 export function joinUnread(stream: Readable): void {
   const push = stream.push.bind(stream);
-  const joined = new JoinedBytes();
+  const joined = new ByteBuffer();
   const handOn = (): void => {
-    const { all } = joined;
+    const { bytes } = joined;
     joined.clear();
-    if (all.length > 0) push(all);
+    if (bytes.length > 0) push(bytes);
   };
   stream.on("resume", handOn);
   stream.push = (piece: Buffer | null): boolean => {
@@ -67,7 +67,7 @@ export function joinUnread(stream: Readable): void {
       return push(piece);
     }
     if (stream.readableFlowing === true && joined.length === 0) return push(piece);
-    joined.add(piece);
+    joined.append(piece);
     return false;
   };
 }

@@ -2,7 +2,7 @@
  * The one error of this room. What the API server answers, what the connection does and what a
  * caller got wrong are translated here once; match on `code`.
  */
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Everything that can go wrong. */
 export type ApiErrorCode =
@@ -140,7 +140,7 @@ export function errorOfConnection(error: unknown, what: string): ApiError {
   if (error instanceof ApiError) return error;
   const known = causes.get(codeIn(error) ?? "");
   const facts = { cause: error, unsent: known?.unsent ?? false };
-  return new ApiError(known?.code ?? "UNREACHABLE", `${what}: ${errorText(error)}`, facts);
+  return new ApiError(known?.code ?? "UNREACHABLE", `${what}: ${errorMessage(error)}`, facts);
 }
 
 /** Whether a write failed because its namespace is gone, or is being deleted. */

@@ -3,7 +3,7 @@
  * is a name and a question; `/readyz?verbose` lists the answers.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import type { MetricsSource } from "../../runtime/metrics-text.ts";
+import type { MetricsSource } from "../../runtime/cached-metrics.ts";
 import { isLoopback, mayBeWebPage } from "../../runtime/web-pages.ts";
 
 /** @returns one sentence why it is not so; undefined = it is. Quick and without waiting. */

@@ -5,7 +5,7 @@
  */
 import type { RequestOptions } from "node:https";
 import type { KubeConfig } from "@kubernetes/client-node";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { ApiError } from "./api-error.ts";
 import type { Credentials, ResolvedCredentials, TlsOptions } from "./credentials.ts";
 
@@ -52,7 +52,10 @@ async function load(options: KubeconfigOptions): Promise<KubeConfig> {
     if (options.path === undefined) config.loadFromDefault();
     else config.loadFromFile(options.path);
   } catch (cause) {
-    throw refuse(`${options.path ?? "the default one"} cannot be read: ${errorText(cause)}`, cause);
+    throw refuse(
+      `${options.path ?? "the default one"} cannot be read: ${errorMessage(cause)}`,
+      cause,
+    );
   }
   if (options.context !== undefined) config.setCurrentContext(options.context);
   return config;
@@ -104,7 +107,7 @@ async function resolve(config: KubeConfig): Promise<ResolvedCredentials> {
     await config.applyToHTTPSOptions(options);
   } catch (cause) {
     // The text of an exec plug-in's failure tells what to do; it holds no secret of ours.
-    throw refuse(`no credentials: ${errorText(cause)}`, cause);
+    throw refuse(`no credentials: ${errorMessage(cause)}`, cause);
   }
   return { headers: headersOf(options), tls: tlsOf(options) };
 }

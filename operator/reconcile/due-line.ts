@@ -19,12 +19,12 @@ export class DueLine<T extends LineMember> {
   readonly #ready = new IndexedHeap<T>({
     before: (left, right) => left.turn < right.turn,
     indexOf: ({ place }) => place,
-    place: setPlace,
+    setIndex: setPlace,
   });
   readonly #waiting = new IndexedHeap<T>({
     before: (left, right) => left.readyAtMs < right.readyAtMs,
     indexOf: ({ place }) => place,
-    place: setPlace,
+    setIndex: setPlace,
   });
   /** Up to here everybody who may go is in `#ready`. */
   #readyUpToMs = Number.NEGATIVE_INFINITY;

@@ -4,7 +4,7 @@
  * second over all, the one that waits longest first; what did not change is not written. So that an
  * API server is not kept busy by queues that are.
  */
-import { RateBucket } from "../../runtime/pure/rate-bucket.ts";
+import { TokenBucket } from "../../runtime/pure/token-bucket.ts";
 import { DueLine, type LineMember } from "./due-line.ts";
 import { differenceOf, type StatusDifference, type WritableStatus } from "./status-difference.ts";
 
@@ -64,7 +64,7 @@ export class StatusSchedule<Status extends WritableStatus> {
   readonly #entries = new Map<string, Entry<Status>>();
   readonly #urgent = new DueLine<Entry<Status>>();
   readonly #counts = new DueLine<Entry<Status>>();
-  readonly #countsRate: RateBucket;
+  readonly #countsRate: TokenBucket;
   #dirtyCount = 0;
   /** Turn of who went last. */
   #servedTurn = 0;
@@ -75,7 +75,7 @@ export class StatusSchedule<Status extends WritableStatus> {
   constructor(rates: Partial<StatusRates> = {}) {
     this.#rates = { ...statusRates, ...rates };
     const { countsPerSecond } = this.#rates;
-    this.#countsRate = new RateBucket({ perSecond: countsPerSecond, burst: countsPerSecond });
+    this.#countsRate = new TokenBucket({ perSecond: countsPerSecond, burst: countsPerSecond });
   }
 
   /** Objects whose status waits to be written. */

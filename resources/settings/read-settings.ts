@@ -2,7 +2,7 @@
  * Parses settings from the `spec` of a resource or from the options of the SDK. Unlike the schemas
  * in the parent folder it does not use zod, which would take a tenth of a sidecar's memory.
  */
-import { durationMsOf, durationText } from "../../runtime/pure/duration-text.ts";
+import { parseDurationMs, formatDurationMs } from "../../runtime/pure/duration-format.ts";
 import type { Field, Settings } from "./field.ts";
 import { quantityBytes } from "./quantity-bytes.ts";
 
@@ -109,7 +109,7 @@ function ofManifest(field: Field, written: unknown): unknown {
   if (typeof written !== "string") return field.is === "duration" ? Number.NaN : written;
   switch (field.is) {
     case "duration":
-      return durationMsOf(written);
+      return parseDurationMs(written);
     case "bytes":
       return quantityBytes(written);
     case "choice":
@@ -144,7 +144,7 @@ function expectedOf(
       const isNumber = isWhole ? Number.isSafeInteger(value) : Number.isFinite(value);
       if (isNumber && Number(value) >= min && Number(value) <= max) return undefined;
       if (field.is === "duration" && form === "manifest") {
-        return `a duration such as 5s, from ${durationText(min)} to ${durationText(max)}`;
+        return `a duration such as 5s, from ${formatDurationMs(min)} to ${formatDurationMs(max)}`;
       }
       const range = `${String(min)} to ${String(max)}${unitOf[field.is]}`;
       return `a ${isWhole ? "whole " : ""}number from ${range}`;

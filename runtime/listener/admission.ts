@@ -18,11 +18,11 @@ export interface AdmissionOptions {
     readonly timers: Timers;
   };
   /** Called before a connection is evicted (`full`) or times out (`late`). @default nothing */
-  readonly onEnding?: (why: "full" | "late", end: OtherEnd) => void;
+  readonly onEvict?: (reason: "full" | "late", end: RemoteEnd) => void;
 }
 
 /** The remote end of a connection, which every kind of socket exposes. A unix socket has none. */
-export interface OtherEnd {
+export interface RemoteEnd {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
 }
@@ -31,7 +31,7 @@ export interface OtherEnd {
 export class ConnectionAdmission {
   readonly #options: AdmissionOptions;
   readonly #table: ConnectionTable<Socket>;
-  readonly #sockets = new Map<string | OtherEnd, Socket>();
+  readonly #sockets = new Map<string | RemoteEnd, Socket>();
   readonly #cancelWait = new Map<Socket, () => void>();
 
   /** @param server must not be listening yet. */
@@ -50,25 +50,25 @@ export class ConnectionAdmission {
   }
 
   /** Records a complete, authorized request. Unused connections are evicted first. */
-  used(end: OtherEnd): void {
+  markUsed(end: RemoteEnd): void {
     const socket = this.#sockets.get(keyOf(end));
-    if (socket !== undefined) this.#table.used(socket);
+    if (socket !== undefined) this.#table.markUsed(socket);
   }
 
   /** Exempts an authenticated connection from the limits. The caller must limit their number. */
-  keep(end: OtherEnd): void {
+  exempt(end: RemoteEnd): void {
     const socket = this.#sockets.get(keyOf(end));
     if (socket !== undefined) this.#uncount(socket);
   }
 
   /** Revokes the exemption, so that the connection counts as new. No effect if it is not exempt. */
-  release(end: OtherEnd): void {
+  release(end: RemoteEnd): void {
     const socket = this.#sockets.get(keyOf(end));
     if (socket !== undefined && !this.#table.has(socket)) this.#count(socket);
   }
 
   /** Resets a connection, exempt or not, and discards its unsent data. */
-  end(end: OtherEnd): void {
+  close(end: RemoteEnd): void {
     const socket = this.#sockets.get(keyOf(end));
     if (socket === undefined) return;
     this.#uncount(socket);
@@ -76,30 +76,30 @@ export class ConnectionAdmission {
   }
 
   /** Destroys all connections, including exempt ones. */
-  cut(): void {
+  destroyAll(): void {
     for (const socket of this.#sockets.values()) socket.destroy();
   }
 
   #count(socket: Socket): void {
     const { wait } = this.#options;
-    const gives = this.#table.opened(socket, socket.remoteAddress ?? "", socket.localAddress);
-    if (gives !== undefined) this.#end(gives, "full");
+    const evicted = this.#table.add(socket, socket.remoteAddress ?? "", socket.localAddress);
+    if (evicted !== undefined) this.#evict(evicted, "full");
     if (wait === undefined) return;
     const cancel = wait.timers.after(wait.maxMs, () => {
-      this.#end(socket, "late");
+      this.#evict(socket, "late");
     });
     this.#cancelWait.set(socket, cancel);
   }
 
   #uncount(socket: Socket): void {
-    this.#table.closed(socket);
+    this.#table.remove(socket);
     this.#cancelWait.get(socket)?.();
     this.#cancelWait.delete(socket);
   }
 
-  #end(socket: Socket, why: "full" | "late"): void {
+  #evict(socket: Socket, reason: "full" | "late"): void {
     this.#uncount(socket);
-    this.#options.onEnding?.(why, socket);
+    this.#options.onEvict?.(reason, socket);
     reset(socket);
   }
 }
@@ -110,16 +110,16 @@ export class ConnectionAdmission {
  */
 function reset(socket: Socket): void {
   // While the shutdown is in flight a reset fails, and Node then never closes the connection.
-  const isShutting =
+  const isShuttingDown =
     socket.writableEnded && socket.writableLength === 0 && !socket.writableFinished;
   // A unix socket cannot be reset, and retains nothing.
-  if (socket.remoteAddress !== undefined && !isShutting) socket.resetAndDestroy();
+  if (socket.remoteAddress !== undefined && !isShuttingDown) socket.resetAndDestroy();
   // On its own, a reset waits until everything is written, which may never happen.
   socket.destroy();
 }
 
 /** TLS and HTTP/2 wrap a connection in other sockets, which have the same remote end. */
-function keyOf(end: OtherEnd): string | OtherEnd {
+function keyOf(end: RemoteEnd): string | RemoteEnd {
   const { remoteAddress = "", remotePort } = end;
   return remotePort === undefined ? end : `${remoteAddress} ${remotePort.toString()}`;
 }

@@ -6,7 +6,7 @@
 import { networkOf } from "../pure/client-network.ts";
 
 /** The connections of one network, in eviction order. */
-interface Held<Connection> {
+interface NetworkConnections<Connection> {
   /** Those without a complete request so far, oldest first. */
   readonly unused: Set<Connection>;
   /** The others, least recently used first. */
@@ -16,7 +16,7 @@ interface Held<Connection> {
 /** Counts connections by network. */
 export class ConnectionTable<Connection> {
   readonly #max: number;
-  readonly #networks = new Map<string, Held<Connection>>();
+  readonly #networks = new Map<string, NetworkConnections<Connection>>();
   readonly #networkOf = new Map<Connection, string>();
 
   /** @param max 1 or more. */
@@ -38,54 +38,54 @@ export class ConnectionTable<Connection> {
    * @param ownAddress see `networkOf`.
    * @returns the evicted connection, which the caller must close.
    */
-  opened(connection: Connection, address: string, ownAddress = ""): Connection | undefined {
+  add(connection: Connection, address: string, ownAddress = ""): Connection | undefined {
     const network = networkOf(address, ownAddress);
-    const gives = this.size < this.#max ? undefined : this.#firstToGo(network);
-    if (gives !== undefined) this.closed(gives);
+    const evicted = this.size < this.#max ? undefined : this.#chooseVictim(network);
+    if (evicted !== undefined) this.remove(evicted);
     this.#networkOf.set(connection, network);
-    this.#heldBy(network).unused.add(connection);
-    return gives;
+    this.#connectionsOf(network).unused.add(connection);
+    return evicted;
   }
 
   /** Records a complete request, which moves the connection to the end of the eviction order. */
-  used(connection: Connection): void {
+  markUsed(connection: Connection): void {
     const network = this.#networkOf.get(connection);
     if (network === undefined) return;
-    const { unused, used } = this.#heldBy(network);
+    const { unused, used } = this.#connectionsOf(network);
     unused.delete(connection);
     used.delete(connection);
     used.add(connection);
   }
 
   /** Removes a connection that has closed or no longer counts. Idempotent. */
-  closed(connection: Connection): void {
+  remove(connection: Connection): void {
     const network = this.#networkOf.get(connection);
     if (network === undefined) return;
     this.#networkOf.delete(connection);
-    const { unused, used } = this.#heldBy(network);
+    const { unused, used } = this.#connectionsOf(network);
     unused.delete(connection);
     used.delete(connection);
     if (unused.size + used.size === 0) this.#networks.delete(network);
   }
 
-  #heldBy(network: string): Held<Connection> {
-    const held = this.#networks.get(network) ?? { unused: new Set(), used: new Set() };
-    this.#networks.set(network, held);
-    return held;
+  #connectionsOf(network: string): NetworkConnections<Connection> {
+    const connections = this.#networks.get(network) ?? { unused: new Set(), used: new Set() };
+    this.#networks.set(network, connections);
+    return connections;
   }
 
   /** Picks from the largest network, counting the new connection of the network `opening`. */
-  #firstToGo(opening: string): Connection | undefined {
-    let largest: Held<Connection> | undefined;
-    let most = 0;
-    for (const [network, held] of this.#networks) {
-      const { unused, used } = held;
+  #chooseVictim(opening: string): Connection | undefined {
+    let largest: NetworkConnections<Connection> | undefined;
+    let maxWeight = 0;
+    for (const [network, connections] of this.#networks) {
+      const { unused, used } = connections;
       // In a tie, prefer a network with an unused connection.
       const tie = unused.size > 0 ? 0.5 : 0;
       const weight = unused.size + used.size + (network === opening ? 1 : 0) + tie;
-      if (weight <= most) continue;
-      largest = held;
-      most = weight;
+      if (weight <= maxWeight) continue;
+      largest = connections;
+      maxWeight = weight;
     }
     if (largest === undefined) return undefined;
     const [first] = largest.unused.size > 0 ? largest.unused : largest.used;

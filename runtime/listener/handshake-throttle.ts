@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import { setImmediate as nextTick, setTimeout as sleep } from "node:timers/promises";
 import type { Server } from "node:tls";
 import { networkOf } from "../pure/client-network.ts";
-import { FairLines } from "../pure/fair-lines.ts";
+import { FairQueue } from "../pure/fair-queue.ts";
 import { RecentMap } from "../pure/recent-map.ts";
 import {
   checkTlsInternals,
@@ -18,35 +18,35 @@ import {
 } from "./node-internals.ts";
 
 /** A batch has eight ClientHellos, or two handshakes that may present certificates. */
-const atOnce = 8;
-const certificatesAtOnce = 2;
+const batchSize = 8;
+const certificateBatchSize = 2;
 /** The pause after a batch in which no client sent anything. */
-const silentMs = 2;
+const idlePauseMs = 2;
 /** An honest batch takes less time than this, unless the process is busy anyway. */
-const longMs = 10;
+const slowBatchMs = 10;
 /**
  * A handshake that is unfinished after this many bytes has sent more than a ClientHello, and its
  * network counts as costly. A few bytes can be slow too, so this only sets priority.
  */
-const mostBytes = 2_048;
+const costlyBytes = 2_048;
 /**
  * The limit on one network's unfinished handshakes that have sent data, if the server requests
  * client certificates. Each can make OpenSSL hold 200 KiB. Further handshakes wait.
  */
-const maxBegunOfNetwork = 32;
+const maxStartedPerNetwork = 32;
 /** A handshake that is still unfinished in a batch this long after its start can be evicted. */
 const stuckMs = 50;
 /** How many costly networks are remembered. */
-const maxCostly = 1_000;
+const maxCostlyNetworks = 1_000;
 /** While others wait, costly handshakes pause for this multiple of their last batch's duration. */
-const costlyPause = 9;
+const costlyPauseFactor = 9;
 
 interface Handshake {
   readonly socket: Socket;
   readonly reader: NativeReader;
   readonly network: string;
   isDone: boolean;
-  begunAtMs: number;
+  startedAtMs: number;
   isStuck: boolean;
 }
 
@@ -56,18 +56,18 @@ export class HandshakeThrottle {
   /** Keyed by remote address and port, because TLS wraps a connection in another socket. */
   readonly #open = new Map<string, Handshake>();
   /** Networks are served round robin. */
-  readonly #waiting = new FairLines<Handshake>();
+  readonly #queue = new FairQueue<Handshake>();
   /**
    * The queue of costly networks, served one handshake at a time. It always gets a share of the
    * batches, because honest clients may have the same address and the other queue may never be
    * empty.
    */
-  readonly #last = new FairLines<Handshake>();
-  readonly #costly = new RecentMap<string, true>(maxCostly);
+  readonly #costlyQueue = new FairQueue<Handshake>();
+  readonly #costlyNetworks = new RecentMap<string, true>(maxCostlyNetworks);
   /** Unfinished handshakes that have sent data, by network, oldest first. */
-  readonly #begun = new Map<string, Set<Handshake>>();
-  #lastDueMs = 0;
-  #wasLast = false;
+  readonly #started = new Map<string, Set<Handshake>>();
+  #costlyDueMs = 0;
+  #wasCostly = false;
   #isBusy = false;
 
   /**
@@ -84,11 +84,11 @@ export class HandshakeThrottle {
       });
     });
     server.prependListener("secureConnection", (socket) => {
-      const handshake = this.#open.get(endOf(socket));
+      const handshake = this.#open.get(remoteKey(socket));
       if (handshake === undefined) return;
       handshake.isDone = true;
       this.#forget(handshake);
-      this.#costly.delete(handshake.network);
+      this.#costlyNetworks.delete(handshake.network);
     });
   }
 
@@ -98,14 +98,14 @@ export class HandshakeThrottle {
       socket.destroy();
       return;
     }
-    const end = endOf(socket);
+    const end = remoteKey(socket);
     const network = networkOf(socket.remoteAddress ?? "", socket.localAddress);
     const handshake = {
       socket,
       reader,
       network,
       isDone: false,
-      begunAtMs: Infinity,
+      startedAtMs: Infinity,
       isStuck: false,
     };
     this.#open.set(end, handshake);
@@ -118,99 +118,101 @@ export class HandshakeThrottle {
       socket.destroy();
       return;
     }
-    this.#wait(handshake);
+    this.#enqueue(handshake);
     if (!this.#isBusy) void this.#readBatches();
   }
 
-  #wait(handshake: Handshake): void {
+  #enqueue(handshake: Handshake): void {
     const { reader, network } = handshake;
     reader.readStop();
-    (this.#costly.has(network) ? this.#last : this.#waiting).add(network, handshake);
+    (this.#costlyNetworks.has(network) ? this.#costlyQueue : this.#queue).add(network, handshake);
     if (handshake.socket.bytesRead === 0 || !requestsCertificates(this.#server)) return;
-    this.#begun.set(network, (this.#begun.get(network) ?? new Set()).add(handshake));
-    handshake.begunAtMs = Math.min(handshake.begunAtMs, performance.now());
+    this.#started.set(network, (this.#started.get(network) ?? new Set()).add(handshake));
+    handshake.startedAtMs = Math.min(handshake.startedAtMs, performance.now());
   }
 
   /**
    * Evicts a stuck handshake if the network is at its limit. @returns false if this one must wait.
    */
   #evictStuck(handshake: Handshake): boolean {
-    const begun = this.#begun.get(handshake.network);
-    if (begun === undefined || begun.size < maxBegunOfNetwork || begun.has(handshake)) return true;
-    const stuck = [...begun].find(({ isStuck }) => isStuck);
+    const started = this.#started.get(handshake.network);
+    if (started === undefined || started.size < maxStartedPerNetwork || started.has(handshake))
+      return true;
+    const stuck = [...started].find(({ isStuck }) => isStuck);
     if (stuck === undefined) return false;
     this.#forget(stuck);
     stuck.socket.destroy();
-    return begun.size < maxBegunOfNetwork || this.#evictStuck(handshake);
+    return started.size < maxStartedPerNetwork || this.#evictStuck(handshake);
   }
 
   #forget(handshake: Handshake): void {
-    const begun = this.#begun.get(handshake.network);
-    begun?.delete(handshake);
-    if (begun?.size === 0) this.#begun.delete(handshake.network);
+    const started = this.#started.get(handshake.network);
+    started?.delete(handshake);
+    if (started?.size === 0) this.#started.delete(handshake.network);
   }
 
   async #readBatches(): Promise<void> {
     this.#isBusy = true;
-    for (let some = this.#next(); some.length > 0; some = this.#next()) {
+    for (let batch = this.#nextBatch(); batch.length > 0; batch = this.#nextBatch()) {
       const beganMs = performance.now();
-      const hadBytes = bytesOf(some);
-      for (const { reader } of some) reader.readStart();
+      const bytesBefore = totalBytesRead(batch);
+      for (const { reader } of batch) reader.readStart();
       await nextTick();
-      const isSilent = bytesOf(some) === hadBytes;
-      const tookMs = isSilent ? 0 : performance.now() - beganMs;
-      const left = some.filter(({ isDone }) => !isDone);
-      for (const handshake of left) handshake.isStuck = beganMs >= handshake.begunAtMs + stuckMs;
-      const costly = left.filter(({ socket }) => socket.bytesRead > mostBytes);
-      for (const { network } of costly) this.#costly.set(network, true);
-      for (const handshake of left) if (!handshake.socket.destroyed) this.#wait(handshake);
+      const isIdle = totalBytesRead(batch) === bytesBefore;
+      const tookMs = isIdle ? 0 : performance.now() - beganMs;
+      const unfinished = batch.filter(({ isDone }) => !isDone);
+      for (const handshake of unfinished)
+        handshake.isStuck = beganMs >= handshake.startedAtMs + stuckMs;
+      const costly = unfinished.filter(({ socket }) => socket.bytesRead > costlyBytes);
+      for (const { network } of costly) this.#costlyNetworks.set(network, true);
+      for (const handshake of unfinished) if (!handshake.socket.destroyed) this.#enqueue(handshake);
       // All reads are stopped here, so a ClientHello and certificates never share a batch.
-      if (isSilent) await sleep(silentMs);
-      else if (left.length > 0 && tookMs > longMs) await sleep(tookMs);
-      if (this.#wasLast) this.#lastDueMs = performance.now() + costlyPause * tookMs;
+      if (isIdle) await sleep(idlePauseMs);
+      else if (unfinished.length > 0 && tookMs > slowBatchMs) await sleep(tookMs);
+      if (this.#wasCostly) this.#costlyDueMs = performance.now() + costlyPauseFactor * tookMs;
     }
     this.#isBusy = false;
   }
 
-  #next(): readonly Handshake[] {
-    const isLastDue = !this.#wasLast && performance.now() >= this.#lastDueMs;
-    const due = isLastDue ? this.#take(this.#last, 1) : [];
-    const others = due.length > 0 ? [] : this.#take(this.#waiting, atOnce);
-    this.#wasLast = others.length === 0;
+  #nextBatch(): readonly Handshake[] {
+    const isCostlyDue = !this.#wasCostly && performance.now() >= this.#costlyDueMs;
+    const due = isCostlyDue ? this.#take(this.#costlyQueue, 1) : [];
+    const others = due.length > 0 ? [] : this.#take(this.#queue, batchSize);
+    this.#wasCostly = others.length === 0;
     if (due.length > 0) return due;
-    return others.length > 0 ? others : this.#take(this.#last, 1);
+    return others.length > 0 ? others : this.#take(this.#costlyQueue, 1);
   }
 
-  #take(queue: FairLines<Handshake>, most: number): readonly Handshake[] {
-    const some: Handshake[] = [];
-    const later: Handshake[] = [];
-    for (let slots = most; slots > 0; ) {
+  #take(queue: FairQueue<Handshake>, maxSlots: number): readonly Handshake[] {
+    const batch: Handshake[] = [];
+    const deferred: Handshake[] = [];
+    for (let slots = maxSlots; slots > 0; ) {
       const next = queue.next();
       if (next === undefined) break;
       if (next.socket.destroyed) continue;
-      if (queue === this.#waiting && this.#costly.has(next.network)) {
+      if (queue === this.#queue && this.#costlyNetworks.has(next.network)) {
         // Its network has become costly since it was queued.
-        this.#last.add(next.network, next);
+        this.#costlyQueue.add(next.network, next);
         continue;
       }
       if (!this.#evictStuck(next)) {
-        later.push(next);
+        deferred.push(next);
         continue;
       }
-      some.push(next);
+      batch.push(next);
       // A client cannot present certificates before the server has responded to its ClientHello.
-      const mayShow = requestsCertificates(this.#server) && next.socket.bytesRead > 0;
-      slots -= mayShow ? atOnce / certificatesAtOnce : 1;
+      const maySendCertificates = requestsCertificates(this.#server) && next.socket.bytesRead > 0;
+      slots -= maySendCertificates ? batchSize / certificateBatchSize : 1;
     }
-    for (const handshake of later) queue.add(handshake.network, handshake);
-    return some;
+    for (const handshake of deferred) queue.add(handshake.network, handshake);
+    return batch;
   }
 }
 
-function bytesOf(some: readonly Handshake[]): number {
-  return some.reduce((sum, { socket }) => sum + socket.bytesRead, 0);
+function totalBytesRead(batch: readonly Handshake[]): number {
+  return batch.reduce((sum, { socket }) => sum + socket.bytesRead, 0);
 }
 
-function endOf({ remoteAddress = "", remotePort = 0 }: Socket): string {
+function remoteKey({ remoteAddress = "", remotePort = 0 }: Socket): string {
   return `${remoteAddress} ${remotePort.toString()}`;
 }

@@ -25,13 +25,13 @@
  */
 import type { Server, Socket } from "node:net";
 import { Server as TlsServer } from "node:tls";
-import { endAtError } from "../end-at-error.ts";
+import { destroyOnError } from "../destroy-on-error.ts";
 import { type AdmissionOptions, ConnectionAdmission } from "./admission.ts";
 import { HandshakeThrottle } from "./handshake-throttle.ts";
 import { ReadScheduler } from "./read-scheduler.ts";
 import { limitHttp2Requests, limitPipelining } from "./request-limits.ts";
 
-export type { ConnectionAdmission, OtherEnd } from "./admission.ts";
+export type { ConnectionAdmission, RemoteEnd } from "./admission.ts";
 export { maxRequests } from "./request-limits.ts";
 
 /** What a listener serves, and its limits. */
@@ -40,7 +40,7 @@ export interface ListenerOptions extends AdmissionOptions {
    * For HTTP/1: the limit on one connection's requests in flight. One more closes the connection.
    * @default no limit
    */
-  readonly maxUnanswered?: number;
+  readonly maxInFlight?: number;
   /**
    * Whether it serves HTTP/2 to clients that need one request on each connection. @default false
    */
@@ -64,17 +64,17 @@ export interface ListenerOptions extends AdmissionOptions {
  * @throws {RuntimeError} `NODE_UNSUPPORTED` if Node lacks a private field that a guard needs.
  */
 export function guardListener(server: Server, options: ListenerOptions): ConnectionAdmission {
-  const { isPublic = false, isHttp2 = false, maxUnanswered } = options;
+  const { isPublic = false, isHttp2 = false, maxInFlight } = options;
   if (isPublic) new ReadScheduler(server);
   const connections = new ConnectionAdmission(server, options);
   if (server instanceof TlsServer) {
-    server.on("secureConnection", endAtError);
+    server.on("secureConnection", destroyOnError);
     if (!isPublic) new HandshakeThrottle(server, options.mayBegin);
   }
   if (isHttp2) limitHttp2Requests(server);
-  if (maxUnanswered !== undefined) {
-    limitPipelining(server, maxUnanswered, (socket) => {
-      connections.end(socket);
+  if (maxInFlight !== undefined) {
+    limitPipelining(server, maxInFlight, (socket) => {
+      connections.close(socket);
       socket.destroy();
     });
   }

@@ -33,7 +33,7 @@ export function httpParserOf(socket: object): HttpParser | undefined {
 }
 
 /** The stream that a TLS socket wraps, if that is not a plain socket. */
-export function streamBeneath(socket: TLSSocket): unknown {
+export function underlyingStream(socket: TLSSocket): unknown {
   return ["_handle", "_parentWrap", "stream"].reduce(fieldOf, socket);
 }
 
@@ -44,14 +44,14 @@ export function requestsCertificates(server: TlsServer): boolean {
 
 /** @throws {RuntimeError} `NODE_UNSUPPORTED` if a field of TLS servers or sockets is missing. */
 export function checkTlsInternals(server: TlsServer): void {
-  demand(typeof fieldOf(server, "requestCert") === "boolean", "tls.Server.requestCert");
+  requireField(typeof fieldOf(server, "requestCert") === "boolean", "tls.Server.requestCert");
   const stream = new PassThrough();
   // Without `ca`, Node would load all its root certificates.
   const secureContext = createSecureContext({ ca: [] });
   const socket = new TLSSocket(stream, { isServer: true, secureContext });
   try {
-    demand(nativeReaderOf(socket) !== undefined, "net.Socket._handle.readStart or readStop");
-    demand(streamBeneath(socket) === stream, "tls.TLSSocket._handle._parentWrap.stream");
+    requireField(nativeReaderOf(socket) !== undefined, "net.Socket._handle.readStart or readStop");
+    requireField(underlyingStream(socket) === stream, "tls.TLSSocket._handle._parentWrap.stream");
   } finally {
     socket.destroy();
   }
@@ -63,10 +63,10 @@ export function checkHttpInternals(): void {
   new HttpServer().emit("connection", stream);
   const parser = httpParserOf(stream);
   stream.destroy();
-  demand(parser !== undefined, "net.Socket.parser.onIncoming");
+  requireField(parser !== undefined, "net.Socket.parser.onIncoming");
 }
 
-function demand(isPresent: boolean, field: string): void {
+function requireField(isPresent: boolean, field: string): void {
   if (isPresent) return;
   throw new RuntimeError(
     "NODE_UNSUPPORTED",

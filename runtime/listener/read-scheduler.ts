@@ -8,15 +8,15 @@ import type { Server, Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { Server as TlsServer } from "node:tls";
 import { networkOf } from "../pure/client-network.ts";
-import { FairLines } from "../pure/fair-lines.ts";
-import { checkTlsInternals, streamBeneath } from "./node-internals.ts";
+import { FairQueue } from "../pure/fair-queue.ts";
+import { checkTlsInternals, underlyingStream } from "./node-internals.ts";
 
 /** The time for reading in one tick. The remaining reads wait for the next tick. */
 const timeSliceMs = 5;
 /**
  * How much is passed to TLS at once. TLS retains buffers of this size until the connection closes.
  */
-const tlsBytes = 4_096;
+const tlsChunkBytes = 4_096;
 
 /**
  * An entry of the queue. `read` is cleared when the chunk was read or its connection has closed.
@@ -28,8 +28,8 @@ interface PendingRead {
 /** Takes over the reads of a server. */
 export class ReadScheduler {
   /** At most one chunk of 64 KiB for each connection. Networks are served round robin. */
-  readonly #waiting = new FairLines<PendingRead>();
-  #tookMs = 0;
+  readonly #queue = new FairQueue<PendingRead>();
+  #spentMs = 0;
   #readUntilMs = 0;
   #hasAccepted = false;
   #nextTick: NodeJS.Immediate | undefined;
@@ -39,7 +39,7 @@ export class ReadScheduler {
    *   listener.
    */
   constructor(server: Server) {
-    const streams = server instanceof TlsServer ? putStreamsBeneath(server) : undefined;
+    const streams = server instanceof TlsServer ? wrapSockets(server) : undefined;
     server.on("connection", (socket: Socket) => {
       this.#hasAccepted = true;
       const network = networkOf(socket.remoteAddress ?? "", socket.localAddress);
@@ -48,13 +48,13 @@ export class ReadScheduler {
       const pendingReads = new Map<PendingRead, Buffer>();
       // Thousands of connections can come and go while the queue advances once.
       socket.once("close", () => {
-        for (const [pending, piece] of pendingReads) {
+        for (const [pending, chunk] of pendingReads) {
           pending.read = undefined;
-          if (piece.length === piece.buffer.byteLength) free(piece);
+          if (chunk.length === chunk.buffer.byteLength) free(chunk);
         }
       });
-      socket.push = (piece: Buffer | null): boolean => {
-        if (piece === null) return push(piece);
+      socket.push = (chunk: Buffer | null): boolean => {
+        if (chunk === null) return push(chunk);
         // If the chunk has to wait, Node stops reading until the chunk has been consumed.
         let wantsMore = false;
         const pending: PendingRead = {};
@@ -62,13 +62,13 @@ export class ReadScheduler {
           pending.read = undefined;
           pendingReads.delete(pending);
           if (socket.destroyed) return;
-          const rest = stream?.passOn(piece) ?? piece;
+          const rest = stream?.passOn(chunk) ?? chunk;
           if (stream === undefined || rest.length === 0) wantsMore = push(rest);
           // HTTP/2 pauses for each response, even to a ping. The rest needs its own time slice.
           else stream.once("resume", () => socket.push(rest));
         };
-        pendingReads.set(pending, piece);
-        this.#waiting.add(network, pending);
+        pendingReads.set(pending, chunk);
+        this.#queue.add(network, pending);
         this.#read();
         return wantsMore;
       };
@@ -78,27 +78,28 @@ export class ReadScheduler {
   }
 
   #read(): void {
-    while (!this.#waiting.isEmpty && this.#tookMs < timeSliceMs) {
+    while (!this.#queue.isEmpty && this.#spentMs < timeSliceMs) {
       const beganMs = performance.now();
-      this.#waiting.next()?.read?.();
+      this.#queue.next()?.read?.();
       this.#readUntilMs = performance.now();
-      this.#tookMs += this.#readUntilMs - beganMs;
+      this.#spentMs += this.#readUntilMs - beganMs;
     }
     if (this.#nextTick !== undefined) return;
     this.#nextTick = setImmediate(() => {
       this.#nextTick = undefined;
       // Node accepts one connection in a tick. While more arrive, accepting gets as much time as
       // reading had.
-      const isAccepting = this.#hasAccepted && performance.now() < this.#readUntilMs + this.#tookMs;
+      const isAccepting =
+        this.#hasAccepted && performance.now() < this.#readUntilMs + this.#spentMs;
       this.#hasAccepted = false;
-      if (!isAccepting) this.#tookMs = 0;
-      if (!this.#waiting.isEmpty) this.#read();
+      if (!isAccepting) this.#spentMs = 0;
+      if (!this.#queue.isEmpty) this.#read();
     });
   }
 }
 
 /** TLS bypasses a socket and reads from its handle, but it cannot bypass another kind of stream. */
-function putStreamsBeneath(server: TlsServer): WeakMap<Socket, SocketStream> {
+function wrapSockets(server: TlsServer): WeakMap<Socket, SocketStream> {
   checkTlsInternals(server);
   const streams = new WeakMap<Socket, SocketStream>();
   const handlers = server.listeners("connection");
@@ -109,7 +110,7 @@ function putStreamsBeneath(server: TlsServer): WeakMap<Socket, SocketStream> {
     for (const handler of handlers) handler.call(server, stream);
   });
   server.prependListener("secureConnection", (secured) => {
-    const stream = streamBeneath(secured);
+    const stream = underlyingStream(secured);
     if (!(stream instanceof SocketStream)) {
       secured.destroy();
       return;
@@ -143,15 +144,15 @@ class SocketStream extends Duplex {
    * @param chunk what Node has read at once, or the remainder of that.
    * @returns the part that was not passed on because TLS has paused.
    */
-  passOn(piece: Buffer): Buffer {
-    for (let at = 0; at < piece.length; at += tlsBytes) {
-      if (this.readableFlowing !== true) return piece.subarray(at);
-      this.push(piece.subarray(at, at + tlsBytes));
+  passOn(chunk: Buffer): Buffer {
+    for (let at = 0; at < chunk.length; at += tlsChunkBytes) {
+      if (this.readableFlowing !== true) return chunk.subarray(at);
+      this.push(chunk.subarray(at, at + tlsChunkBytes));
     }
     // TLS has copied the chunk.
-    const { buffer, byteOffset, length } = piece;
+    const { buffer, byteOffset, length } = chunk;
     const isDone = this.readableLength === 0 && buffer.byteLength === byteOffset + length;
-    if (isDone) free(piece);
+    if (isDone) free(chunk);
     return Buffer.alloc(0);
   }
 
@@ -159,9 +160,9 @@ class SocketStream extends Duplex {
     // The scheduler pushes the chunks.
   }
 
-  override _write(piece: Buffer, _encoding: string, done: () => void): void {
+  override _write(chunk: Buffer, _encoding: string, done: () => void): void {
     // A failed write closes the socket.
-    this.socket.write(piece, () => {
+    this.socket.write(chunk, () => {
       done();
     });
   }

@@ -24,15 +24,15 @@ const maxHeadersLength = 20_480;
  * @param server must have its handlers already.
  */
 export function limitHttp2Requests(server: Server): void {
-  const asked = new WeakMap<Http2Session, number>();
+  const requestCounts = new WeakMap<Http2Session, number>();
   const handlers = server.listeners("stream");
   server.removeAllListeners("stream");
   server.on("stream", (stream: ServerHttp2Stream, ...rest: unknown[]) => {
     stream.on("error", () => undefined);
     const connection = stream.session;
     if (connection === undefined || connection.destroyed) return;
-    const count = (asked.get(connection) ?? 0) + 1;
-    asked.set(connection, count);
+    const count = (requestCounts.get(connection) ?? 0) + 1;
+    requestCounts.set(connection, count);
     const [, , rawHeaders] = rest;
     if (count > maxRequests || lengthOf(rawHeaders) > maxHeadersLength) connection.destroy();
     stream.once("trailers", () => connection.destroy());
@@ -46,8 +46,8 @@ export function limitHttp2Requests(server: Server): void {
 }
 
 function lengthOf(rawHeaders: unknown): number {
-  const texts: readonly unknown[] = Array.isArray(rawHeaders) ? rawHeaders : [];
-  return texts.reduce<number>((sum, text) => sum + String(text).length, 0);
+  const strings: readonly unknown[] = Array.isArray(rawHeaders) ? rawHeaders : [];
+  return strings.reduce<number>((sum, text) => sum + String(text).length, 0);
 }
 
 /**
@@ -56,7 +56,7 @@ function lengthOf(rawHeaders: unknown): number {
  */
 export function limitPipelining(server: Server, max: number, end: (socket: Socket) => void): void {
   checkHttpInternals();
-  limitUnanswered(server, max, end);
+  limitInFlight(server, max, end);
   limitParsing(server, max, end);
 }
 
@@ -64,20 +64,20 @@ export function limitPipelining(server: Server, max: number, end: (socket: Socke
  * Runs before the server's request handlers. A chunk of 64 KiB can hold two thousand small
  * requests, and those beyond the limit never reach the handlers.
  */
-function limitUnanswered(server: Server, max: number, end: (socket: Socket) => void): void {
+function limitInFlight(server: Server, max: number, end: (socket: Socket) => void): void {
   const handlers = server.listeners("request");
   server.removeAllListeners("request");
-  const unanswered = new WeakMap<Socket, readonly ServerResponse[]>();
+  const inFlight = new WeakMap<Socket, readonly ServerResponse[]>();
   server.on("request", (request: IncomingMessage, response: ServerResponse) => {
     const { socket } = request;
     if (socket.destroyed) return;
     // The client may have the whole response before Node reports that it was sent.
-    const waiting = (unanswered.get(socket) ?? []).filter((it) => !it.writableEnded);
+    const waiting = (inFlight.get(socket) ?? []).filter((it) => !it.writableEnded);
     if (waiting.length >= max) {
       end(socket);
       return;
     }
-    unanswered.set(socket, [...waiting, response]);
+    inFlight.set(socket, [...waiting, response]);
     for (const handler of handlers) handler.call(server, request, response);
   });
 }

@@ -14,26 +14,29 @@ export interface Backoff {
  * M. Brooker, "Exponential Backoff And Jitter", AWS Architecture Blog, 2015.
  * @param failures consecutive failures, 1 or more.
  */
-export function longestWaitMs({ initialMs, maxMs, factor = 2 }: Backoff, failures: number): number {
+export function backoffCeilingMs(
+  { initialMs, maxMs, factor = 2 }: Backoff,
+  failures: number,
+): number {
   return Math.min(maxMs, initialMs * factor ** (failures - 1));
 }
 
 /** Exponential backoff with equal jitter. */
 export class JitteredBackoff {
-  readonly #waits: Backoff;
+  readonly #options: Backoff;
   readonly #random: Random;
   #failures = 0;
 
-  constructor(waits: Backoff, random: Random) {
-    this.#waits = waits;
+  constructor(options: Backoff, random: Random) {
+    this.#options = options;
     this.#random = random;
   }
 
   /** Counts a failure. @returns a delay between half and all of the current maximum. */
   nextMs(): number {
     this.#failures += 1;
-    const wholeMs = longestWaitMs(this.#waits, this.#failures);
-    return wholeMs / 2 + (wholeMs / 2) * this.#random.next();
+    const ceilingMs = backoffCeilingMs(this.#options, this.#failures);
+    return ceilingMs / 2 + (ceilingMs / 2) * this.#random.next();
   }
 
   /** Call this after a success. */

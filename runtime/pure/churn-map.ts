@@ -7,7 +7,7 @@
  */
 
 /** The Map is replaced after this many deletions plus twice its size, which amortizes the copy. */
-const leastDeletions = 1_024;
+const minDeletions = 1_024;
 
 /** A subset of Map with the same order and complexity. Do not call `set` while iterating. */
 export class ChurnMap<K, V> {
@@ -27,7 +27,7 @@ export class ChurnMap<K, V> {
   }
 
   set(key: K, value: V): void {
-    if (this.#deletions > leastDeletions + 2 * this.#map.size) {
+    if (this.#deletions > minDeletions + 2 * this.#map.size) {
       this.#map = new Map(this.#map);
       this.#deletions = 0;
     }

@@ -4,7 +4,7 @@ export interface HeapAccess<T> {
   before(left: T, right: T): boolean;
   /** @returns the index that `setIndex` stored, or -1 if the member is not in the heap. */
   indexOf(member: T): number;
-  place(member: T, index: number): void;
+  setIndex(member: T, index: number): void;
 }
 
 /**
@@ -33,9 +33,9 @@ export class IndexedHeap<T> {
     const index = this.#access.indexOf(member);
     if (index < 0) {
       this.#members.push(member);
-      this.#up(member, this.#members.length - 1);
+      this.#siftUp(member, this.#members.length - 1);
     } else {
-      this.#down(member, this.#up(member, index));
+      this.#siftDown(member, this.#siftUp(member, index));
     }
   }
 
@@ -43,10 +43,10 @@ export class IndexedHeap<T> {
   remove(member: T): void {
     const index = this.#access.indexOf(member);
     if (index < 0) return;
-    this.#access.place(member, -1);
+    this.#access.setIndex(member, -1);
     const last = this.#members.pop();
     if (last === undefined || last === member) return;
-    this.#down(last, this.#up(last, index));
+    this.#siftDown(last, this.#siftUp(last, index));
   }
 
   /** Removes and returns the first member. */
@@ -56,7 +56,7 @@ export class IndexedHeap<T> {
     return first;
   }
 
-  #up(member: T, from: number): number {
+  #siftUp(member: T, from: number): number {
     let index = from;
     while (index > 0) {
       const parentIndex = (index - 1) >> 1;
@@ -69,7 +69,7 @@ export class IndexedHeap<T> {
     return index;
   }
 
-  #down(member: T, from: number): void {
+  #siftDown(member: T, from: number): void {
     let index = from;
     for (;;) {
       let childIndex = 2 * index + 1;
@@ -89,6 +89,6 @@ export class IndexedHeap<T> {
 
   #set(member: T, index: number): void {
     this.#members[index] = member;
-    this.#access.place(member, index);
+    this.#access.setIndex(member, index);
   }
 }

@@ -4,7 +4,7 @@
 export const maxKeyLength = 256;
 
 /** @returns an error message, or undefined for a valid or absent key. */
-export function keyFault(name: string, key: string | undefined): string | undefined {
+export function validateKey(name: string, key: string | undefined): string | undefined {
   if (key === undefined) return undefined;
   // A header cannot carry ASCII control characters, and a lone surrogate has no UTF-8 encoding.
   if (/[^ -~\x80-\ud7ff\ue000-\u{10ffff}]/u.test(key)) {

@@ -7,7 +7,7 @@
 const pageSize = 64;
 
 interface Page<V> {
-  readonly places: (V | undefined)[];
+  readonly slots: (V | undefined)[];
   count: number;
 }
 
@@ -24,7 +24,7 @@ export class SequenceMap<V extends object> {
   }
 
   get(key: number): V | undefined {
-    return this.#pageOf(key)?.places[key % pageSize];
+    return this.#pageOf(key)?.slots[key % pageSize];
   }
 
   has(key: number): boolean {
@@ -33,20 +33,20 @@ export class SequenceMap<V extends object> {
 
   set(key: number, member: V): void {
     const page = this.#pageOf(key) ?? this.#newPage(key);
-    const place = key % pageSize;
-    if (page.places[place] === undefined) {
+    const slot = key % pageSize;
+    if (page.slots[slot] === undefined) {
       page.count += 1;
       this.#size += 1;
     }
-    page.places[place] = member;
+    page.slots[slot] = member;
   }
 
   /** @returns false if the key was absent. */
   delete(key: number): boolean {
     const page = this.#pageOf(key);
-    const place = key % pageSize;
-    if (page?.places[place] === undefined) return false;
-    page.places[place] = undefined;
+    const slot = key % pageSize;
+    if (page?.slots[slot] === undefined) return false;
+    page.slots[slot] = undefined;
     page.count -= 1;
     this.#size -= 1;
     if (page.count === 0) {
@@ -59,8 +59,8 @@ export class SequenceMap<V extends object> {
 
   /** The members in key order, provided that the pages were created in that order. */
   *values(): Generator<V> {
-    for (const { places } of this.#pages.values()) {
-      for (const member of places) if (member !== undefined) yield member;
+    for (const { slots } of this.#pages.values()) {
+      for (const member of slots) if (member !== undefined) yield member;
     }
   }
 
@@ -76,8 +76,8 @@ export class SequenceMap<V extends object> {
   }
 
   #newPage(key: number): Page<V> {
-    const places = Array<V | undefined>(pageSize).fill(undefined);
-    const page = { places, count: 0 };
+    const slots = Array<V | undefined>(pageSize).fill(undefined);
+    const page = { slots, count: 0 };
     this.#pageNumber = Math.floor(key / pageSize);
     this.#pages.set(this.#pageNumber, page);
     this.#page = page;

@@ -64,7 +64,7 @@ const maxAheadMs = 100 * 365 * 24 * 3_600_000;
  * Whether a time that another process stored can have come from a clock. Any program of the pod can
  * store any number.
  */
-export function isPossibleMs(storedMs: number, nowMs: number): boolean {
+export function isPlausibleMs(storedMs: number, nowMs: number): boolean {
   return storedMs >= 0 && storedMs <= nowMs + maxAheadMs;
 }
 

@@ -57,16 +57,16 @@ export function countValues(
   layout: WireLayout,
   bytes: Uint8Array,
   limits: ValueLimits,
-  around = { depth: 0, values: 0 },
+  outer = { depth: 0, values: 0 },
 ): ValueCount {
   const counter = new WireCounter(bytes, limits);
   try {
-    counter.message(layout, bytes.length, around.depth, 0);
+    counter.message(layout, bytes.length, outer.depth, 0);
   } catch (error) {
     const reason = error instanceof Error ? error.message : "it is malformed";
     return { values: 0, excess: counter.isTooDeep ? reason : `cannot be decoded: ${reason}` };
   }
-  const values = around.values + counter.values;
+  const values = outer.values + counter.values;
   return { values, excess: tooMany(values, limits.maxValues, "values") };
 }
 
@@ -87,9 +87,9 @@ class WireCounter {
    * @param layout undefined for a group that the type does not declare.
    * @param group the number of the tag that ends it; 0 for a message that ends at `end`.
    */
-  message(layout: WireLayout | undefined, end: number, around: number, group: number): void {
+  message(layout: WireLayout | undefined, end: number, outer: number, group: number): void {
     const cursor = this.#cursor;
-    const depth = around + (layout === undefined ? 1 : levelsOf(layout));
+    const depth = outer + (layout === undefined ? 1 : levelsOf(layout));
     this.isTooDeep = depth > this.#limits.maxDepth;
     if (this.isTooDeep) throw new Error(tooDeep(this.#limits));
     if (this.#limits.countsDeclaredFields === true) this.values += layout?.slotCount ?? 0;
@@ -149,7 +149,7 @@ function isUtf8(bytes: Uint8Array, start: number, end: number): boolean {
  */
 export function jsonExcess(json: Uint8Array, limits: ValueLimits): string | undefined {
   let values = 1;
-  let mostMembers = 0;
+  let peakMembers = 0;
   let previous = 0;
   /** The number of members of each open object and array. */
   const open: number[] = [];
@@ -162,7 +162,7 @@ export function jsonExcess(json: Uint8Array, limits: ValueLimits): string | unde
     } else if (byte === 0x3a && open.length > 0) {
       const members = (open[open.length - 1] ?? 0) + 1;
       open[open.length - 1] = members;
-      mostMembers = Math.max(mostMembers, members);
+      peakMembers = Math.max(peakMembers, members);
     } else if (byte === 0x7b || byte === 0x5b) {
       values += 1;
       if (open.push(0) > limits.maxDepth) return tooDeep(limits);
@@ -175,7 +175,7 @@ export function jsonExcess(json: Uint8Array, limits: ValueLimits): string | unde
   }
   return (
     tooMany(values, limits.maxValues, "values") ??
-    tooMany(mostMembers, limits.maxMembers ?? Infinity, "members in one object")
+    tooMany(peakMembers, limits.maxMembers ?? Infinity, "members in one object")
   );
 }
 

@@ -74,7 +74,7 @@ export interface WireLayout {
 /** The layouts of the types of one registry, each built on first use. */
 export class WireLayouts {
   readonly #registry: Registry | undefined;
-  readonly #known = new WeakMap<DescMessage, WireLayout>();
+  readonly #cache = new WeakMap<DescMessage, WireLayout>();
   #extensions: ReadonlyMap<string, readonly DescExtension[]> | undefined;
 
   /** @param registry has the extensions, and the types that an `Any` may hold. */
@@ -83,8 +83,8 @@ export class WireLayouts {
   }
 
   of(schema: DescMessage): WireLayout {
-    const known = this.#known.get(schema);
-    if (known !== undefined) return known;
+    const cached = this.#cache.get(schema);
+    if (cached !== undefined) return cached;
     this.#extensions ??= Map.groupBy(
       [...(this.#registry ?? [])].filter((type) => type.kind === "extension"),
       ({ extendee }) => extendee.typeName,
@@ -95,7 +95,7 @@ export class WireLayouts {
     );
     const form = isWrapperDesc(schema) ? "wrapper" : wellKnownForms.get(schema.typeName);
     const layout = layoutOf(schema, form ?? "object", fields);
-    this.#known.set(schema, layout);
+    this.#cache.set(schema, layout);
     return layout;
   }
 

@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { create, mergeFromBinary, ScalarType, toJson } from "@bufbuild/protobuf";
 import { WireType } from "@bufbuild/protobuf/wire";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { levelsOf } from "../../runtime/pure/value-count.ts";
 import { fieldOf, type WireField, type WireLayout } from "../../runtime/pure/wire-layout.ts";
 import { isNullValue } from "./json-scalars.ts";
@@ -148,7 +148,7 @@ class Decoder {
     try {
       json = JSON.stringify(toJson(schema, time));
     } catch (error) {
-      throw noJsonForm(errorText(error).replace(/^.*? to JSON: /, ""));
+      throw noJsonForm(errorMessage(error).replace(/^.*? to JSON: /, ""));
     }
     this.#output.write(json);
   }

@@ -1,8 +1,8 @@
 /** FileDescriptorSet bytes → registry, in any order of files, within the bound. */
 import { create, createFileRegistry, type FileRegistry } from "@bufbuild/protobuf";
 import { type FileDescriptorProto, FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
-import { errorText } from "../../runtime/error-text.ts";
-import { countDeclarations, descriptorExcess } from "../../runtime/pure/descriptor-bound.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
+import { countDeclarations, descriptorExcess } from "../../runtime/pure/descriptor-limits.ts";
 import { readMessage } from "../../runtime/pure/read-message.ts";
 
 /** Bytes of one encoded FileDescriptorSet at most. */
@@ -48,7 +48,7 @@ export function readDescriptorSet(bytes: Uint8Array): RegistryResult {
     const set = create(FileDescriptorSetSchema, { file: ordered.files });
     return { ok: true, registry: createFileRegistry(set) };
   } catch (error) {
-    const reason = errorText(error);
+    const reason = errorMessage(error);
     return refuse("DESCRIPTOR_SET_MALFORMED", `not a valid FileDescriptorSet: ${reason}`);
   }
 }

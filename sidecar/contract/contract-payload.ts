@@ -18,7 +18,7 @@ import { isUtf8 } from "node:buffer";
 import { hash } from "node:crypto";
 import type { DescMessage, Registry } from "@bufbuild/protobuf";
 import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { jsonExcess } from "../../runtime/pure/value-count.ts";
 import { fieldOf, type WireLayout, WireLayouts } from "../../runtime/pure/wire-layout.ts";
 import { binaryToJson } from "./binary-to-json.ts";
@@ -122,7 +122,10 @@ class SchemaCodec implements PayloadCodec {
       return { ok: true, value: convert() };
     } catch (error) {
       const fieldPath = error instanceof PayloadError ? error.path.replace(/^\./, "") : "";
-      return { ok: false, failure: { typeName: this.typeName, fieldPath, rule: errorText(error) } };
+      return {
+        ok: false,
+        failure: { typeName: this.typeName, fieldPath, rule: errorMessage(error) },
+      };
     }
   }
 }

@@ -5,7 +5,7 @@
  */
 import { fromJson, type DescField, type DescMessage, type MessageShape } from "@bufbuild/protobuf";
 import type { JsonObject, JsonValue } from "@bufbuild/protobuf";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Where and why a JSON value is not the message it should be. */
 export interface JsonDecodeFailure {
@@ -54,7 +54,7 @@ function tryDecode<Desc extends DescMessage>(
 
 /** The clause behind "from JSON: "; the part before it repeats what the path says. */
 function ruleOf(error: unknown): string {
-  const message = errorText(error);
+  const message = errorMessage(error);
   const mark = message.lastIndexOf("from JSON: ");
   return mark < 0 ? message : message.slice(mark + "from JSON: ".length);
 }

@@ -5,7 +5,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { hash } from "node:crypto";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { jsonExcess } from "../../runtime/pure/value-count.ts";
 import type { PayloadCodec, PayloadFailure } from "./contract-payload.ts";
 import { byteOrderMarkBytes, JsonReader } from "./json-reader.ts";
@@ -53,7 +53,7 @@ function brokenRule(json: Uint8Array): string | undefined {
     reader.end();
     return undefined;
   } catch (error) {
-    return errorText(error);
+    return errorMessage(error);
   }
 }
 

@@ -2,7 +2,7 @@
 import { fromJson } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import type { Duration } from "@bufbuild/protobuf/wkt";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import {
   fieldOf,
   type WireField,
@@ -210,7 +210,7 @@ class Encoder {
       if (seconds !== 0n) this.#writer.tag(1, WireType.Varint).int64(seconds);
       if (nanos !== 0) this.#writer.tag(2, WireType.Varint).int32(nanos);
     } catch (error) {
-      const reason = errorText(error).replace(/^.*? from JSON: /, "");
+      const reason = errorMessage(error).replace(/^.*? from JSON: /, "");
       throw new PayloadError(`expected ${schema.typeName}: ${reason}`);
     }
   }

@@ -1,5 +1,5 @@
 /** The limits of a payload, and the error for one that breaks a rule. */
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /**
  * With the limit in bytes, all that a payload must keep. docs/decisions/work.md has the
@@ -21,7 +21,7 @@ export class PayloadError extends Error {
  * @param step the name of a field, an index, or the key of a map.
  */
 export function errorAt(error: unknown, step: string | number | { key: string }): PayloadError {
-  const located = error instanceof PayloadError ? error : new PayloadError(errorText(error));
+  const located = error instanceof PayloadError ? error : new PayloadError(errorMessage(error));
   const key = typeof step === "object" ? JSON.stringify(shortened(step.key)) : step;
   located.path = `${typeof step === "string" ? `.${shortened(step)}` : `[${key}]`}${located.path}`;
   return located;

@@ -22,7 +22,7 @@ import { createCertificateRequest } from "../../runtime/certificate-request.ts";
 import { EnginePump } from "../../runtime/engine-pump.ts";
 import type { Handles, Logger, Timers, WallClock } from "../../runtime/index.ts";
 import { splitCertificates } from "../../runtime/pem.ts";
-import { tokenEndMs } from "../../runtime/token-end.ts";
+import { tokenExpiryMs } from "../../runtime/token-expiry.ts";
 import { ControlError } from "./control-error.ts";
 import { ControlStream } from "./control-stream.ts";
 import type { controlMetrics } from "./metrics.ts";
@@ -30,7 +30,7 @@ import type { ControlledNode } from "./ports.ts";
 import { StateFolder } from "./state-folder.ts";
 import { StoredStates } from "./stored-state.ts";
 import { readToken } from "./token-file.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Where the operator is and what this sidecar shows it. */
 export interface ControlClientOptions {
@@ -273,7 +273,7 @@ export class ControlClient {
       const token = await readToken(this.#options.tokenFile);
       const stream = this.#stream;
       if (stream !== undefined && (again || token !== stream.token)) {
-        const endMs = tokenEndMs(token);
+        const endMs = tokenExpiryMs(token);
         const nowMs = this.#components.wallClock.nowEpochMs();
         fresh = { token, expiresInMs: endMs === undefined ? undefined : endMs - nowMs };
         stream.token = token;
@@ -373,5 +373,5 @@ function endEpochSeconds(certificatePem: string): number {
 }
 
 function sentence(error: unknown): string {
-  return errorText(error);
+  return errorMessage(error);
 }

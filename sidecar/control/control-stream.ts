@@ -14,7 +14,7 @@ import {
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { controlServerName, streamLimits } from "./limits.ts";
 import { Outbox } from "./outbox.ts";
-import { endAtError } from "../../runtime/end-at-error.ts";
+import { destroyOnError } from "../../runtime/destroy-on-error.ts";
 
 /** How a dead connection is noticed. */
 export interface StreamPings {
@@ -121,7 +121,7 @@ export class ControlStream {
       minVersion: "TLSv1.3",
       ALPNProtocols: ["h2"],
     });
-    endAtError(this.#socket);
+    destroyOnError(this.#socket);
     if (this.#closed) this.#socket.destroy();
     return this.#socket;
   }

@@ -9,7 +9,7 @@ import { mkdirSync } from "node:fs";
 import { chmod, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ControlError } from "./control-error.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Layout that is written and understood; another one is ignored. */
 const format = "spillway-control 1";
@@ -43,7 +43,7 @@ export class StateFolder {
       // One that was there may have been made by somebody less careful.
       await chmod(path, 0o700);
     } catch (cause) {
-      const reason = errorText(cause);
+      const reason = errorMessage(cause);
       throw new ControlError("STATE_UNWRITABLE", `the state folder ${path}: ${reason}`, { cause });
     }
     return new StateFolder(path);
@@ -62,7 +62,7 @@ export class StateFolder {
       bytes = await readFile(join(this.path, name));
     } catch (error) {
       const missing = error instanceof Error && "code" in error && error.code === "ENOENT";
-      const damage = errorText(error);
+      const damage = errorMessage(error);
       return { found: false, damage: missing ? undefined : damage };
     }
     return unwrap(bytes);
@@ -84,7 +84,7 @@ export class StateFolder {
 
   #then(work: () => Promise<void>): Promise<void> {
     const next = this.#last.then(work).catch((cause: unknown) => {
-      const reason = errorText(cause);
+      const reason = errorMessage(cause);
       throw new ControlError("STATE_UNWRITABLE", `the state folder: ${reason}`, { cause });
     });
     this.#last = next.catch(() => undefined);

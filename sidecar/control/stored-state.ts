@@ -22,7 +22,7 @@ import {
 import type { HeldConfig, StoredConfig } from "./protocol/index.ts";
 import type { Logger } from "../../runtime/index.ts";
 import type { StateFolder } from "./state-folder.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { readMessage } from "../../runtime/pure/read-message.ts";
 
 const identityFile = "identity";
@@ -102,7 +102,7 @@ export class StoredStates {
     try {
       return readMessage(schema, file.content);
     } catch (error) {
-      this.#ignored(name, errorText(error));
+      this.#ignored(name, errorMessage(error));
       return undefined;
     }
   }

@@ -4,7 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 import { ControlError } from "./control-error.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Longest token that is shown: the bound of `Authenticate.token`. */
 export const maxTokenBytes = 16 * 1024;
@@ -18,7 +18,7 @@ export async function readToken(file: string): Promise<string> {
   try {
     text = await readFile(file, "utf8");
   } catch (cause) {
-    const reason = errorText(cause);
+    const reason = errorMessage(cause);
     throw new ControlError("TOKEN_UNREADABLE", `the token cannot be read: ${reason}`, { cause });
   }
   const token = text.trim();

@@ -1,7 +1,7 @@
 /** The listener for probes and scrapers; nothing else is on it. */
 import type { FastifyInstance } from "fastify";
 import type { Metrics, Readiness } from "../../runtime/index.ts";
-import { MetricsText } from "../../runtime/metrics-text.ts";
+import { CachedMetrics } from "../../runtime/cached-metrics.ts";
 import { isLoopback } from "../../runtime/web-pages.ts";
 import { closeServer, createServer, listenOn, type ServerComponents } from "./http-server.ts";
 import { apiLimits } from "./limits.ts";
@@ -33,7 +33,7 @@ export class AdminServer {
   constructor(components: AdminComponents) {
     this.#components = components;
     // Everybody reaches it: who sends without a pause would leave the kubelet no turn.
-    const bounds = { max: apiLimits.opsConnections, maxUnanswered: 1, isPublic: true };
+    const bounds = { max: apiLimits.opsConnections, maxInFlight: 1, isPublic: true };
     this.app = createServer(components, bounds);
     // No route has a body. For its 404, Fastify would buffer each tiny chunk of a stranger.
     this.app.removeAllContentTypeParsers();
@@ -49,7 +49,7 @@ export class AdminServer {
       const isReady = query.configured === undefined ? ready : components.isConfigured();
       return reply.code(isReady ? 200 : 503).send({ ready: isReady, reasons });
     });
-    const metrics = new MetricsText([components.exposition]);
+    const metrics = new CachedMetrics([components.exposition]);
     // All unread responses share one buffer. Node would copy a string for each of them.
     let latest = { text: "", bytes: Buffer.alloc(0) };
     this.app.get("/metrics", async (_request, reply) => {

@@ -42,10 +42,10 @@ export class AppServer {
 
   private constructor(components: AppServerComponents, { token }: AppServerOptions) {
     // Strangers reach only the port. On the socket, a program may pipeline any number of requests.
-    const maxUnanswered = token === undefined ? undefined : apiLimits.unanswered;
+    const maxInFlight = token === undefined ? undefined : apiLimits.unanswered;
     // The socket's connection queue limits its connections, and evicts none.
     const max = token === undefined ? Infinity : apiLimits.connections;
-    this.app = createServer(components, { max, maxUnanswered });
+    this.app = createServer(components, { max, maxInFlight });
     // A body may wait for the budget. The client's own time is limited where the body is read.
     this.app.server.requestTimeout = apiLimits.waitMs;
     this.#components = components;

@@ -13,7 +13,7 @@ import type { FastifyReply } from "fastify";
 import type { ByteBudget, ByteHolder } from "../../runtime/byte-budget.ts";
 import type { Timers } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
-import { maxHoldMs } from "../../runtime/turn-pump.ts";
+import { maxBlockMs } from "../../runtime/batch-pump.ts";
 import { apiLimits } from "./limits.ts";
 import type { ApiMetrics } from "./metrics.ts";
 
@@ -159,13 +159,13 @@ export class EventStream {
       taken += 1;
       isTaken = this.#write(event);
       this.#spentMs = clock.nowMs() - beganMs;
-      if (!isTaken || this.#spentMs >= maxHoldMs) break;
+      if (!isTaken || this.#spentMs >= maxBlockMs) break;
     }
     if (this.#closed) return;
     this.#waiting.splice(0, taken);
     if (isTaken) this.#releaseWritten();
     else this.#stall();
-    if (this.#spentMs >= maxHoldMs) this.#goOnLater();
+    if (this.#spentMs >= maxBlockMs) this.#goOnLater();
     if (this.#isIdle) this.#onIdle();
   }
 

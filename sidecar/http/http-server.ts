@@ -10,7 +10,7 @@ import { apiLimits } from "./limits.ts";
 import { problemBody, problemMediaType, sendProblem } from "./problem.ts";
 import type { ApiMetrics } from "./metrics.ts";
 import type { Refusal } from "./refusal.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** What a listener works with. */
 export interface ServerComponents {
@@ -45,7 +45,7 @@ export function createServer(
       void sendProblem(reply, refusalOfError(error, request));
     },
   });
-  boundConnections(app, { maxUnanswered: apiLimits.unanswered, ...bounds });
+  boundConnections(app, { maxInFlight: apiLimits.unanswered, ...bounds });
   new LazyValidators().attach(app);
   app.setSerializerCompiler(() => (data) => JSON.stringify(data));
   answerRefusals(app, components);
@@ -59,7 +59,7 @@ function boundConnections(app: FastifyInstance, bounds: ListenerOptions): void {
   if (bounds.max === Infinity) return;
   // A request without the token that a listener asks for does not come this far.
   app.addHook("preHandler", (request, _reply, done) => {
-    connections.used(request.socket);
+    connections.markUsed(request.socket);
     done();
   });
 }
@@ -156,7 +156,7 @@ export async function listenOn(
   try {
     await app.listen({ host, port });
   } catch (cause) {
-    const reason = errorText(cause);
+    const reason = errorMessage(cause);
     const where = `${host}:${String(port)}`;
     throw new ApiError("LISTEN_FAILED", `cannot listen on ${where}: ${reason}`, { cause });
   }

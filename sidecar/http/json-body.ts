@@ -1,5 +1,5 @@
 /** Parses the JSON bodies of requests. The payloads in them are not parsed. */
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { jsonExcess } from "../../runtime/pure/value-count.ts";
 import { parseExactJson } from "../contract/exact-json.ts";
 import { JsonReader } from "../contract/json-reader.ts";
@@ -18,7 +18,7 @@ export function parseJsonBody(bytes: Buffer): unknown {
   try {
     return parseExactJson(bytes.toString("utf8"));
   } catch (error) {
-    throw refused(`is no JSON: ${errorText(error)}`);
+    throw refused(`is no JSON: ${errorMessage(error)}`);
   }
 }
 
@@ -84,7 +84,7 @@ function eachPayload(
       else json.array(() => inMember(member, payload));
     });
   } catch (error) {
-    throw refused(errorText(error));
+    throw refused(errorMessage(error));
   }
 }
 

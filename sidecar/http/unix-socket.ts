@@ -6,7 +6,7 @@ import { ApiError } from "./api-error.ts";
 import { queueConnections } from "./connection-queue.ts";
 import { apiLimits } from "./limits.ts";
 import type { Timers } from "../../runtime/index.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { memoryLimitBytes } from "../../runtime/memory-limit.ts";
 
 /** `sun_path` of Linux holds 108 bytes with its end. */
@@ -37,7 +37,7 @@ export async function listenOnSocket(
     // Until here the umask lets nobody but the owner connect.
     chmodSync(socketPath, mode);
   } catch (cause) {
-    const reason = errorText(cause);
+    const reason = errorMessage(cause);
     throw new ApiError("LISTEN_FAILED", `cannot listen on ${socketPath}: ${reason}`, { cause });
   }
 }

@@ -7,7 +7,7 @@ import type { Logger } from "../../runtime/index.ts";
 import type { CredentialOptions } from "../peers/transport/webtransport/index.ts";
 import { type AnnouncementKey, announcementKey } from "../peers/signed-announcement.ts";
 import { NodeError } from "../../runtime/node-error.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 const dayMs = 24 * 60 * 60 * 1_000;
 const clusterKeyBytes = 32;
@@ -72,7 +72,7 @@ function readClusterKey(file: string): Uint8Array {
   try {
     text = readFileSync(file, "utf8");
   } catch (error) {
-    const reason = errorText(error);
+    const reason = errorMessage(error);
     throw new NodeError("IDENTITY_INVALID", `the cluster key cannot be read: ${reason}`, {
       cause: error,
     });

@@ -20,8 +20,8 @@ import {
 import type { AnnouncementKey } from "../peers/signed-announcement.ts";
 import { Announcements } from "../peers/announcements.ts";
 import type { Node } from "../work/node.ts";
-import { durationMs } from "../../runtime/pure/duration-message.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { durationToMs } from "../../runtime/pure/duration-message.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** The node that is to be announced. */
 export interface AnnouncedNode {
@@ -94,7 +94,7 @@ function announcementsOf(
       sessionPort,
       fingerprint: Buffer.from(fingerprint, "hex"),
       advertiseAddresses: config.discovery?.advertiseAddresses ?? [],
-      periodMs: durationMs(config.discovery?.multicast?.period) ?? defaultPeriodMs,
+      periodMs: durationToMs(config.discovery?.multicast?.period) ?? defaultPeriodMs,
     },
     {
       clock: realClock,
@@ -118,7 +118,7 @@ function multicastWay(
   if (settings === undefined) return undefined;
   const logger = start.logger.forComponent("sidecar:multicast");
   const metrics = start.metrics.register(multicastMetrics);
-  const periodMs = durationMs(settings.period);
+  const periodMs = durationToMs(settings.period);
   const member = new MulticastGroupMember(
     {
       ...(settings.group === "" ? {} : { group: settings.group }),
@@ -160,7 +160,7 @@ async function join(
     await way?.member.start();
     return undefined;
   } catch (error) {
-    const reason = errorText(error);
+    const reason = errorMessage(error);
     const off = `multicast discovery is off: ${reason}`;
     health.set("multicast", off);
     way?.logger.error({ err: error }, "multicast is off");

@@ -1,6 +1,6 @@
 /** Starts a node with real parts: WebTransport, multicast, the machine's clock. */
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
-import { isOfOwnUser } from "../../runtime/own-client.ts";
+import { isFromSameUser } from "../../runtime/own-client.ts";
 import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { DemandSummary } from "../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import type { AgentPlace, AgentSecurity } from "../peers/agent/index.ts";
@@ -36,7 +36,7 @@ import { nodeStatus, unsavedItemsOf } from "./status-of-node.ts";
 import { startTiers } from "../sessions/start-tiers.ts";
 import type { Tiers } from "../sessions/tiers.ts";
 import { startAnnouncements, type StartedAnnouncements } from "./start-announcements.ts";
-import { durationMs } from "../../runtime/pure/duration-message.ts";
+import { durationToMs } from "../../runtime/pure/duration-message.ts";
 
 /** What a started node is given. */
 export interface StartNodeComponents {
@@ -139,7 +139,7 @@ async function openIdentity(config: NodeConfig, components: StartNodeComponents)
     onRefusal: ({ code }) => {
       handles.peersRefused.inc({ code });
     },
-    mayBegin: config.ownProgramsOnly ? isOfOwnUser : undefined,
+    mayBegin: config.ownProgramsOnly ? isFromSameUser : undefined,
   });
   checkIdentity(factory.identity, self);
   return { self, factory, handles };
@@ -185,7 +185,7 @@ async function begin(
   let draining = false;
   const drainOf = (part: Pick<Node, "drain">) => (): Promise<void> => {
     draining = true;
-    return within(durationMs(config.drainGrace) ?? defaultDrainGraceMs, part.drain());
+    return within(durationToMs(config.drainGrace) ?? defaultDrainGraceMs, part.drain());
   };
   return {
     service: serviceOf(node, tiers, components, drainOf({ drain: () => node.stopping() })),

@@ -15,7 +15,7 @@ import {
 import { assertNever, type Clock, type Random } from "../../runtime/pure/ports.ts";
 import type { Logger, Timers, WallClock } from "../../runtime/index.ts";
 import { EnginePump } from "../../runtime/engine-pump.ts";
-import { LogGap } from "../../runtime/log-gap.ts";
+import { LogThrottle } from "../../runtime/log-throttle.ts";
 import { type AnnouncementKey, openAnnouncement, signAnnouncement } from "./signed-announcement.ts";
 
 /** Who announces. */
@@ -72,7 +72,7 @@ export class Announcements {
   readonly #components: AnnouncementsComponents;
   readonly #pump: EnginePump<AnnouncerInput, AnnouncerEffect>;
   readonly #ways = new Map<AnnouncementSource, AnnouncementWay>();
-  readonly #logGap: LogGap;
+  readonly #logGap: LogThrottle;
   #lastSend: Promise<unknown> = Promise.resolve();
   #addresses: readonly string[];
   #stopped = false;
@@ -80,7 +80,7 @@ export class Announcements {
   constructor(options: AnnouncementsOptions, components: AnnouncementsComponents) {
     this.#options = options;
     this.#components = components;
-    this.#logGap = new LogGap(components.clock);
+    this.#logGap = new LogThrottle(components.clock);
     this.#addresses = options.advertiseAddresses;
     const { clusterId, namespace } = options.key;
     const { nodeId, incarnation, sessionPort, fingerprint, periodMs } = options;
@@ -183,7 +183,7 @@ export class Announcements {
 
   #refused(source: AnnouncementSource, reason: AnnouncementRefusal): void {
     this.#ways.get(source)?.refused(reason);
-    if (alarming.has(reason) && this.#logGap.take(`${source} ${reason}`)) {
+    if (alarming.has(reason) && this.#logGap.shouldLog(`${source} ${reason}`)) {
       this.#components.logger.warn({ source, reason }, "announcement refused");
     }
   }

@@ -20,7 +20,7 @@ import { TransportError, type TransportErrorCode } from "./transport/index.ts";
 import { EnginePump } from "../../runtime/engine-pump.ts";
 import { Links } from "./links.ts";
 import { readSessionAnnouncement } from "./session-announcement.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Sources that name their peers all at once: the configuration, the operator. */
 export type NamingSource = "static" | "control";
@@ -219,7 +219,7 @@ export class Neighbourhood {
         return;
       }
       const code = error instanceof TransportError ? error.code : "DIAL_FAILED";
-      const reason = errorText(error);
+      const reason = errorMessage(error);
       logger.debug(
         { peer: nodeId, address: `${host}:${String(port)}`, code, reason },
         "no session",

@@ -10,7 +10,7 @@ import {
 } from "../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import { isName } from "./discovery/index.ts";
 import type { PeerIdentity, SessionCloseCode } from "./transport/ports.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { readMessage } from "../../runtime/pure/read-message.ts";
 
 /** Demands that one node may announce; docs/limits.md names it. */
@@ -64,7 +64,7 @@ export function readSessionAnnouncement(
   try {
     announcement = readMessage(AnnouncementSchema, bytes.slice());
   } catch (error) {
-    const reason = errorText(error);
+    const reason = errorMessage(error);
     return { ok: false, code: "MALFORMED", reason: `the announcement cannot be read: ${reason}` };
   }
   const same =

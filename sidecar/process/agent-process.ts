@@ -56,7 +56,7 @@ const noCertificate = "the operator has not issued a certificate yet";
 export class DiscoveryAgent implements ControlledNode {
   readonly #options: DiscoveryAgentOptions;
   readonly #logger: Logger;
-  readonly #metrics = createMetrics({ processFigures: true });
+  readonly #metrics = createMetrics({ processMetrics: true });
   readonly #health = new Health();
   readonly #shutdown: Shutdown;
   readonly #group: MulticastGroupMember;
@@ -219,7 +219,7 @@ export class DiscoveryAgent implements ControlledNode {
   }
 
   #endLater(name: string, end: () => Promise<void> | void): void {
-    if (!this.#shutdown.begun) this.#shutdown.add({ name, timeoutMs: listenerEndMs, end });
+    if (!this.#shutdown.hasStarted) this.#shutdown.add({ name, timeoutMs: listenerEndMs, end });
   }
 }
 

@@ -4,7 +4,7 @@ import { basename, dirname } from "node:path";
 import { CodedError } from "../../runtime/pure/coded-error.ts";
 import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { type ConfigFailure, parseNodeConfig } from "./node-config.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** `CONFIG_UNREADABLE`: the file could not be read. `CONFIG_INVALID`: its content is refused. */
 export type ConfigErrorCode = "CONFIG_UNREADABLE" | "CONFIG_INVALID";
@@ -21,7 +21,7 @@ export function readNodeConfig(file: string): NodeConfig {
   try {
     text = readFileSync(file, "utf8");
   } catch (error) {
-    const reason = errorText(error);
+    const reason = errorMessage(error);
     throw new ConfigError("CONFIG_UNREADABLE", `${file} cannot be read: ${reason}`, {
       cause: error,
     });

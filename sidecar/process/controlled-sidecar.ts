@@ -67,7 +67,7 @@ export class ControlledSidecar {
   readonly #options: ControlledSidecarOptions;
   readonly #logger: RootLogger;
   readonly #health = new Health();
-  readonly #metrics = createMetrics({ processFigures: true });
+  readonly #metrics = createMetrics({ processMetrics: true });
   readonly #shutdown: Shutdown;
   readonly #listeners: Listeners;
   readonly #deliveries: Deliveries;
@@ -150,7 +150,7 @@ export class ControlledSidecar {
    */
   async ready(): Promise<void> {
     await this.#waitForConfiguration();
-    if (this.#shutdown.begun) return;
+    if (this.#shutdown.hasStarted) return;
     const bound = await this.#listeners.openAdmin(this.#options.admin);
     this.#addresses = { ...this.#addresses, admin: bound };
     this.#writeReadyFile();

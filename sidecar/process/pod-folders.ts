@@ -18,7 +18,7 @@ import {
 } from "node:fs";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { ControlError } from "../control/index.ts";
 import { tryLockFile } from "../sessions/shm/index.ts";
 
@@ -67,7 +67,7 @@ export function takeQueueFolder(volume: string): string {
     lock = openSync(join(folder, "queues.lock"), O_CREAT | O_RDWR | O_NOFOLLOW, 0o600);
   } catch (cause) {
     const remedy = "Set an fsGroup in the pod's securityContext.";
-    const text = `the volume for queues: ${errorText(cause)}. ${remedy}`;
+    const text = `the volume for queues: ${errorMessage(cause)}. ${remedy}`;
     throw new ControlError("STATE_UNWRITABLE", text, { cause });
   }
   if (tryLockFile(lock)) return folder;

@@ -26,7 +26,7 @@ import {
   Shutdown,
 } from "../../runtime/index.ts";
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Where a sidecar can be reached; the content of its ready file. Absent: not configured. */
 export interface SidecarAddresses {
@@ -75,7 +75,7 @@ export class Sidecar {
   ): Promise<Sidecar> {
     const config = readNodeConfig(configFile);
     const logger = rootLogger.forComponent("sidecar:main");
-    const metrics = createMetrics({ processFigures: true });
+    const metrics = createMetrics({ processMetrics: true });
     const health = new Health();
     const shutdown = new Shutdown({ timers: realTimers, logger });
     const resources = new Resources(config.sharedMemoryFolder);
@@ -194,7 +194,7 @@ export class Sidecar {
       );
       logger.info({ needsRestart }, "configuration taken");
     } catch (error) {
-      const message = errorText(error);
+      const message = errorMessage(error);
       health.set("configuration", `the changed configuration is invalid: ${message}`);
       logger.error({ err: error }, "the changed configuration is invalid. Keeping the old one");
     }

@@ -12,7 +12,7 @@ import { SdkError } from "./sdk-error.ts";
 import { TicketEntry, type Ticket } from "./ticket.ts";
 import { startSpan } from "./tracing.ts";
 import type { DemandSpec } from "./work-backend.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 export type { WorkItemOptions } from "./producer.ts";
 
@@ -188,7 +188,7 @@ export class Demand<Req = unknown, Res = unknown> {
     try {
       bytes = this.#request.toBinary(entry.request);
     } catch (error) {
-      const message = `The item is not a valid ${this.#request.typeName}: ${errorText(error)}.`;
+      const message = `The item is not a valid ${this.#request.typeName}: ${errorMessage(error)}.`;
       return { code: "INVALID_PAYLOAD", message };
     }
     return this.#producer.add(entry, bytes, { ...options });

@@ -1,7 +1,7 @@
 /** How an item ended, as the producer sees it. */
 import type { Outcome as OutcomeMessage } from "../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { MessageCodec } from "../contract/message-codec.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** An error of the worker. */
 export interface ApplicationError {
@@ -59,7 +59,7 @@ export function decodeOutcome<Res>(codec: MessageCodec<Res>, sent: OutcomeMessag
   try {
     return { run, provider, kind: "result", result: codec.fromBinary(kind.value) };
   } catch (error) {
-    const message = `The result is not a valid ${codec.typeName}: ${errorText(error)}.`;
+    const message = `The result is not a valid ${codec.typeName}: ${errorMessage(error)}.`;
     return { run, provider, kind: "system", system: { code: "INVALID_RESULT", message } };
   }
 }

@@ -13,7 +13,7 @@ import type {
   ProduceEvent,
   ProducerOpened,
 } from "../../proto/gen/spillway/app/v1/work_pb.ts";
-import { keyFault } from "../../runtime/pure/item-key.ts";
+import { validateKey } from "../../runtime/pure/item-key.ts";
 import type { AddOptions } from "../work/work-service.ts";
 import { type ClientStreamEnd, type Endpoint, Reconnector } from "./client-stream.ts";
 import type { SystemError } from "./outcome.ts";
@@ -299,8 +299,8 @@ function refusalOf(request: Uint8Array, options: WorkItemOptions): SystemError |
   const tooLarge = sizeFault(request);
   if (tooLarge !== undefined) return { code: "PAYLOAD_TOO_LARGE", message: tooLarge };
   const message =
-    keyFault("idempotencyKey", options.idempotencyKey) ??
-    keyFault("orderingKey", options.orderingKey) ??
+    validateKey("idempotencyKey", options.idempotencyKey) ??
+    validateKey("orderingKey", options.orderingKey) ??
     numberFault("priority", options.priority, "a whole number from 0 to 9") ??
     numberFault("delayMs", wholeMs(options.delayMs), "0 to 7 days") ??
     numberFault("deadlineMs", wholeMs(options.deadlineMs), "1 ms to 7 days");

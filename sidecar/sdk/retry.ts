@@ -1,6 +1,6 @@
 /** Waiting between tries: exponential, full jitter, capped; cut short by a signal. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { longestWaitMs } from "../../runtime/pure/backoff.ts";
+import { backoffCeilingMs } from "../../runtime/pure/backoff.ts";
 
 const backoff = { initialMs: 50, maxMs: 2_000 } as const;
 
@@ -27,7 +27,7 @@ export class Retry {
   async wait(atLeastMs = 0): Promise<void> {
     this.#failures += 1;
     // Many programs lose one sidecar at once: without jitter they come back at once too.
-    const delayMs = Math.max(atLeastMs, Math.random() * longestWaitMs(backoff, this.#failures));
+    const delayMs = Math.max(atLeastMs, Math.random() * backoffCeilingMs(backoff, this.#failures));
     await pause(delayMs, this.#signal);
   }
 }

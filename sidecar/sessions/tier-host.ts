@@ -23,7 +23,7 @@ import type { Clock } from "../../runtime/pure/ports.ts";
 import type * as Shm from "./shm/index.ts";
 import { RecentGrowth } from "./recent-growth.ts";
 import type { SessionCall } from "./session-calls.ts";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 /** What tiers work with. */
 export interface TierComponents {
@@ -32,7 +32,7 @@ export interface TierComponents {
   readonly logger: Logger;
   readonly timers: Timers;
   readonly health: Pick<Health, "set">;
-  /** Cache entries and their leases end by it. @default `realMachineClock` */
+  /** Cache entries and their leases end by it. @default `realHostClock` */
   readonly machineClock?: Clock;
 }
 
@@ -201,7 +201,7 @@ export class TierHost {
   }
 
   #refusalOf(error: unknown): TierRefusal {
-    const message = errorText(error);
+    const message = errorMessage(error);
     const isTooSmall = this.#shm !== undefined && error instanceof this.#shm.NoRoomError;
     return { code: isTooSmall ? "VOLUME_TOO_SMALL" : "REFUSED", message };
   }

@@ -1,5 +1,5 @@
 /** The session tiers that this node uses, and those whose sessions it keeps for other pods. */
-import { realMachineClock } from "../../runtime/clock.ts";
+import { realHostClock } from "../../runtime/clock.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import { PodSessions } from "./pod-sessions.ts";
 import type { SessionService, TierSessions, TierView } from "./session-service.ts";
@@ -119,7 +119,7 @@ export class Tiers implements SessionService {
   #newFront(tier: TierResource): Front {
     const host = new TierHost(tier, this.#components);
     if (!isShared(tier)) return { host, sessions: new PodSessions(host), shared: undefined };
-    const { network, timers, logger, machineClock = realMachineClock } = this.#components;
+    const { network, timers, logger, machineClock = realHostClock } = this.#components;
     const components = { timers, logger, machineClock, links: network.neighbourhood.links };
     const shared = new SharedTier(host, sharedOptionsOf(tier), components);
     return { host, sessions: shared, shared };

@@ -10,10 +10,10 @@ import {
   type CapabilityReply,
   type CapabilitySnapshot,
 } from "./engine/index.ts";
-import { PayloadRoom } from "../../runtime/pure/payload-room.ts";
+import { SlabAllocator } from "../../runtime/pure/slab-allocator.ts";
 import { decodeToProvider, encodeToDemand } from "./messages/work-messages.ts";
 import { faultOf, type NodeContract } from "./contracts.ts";
-import type { TurnPump } from "../../runtime/turn-pump.ts";
+import type { BatchPump } from "../../runtime/batch-pump.ts";
 import { type HostComponents, workService, hostPump } from "./host-components.ts";
 import type { LinkId, LinkOwner } from "../peers/links.ts";
 import { PendingCalls, refusalOf, type Unanswered } from "./pending-calls.ts";
@@ -62,8 +62,8 @@ export class CapabilityHost implements LinkOwner {
   readonly #events: CapabilityHostEvents;
   readonly #pool: CapabilityPool;
   readonly #presences = new Map<string, (() => void) | undefined>();
-  readonly #pump: TurnPump<CapabilityInput, CapabilityEffect>;
-  readonly #room = new PayloadRoom();
+  readonly #pump: BatchPump<CapabilityInput, CapabilityEffect>;
+  readonly #room = new SlabAllocator();
   readonly #calls = new PendingCalls<CapabilityReply>();
   readonly #byPool = new Map<number, PoolLink>();
   readonly #byNode = new Map<LinkId, PoolLink>();

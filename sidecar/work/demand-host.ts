@@ -31,9 +31,9 @@ import {
   type WorkPeer,
 } from "./engine/index.ts";
 import { judgeContracts } from "../contract/contract-difference.ts";
-import { PayloadRoom } from "../../runtime/pure/payload-room.ts";
+import { SlabAllocator } from "../../runtime/pure/slab-allocator.ts";
 import { decodeToDemand, encodeToProvider } from "./messages/work-messages.ts";
-import type { TurnPump } from "../../runtime/turn-pump.ts";
+import type { BatchPump } from "../../runtime/batch-pump.ts";
 import { faultOf, type NodeContract } from "./contracts.ts";
 import { addedOf, gone } from "./demand-answers.ts";
 import { explanationViewOf } from "./explanation-view.ts";
@@ -77,8 +77,8 @@ export class DemandHost implements LinkOwner {
   readonly #events: DemandHostEvents;
   readonly #queue: DemandQueue;
   readonly #lasting: LastingQueue;
-  readonly #pump: TurnPump<LastingInput, LastingEffect>;
-  readonly #room = new PayloadRoom();
+  readonly #pump: BatchPump<LastingInput, LastingEffect>;
+  readonly #room = new SlabAllocator();
   readonly #calls = new PendingCalls<DemandReply>();
   readonly #podCalls = new PendingCalls<CopyAnswer>();
   readonly #drained = Promise.withResolvers<void>();

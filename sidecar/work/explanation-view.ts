@@ -1,6 +1,6 @@
 /** Turns the engine's reasons why an item is not moving into the messages of the API. */
 import type { ExplanationView } from "./work-service.ts";
-import { inSeconds } from "../../runtime/pure/duration-text.ts";
+import { formatSeconds } from "../../runtime/pure/duration-format.ts";
 import { assertNever } from "../../runtime/pure/ports.ts";
 import { type Explanation, oneLine, type Reason } from "./engine/index.ts";
 
@@ -52,13 +52,13 @@ function leasedView(reason: Extract<Reason, { readonly code: "LEASED" }>): Reaso
     const message = `provider ${provider} is about to start it`;
     return { code, message, facts: { provider, started: false } };
   }
-  const working = `provider ${provider} has been working on it for ${inSeconds(runningMs)}`;
+  const working = `provider ${provider} has been working on it for ${formatSeconds(runningMs)}`;
   const facts = { provider, started: true, runningSeconds: runningMs / 1_000 };
   if (progress === undefined) return { code, message: working, facts };
   const { text, ageMs } = progress;
   return {
     code,
-    message: `${working}; progress ${inSeconds(ageMs)} ago: ${text}`,
+    message: `${working}; progress ${formatSeconds(ageMs)} ago: ${text}`,
     facts: { ...facts, progress: text, progressAgeSeconds: ageMs / 1_000 },
   };
 }

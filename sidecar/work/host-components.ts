@@ -7,7 +7,7 @@ import type { Logger, Timers, WallClock } from "../../runtime/index.ts";
 import { type Turns, realTurns } from "../peers/transport/index.ts";
 import type { Links } from "../peers/links.ts";
 import { availableParallelism } from "node:os";
-import { type TurnEngine, TurnPump, type TurnPumpComponents } from "../../runtime/turn-pump.ts";
+import { type BatchEngine, BatchPump, type BatchPumpComponents } from "../../runtime/batch-pump.ts";
 
 /** The service name of the channels between Demands and Capabilities. */
 export const workService = "work";
@@ -86,7 +86,7 @@ const defaultInputsOfTurn = availableParallelism() > 1 ? 32 : 1_024;
 
 /** Creates the pump that drives a host's engine. @param handlers carry out effects and failures. */
 export function hostPump<Input, Effect>(
-  engine: TurnEngine<Input, Effect>,
+  engine: BatchEngine<Input, Effect>,
   {
     clock,
     timers,
@@ -94,14 +94,14 @@ export function hostPump<Input, Effect>(
     turns = realTurns,
     maxInputsOfTurn = defaultInputsOfTurn,
   }: Pick<HostComponents, "clock" | "timers" | "links" | "turns" | "maxInputsOfTurn">,
-  own: Pick<TurnPumpComponents<Input, Effect>, "perform" | "onFailure" | "onRan">,
-): TurnPump<Input, Effect> {
-  return new TurnPump(engine, {
+  own: Pick<BatchPumpComponents<Input, Effect>, "perform" | "onFailure" | "onRan">,
+): BatchPump<Input, Effect> {
+  return new BatchPump(engine, {
     ...own,
     clock,
     timers,
     maxInputs: maxInputsOfTurn,
-    afterTurn: (callback) => {
+    afterTick: (callback) => {
       turns.afterTurn(callback);
     },
     onWaiting: (waits) => {

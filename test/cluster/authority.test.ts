@@ -13,7 +13,7 @@ import { connect } from "node:tls";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { mutatingWebhook } from "../../operator/injection/index.ts";
 import { encodeAuthority } from "../../operator/control/authority-state.ts";
-import { createAuthority } from "../../runtime/certificate.ts";
+import { createCa } from "../../runtime/certificate.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings, plainPod } from "../support/injection-settings.ts";
 import { tierManifest } from "../support/manifests.ts";
@@ -313,7 +313,7 @@ test("one that is written into the Secret is taken over by all who are attached"
 /** What the Secret of another installation holds. */
 async function anotherAuthority(): Promise<Readonly<Record<string, string>>> {
   const validity = { nowMs: Date.now(), validForMs: 365 * 24 * 3_600_000 };
-  const current = await createAuthority({ clusterId: "cluster", ...validity });
+  const current = await createCa({ clusterId: "cluster", ...validity });
   const announcementSecret = randomBytes(32).toString("base64");
   return encodeAuthority({ current, announcementSecret });
 }

@@ -8,7 +8,7 @@ import { connect } from "node:tls";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { injectedPod, type Json, mutatingWebhook } from "../../operator/injection/index.ts";
 import { type AuthorityState, encodeAuthority } from "../../operator/control/authority-state.ts";
-import { createAuthority } from "../../runtime/certificate.ts";
+import { createCa } from "../../runtime/certificate.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings, plainPod } from "../support/injection-settings.ts";
 import { podShapes } from "../support/pod-shapes.ts";
@@ -81,9 +81,9 @@ async function authorityThatChanges(): Promise<AuthorityState> {
   const nowMs = Date.now();
   const validity = { clusterId: "cluster", validForMs: 365 * 24 * hourMs };
   return {
-    current: await createAuthority({ ...validity, nowMs: nowMs - 241 * 24 * hourMs }),
+    current: await createCa({ ...validity, nowMs: nowMs - 241 * 24 * hourMs }),
     next: {
-      ...(await createAuthority({ ...validity, nowMs: nowMs - 24 * hourMs })),
+      ...(await createCa({ ...validity, nowMs: nowMs - 24 * hourMs })),
       sinceMs: nowMs + newSignerAfterMs - 24 * hourMs,
     },
     announcementSecret: randomBytes(32).toString("base64"),

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { errorText } from "../../runtime/error-text.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
 import { nextMessage } from "../bench/children.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
 import { TierProcesses } from "../support/tier-processes.ts";
@@ -114,7 +114,7 @@ export class HistoryRecorder {
     const [originMs, startedAtEpochMs] = [machineNowMs(), Date.now()];
     const faults: RecordedFault[] = [];
     const failures: string[] = [];
-    const noteFailure = (error: unknown): void => void failures.push(errorText(error));
+    const noteFailure = (error: unknown): void => void failures.push(errorMessage(error));
     try {
       for (const [client, program] of this.#programs) {
         writeFileSync(fileOf(client), "");

@@ -24,7 +24,7 @@ export class World {
     before: (left, right) =>
       left.atMs < right.atMs || (left.atMs === right.atMs && left.order < right.order),
     indexOf: (event) => event.index,
-    place: (event, index) => {
+    setIndex: (event, index) => {
       event.index = index;
     },
   });

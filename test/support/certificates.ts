@@ -1,7 +1,7 @@
 /** Certificates for tests: one authority and leaves under it, made in this process. */
 import type { CertificateName } from "../../runtime/certificate-name.ts";
 import {
-  createAuthority,
+  createCa,
   type IssuedCertificate,
   issueLeaf,
   selfSigned,
@@ -27,7 +27,7 @@ export async function createTestCluster(
   validForMs = hourMs,
 ): Promise<TestCluster> {
   const validity = { nowMs: Date.now(), validForMs };
-  const authority = await createAuthority({ clusterId, ...validity });
+  const authority = await createCa({ clusterId, ...validity });
   return {
     clusterId,
     authority,

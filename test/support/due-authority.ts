@@ -1,7 +1,7 @@
 /** An authority that is due for replacement, as it stands in its Secret. */
 import { randomBytes } from "node:crypto";
 import { encodeAuthority } from "../../operator/control/authority-state.ts";
-import { createAuthority } from "../../runtime/certificate.ts";
+import { createCa } from "../../runtime/certificate.ts";
 
 const dayMs = 86_400_000;
 
@@ -9,7 +9,7 @@ const dayMs = 86_400_000;
 export async function dueAuthority(clusterId: string): Promise<Readonly<Record<string, string>>> {
   const nowMs = Date.now() - 300 * dayMs;
   const state = {
-    current: await createAuthority({ clusterId, nowMs, validForMs: 365 * dayMs }),
+    current: await createCa({ clusterId, nowMs, validForMs: 365 * dayMs }),
     announcementSecret: randomBytes(32).toString("base64"),
   };
   const data = Object.entries(encodeAuthority(state)).map(

@@ -25,7 +25,7 @@ import type {
   Resource,
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { issueForRequest, issueServer } from "../../runtime/certificate-for-request.ts";
-import { createAuthority, type IssuedCertificate } from "../../runtime/certificate.ts";
+import { createCa, type IssuedCertificate } from "../../runtime/certificate.ts";
 import { Outbox } from "../../sidecar/control/outbox.ts";
 
 const hourMs = 3_600_000;
@@ -151,8 +151,7 @@ export class FakeOperator {
 
   static async start(options: FakeOperatorOptions = {}): Promise<FakeOperator> {
     const validity = { nowMs: Date.now(), validForMs: dayMs };
-    const authority =
-      options.authority ?? (await createAuthority({ clusterId: "test", ...validity }));
+    const authority = options.authority ?? (await createCa({ clusterId: "test", ...validity }));
     const server = await issueServer(authority, {
       dnsNames: ["control.spillway.dev"],
       ...validity,
@@ -196,7 +195,7 @@ export class FakeOperator {
   /** Signs by another authority from now on; both are believed until `dropOldAuthority`. */
   async replaceAuthority(): Promise<void> {
     const validity = { nowMs: Date.now(), validForMs: dayMs };
-    this.#authority = await createAuthority({ clusterId: "test", ...validity });
+    this.#authority = await createCa({ clusterId: "test", ...validity });
     this.trustBundlePem += this.#authority.certificatePem;
     for (const stream of this.streams) {
       if (stream.ended) continue;

@@ -8,18 +8,20 @@ import { addProcessMetrics } from "../../runtime/metrics.ts";
 import type { ToolRun } from "../tidy/run-tool.ts";
 import { paths, top } from "../tidy/tree.ts";
 
-/** What a room's metrics.ts exports. */
+/** What a module's metrics.ts exports. */
 export interface DeclaredSet {
   /** Room, for example `sidecar/http`. */
-  readonly room: string;
+  readonly module: string;
   readonly declarations: Readonly<Record<string, MetricDeclaration>>;
 }
 
 function isDeclaredSet(value: unknown): value is DeclaredSet {
-  return typeof value === "object" && value !== null && "room" in value && "declarations" in value;
+  return (
+    typeof value === "object" && value !== null && "module" in value && "declarations" in value
+  );
 }
 
-/** @returns the metrics that every room declares, in the order of the rooms. */
+/** @returns the metrics that every module declares, in the order of the modules. */
 export async function declaredSets(): Promise<DeclaredSet[]> {
   const files = paths.filter((path) => /^(sidecar|operator)\/.+\/metrics\.ts$/.test(path));
   const modules = await Promise.all(

@@ -3,7 +3,7 @@ import { Agent, request as httpsRequest } from "node:https";
 import { connect, type TLSSocket } from "node:tls";
 import { realClock, realTimers, createMetrics, silentLogger } from "../../runtime/index.ts";
 import { issueServer } from "../../runtime/certificate-for-request.ts";
-import { createAuthority, type IssuedCertificate } from "../../runtime/certificate.ts";
+import { createCa, type IssuedCertificate } from "../../runtime/certificate.ts";
 import {
   type AskedPod,
   type Verdict,
@@ -47,7 +47,7 @@ export interface WebhookAnswer {
 /** Starts a listener whose judgement a test may change. */
 export async function webhookRig() {
   const validity = { nowMs: Date.now(), validForMs: 3_600_000 };
-  const authority = await createAuthority({ clusterId: "test", ...validity });
+  const authority = await createCa({ clusterId: "test", ...validity });
   const certificate = (): Promise<IssuedCertificate> =>
     issueServer(authority, { dnsNames: [webhookName], ...validity });
   const judgement: { of: (asked: AskedPod) => Verdict } = {

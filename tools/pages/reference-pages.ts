@@ -189,16 +189,16 @@ function controlRefusals(): string[][] {
   return rows;
 }
 
-/** @returns docs/metrics.md: every metric that a room declares. */
+/** @returns docs/metrics.md: every metric that a module declares. */
 export async function metricsPage(): Promise<string> {
   const sets = await declaredSets();
-  const sections = [...Map.groupBy(sets, ({ room }) => room)].map(([room, ofRoom]) => {
-    const rows = ofRoom
+  const sections = [...Map.groupBy(sets, ({ module }) => module)].map(([module, ofModule]) => {
+    const rows = ofModule
       .flatMap(({ declarations }) => Object.values(declarations))
       .map(({ name, kind, labels, help }) => {
         return [`\`${name}\``, kind, labels.map((label) => `\`${label}\``).join(", "), help];
       });
-    return `## \`${room}\`\n\n${table(["metric", "kind", "labels", "meaning"], rows)}\n`;
+    return `## \`${module}\`\n\n${table(["metric", "kind", "labels", "meaning"], rows)}\n`;
   });
   return `${made}
 

@@ -1,6 +1,6 @@
 /** A rate limit on the time that the operator spends decoding the contracts of one namespace. */
 import type { Clock } from "../../../runtime/pure/ports.ts";
-import { RateBucket } from "../../../runtime/pure/rate-bucket.ts";
+import { TokenBucket } from "../../../runtime/pure/token-bucket.ts";
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
 import { LaterError } from "../later-error.ts";
 
@@ -19,7 +19,7 @@ const maxNamespaces = 1_000;
 /** A token bucket of decoding time for each namespace. */
 export class DecodingTime {
   readonly #clock: Clock;
-  readonly #buckets = new RecentMap<string, RateBucket>(maxNamespaces);
+  readonly #buckets = new RecentMap<string, TokenBucket>(maxNamespaces);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -30,7 +30,7 @@ export class DecodingTime {
    * @throws {LaterError} if the namespace has used up its time.
    */
   spend<T>(namespace: string, content: Uint8Array, decode: (content: Uint8Array) => T): T {
-    const bucket = this.#buckets.get(namespace) ?? new RateBucket(decoding);
+    const bucket = this.#buckets.get(namespace) ?? new TokenBucket(decoding);
     this.#buckets.set(namespace, bucket);
     const beganMs = this.#clock.nowMs();
     if (bucket.waitMs(beganMs) > 0) {

@@ -8,8 +8,8 @@ import type { IncomingMessage } from "node:http";
 import { setImmediate as nextTurn, setTimeout as rest } from "node:timers/promises";
 import type { Timers } from "../../../runtime/index.ts";
 import { networkOf } from "../../../runtime/pure/client-network.ts";
-import { JoinedBytes } from "../../../runtime/pure/joined-bytes.ts";
-import { FairLines } from "../../../runtime/pure/fair-lines.ts";
+import { ByteBuffer } from "../../../runtime/pure/byte-buffer.ts";
+import { FairQueue } from "../../../runtime/pure/fair-queue.ts";
 
 /** A review that takes longer is followed by a pause. An ordinary pod takes less. */
 const longMs = 2;
@@ -32,7 +32,7 @@ export type ReadBody =
 
 /** A body that is being received, or that waits to be dispatched. */
 interface Arriving {
-  readonly bytes: JoinedBytes;
+  readonly bytes: ByteBuffer;
   readonly network: string;
   /** Only the first call has an effect. */
   readonly end: (read: ReadBody) => void;
@@ -50,7 +50,7 @@ export class BodyReader {
   readonly #arriving = new Set<Arriving>();
   #heldBytes = 0;
   /** Complete bodies that wait to be dispatched. */
-  readonly #whole = new FairLines<Place>();
+  readonly #whole = new FairQueue<Place>();
   #isHandingOut = false;
 
   constructor(bounds: BodyBounds, timers: Timers) {
@@ -75,7 +75,7 @@ export class BodyReader {
         this.#take(body, chunk);
       };
       const body: Arriving = {
-        bytes: new JoinedBytes(),
+        bytes: new ByteBuffer(),
         network: networkOf(address),
         end: (read) => {
           if (!this.#arriving.delete(body)) return;
@@ -132,12 +132,12 @@ export class BodyReader {
   #handOutNext(): void {
     let body: Arriving | undefined;
     while (body === undefined && !this.#whole.isEmpty) body = this.#whole.next()?.body;
-    body?.end({ type: "whole", bytes: body.bytes.all });
+    body?.end({ type: "whole", bytes: body.bytes.bytes });
   }
 
   #take(body: Arriving, chunk: Uint8Array): void {
     const { maxBodyBytes, maxBytesAtOnce } = this.#bounds;
-    body.bytes.add(chunk);
+    body.bytes.append(chunk);
     this.#heldBytes += chunk.length;
     if (body.bytes.length > maxBodyBytes) {
       body.end({ type: "tooLong", sentence: `the review is over ${maxBodyBytes} bytes` });

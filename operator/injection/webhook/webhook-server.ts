@@ -11,7 +11,7 @@ import { BodyReader } from "./body-reader.ts";
 import { type RejectedReason, type WebhookHandles, webhookMetrics } from "./metrics.ts";
 import { WebhookError } from "./webhook-error.ts";
 import { webhookLimits } from "./webhook-limits.ts";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 
 export interface WebhookServerComponents {
   /**
@@ -78,8 +78,8 @@ export class WebhookServer {
       max: webhookLimits.maxConnections,
       isPublic: true,
       // Go's client does not pipeline requests.
-      maxUnanswered: 1,
-      onEnding: () => {
+      maxInFlight: 1,
+      onEvict: () => {
         this.#handles.rejected.inc({ reason: "connections" });
       },
     });
@@ -96,7 +96,7 @@ export class WebhookServer {
       this.#server.listen(port, host);
       await once(this.#server, "listening");
     } catch (cause) {
-      const why = errorText(cause);
+      const why = errorMessage(cause);
       throw new WebhookError(
         "LISTEN_FAILED",
         `${host}:${port} can't be listened on: ${why}. Free the port, or give --webhook-port ` +
@@ -153,7 +153,7 @@ export class WebhookServer {
       const body = await this.#bodies.read(request, request.socket.remoteAddress);
       if (body.type === "broken") return;
       if (body.type !== "whole") return this.#reject(response, body.type, body.sentence);
-      this.#connections.used(request.socket);
+      this.#connections.markUsed(request.socket);
       this.#review(body.bytes, response);
     } catch (err) {
       this.#components.log.error({ err }, "a review failed in this operator");

@@ -3,7 +3,7 @@
  * the server asks to repeat) and the API conventions on which verbs are idempotent.
  */
 import type { ApiError } from "../api-error.ts";
-import { longestWaitMs } from "../../../runtime/pure/backoff.ts";
+import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
 /** A request that failed. */
 export interface FailedAttempt {
@@ -34,7 +34,7 @@ const waits = { initialMs: 100, maxMs: 2_000 };
 export function retryDelayMs(failed: FailedAttempt): number | undefined {
   const { error, attempts, elapsedMs, timeoutMs, chance, longestAskedMs = Infinity } = failed;
   if (attempts >= maxAttempts || !mayRepeat(failed)) return undefined;
-  const wholeMs = longestWaitMs(waits, attempts);
+  const wholeMs = backoffCeilingMs(waits, attempts);
   const jitteredMs = wholeMs / 2 + (wholeMs / 2) * chance;
   // Jitter on top of what the server asked for: it asks everybody for the same.
   const asked =

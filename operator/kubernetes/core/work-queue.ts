@@ -16,8 +16,8 @@
  * ("again in 30 s") is replaced by its next run; and a queue that ends drops what has not begun,
  * since the next leader lists everything again.
  */
-import { longestWaitMs, type Backoff } from "../../../runtime/pure/backoff.ts";
-import { FairLines } from "../../../runtime/pure/fair-lines.ts";
+import { backoffCeilingMs, type Backoff } from "../../../runtime/pure/backoff.ts";
+import { FairQueue } from "../../../runtime/pure/fair-queue.ts";
 import { DeadlineHeap } from "./deadline-heap.ts";
 import { TokenBucket, type TokenBucketOptions } from "./token-bucket.ts";
 
@@ -93,7 +93,7 @@ export class WorkQueue {
   readonly #entries = new Map<string, Entry>();
   readonly #deadlines = new DeadlineHeap();
   /** Ready keys, a line for each namespace. */
-  #ready = new FairLines<Entry>();
+  #ready = new FairQueue<Entry>();
   #running = new Set<Entry>();
   #life: "collecting" | "open" | "shutdown" | "drained" = "collecting";
 
@@ -259,7 +259,7 @@ export class WorkQueue {
     this.#running.delete(entry);
     entry.state = "idle";
     if (outcome.type === "failed") {
-      const waitMs = longestWaitMs(this.#backoff, entry.failures + 1);
+      const waitMs = backoffCeilingMs(this.#backoff, entry.failures + 1);
       entry.failures += 1;
       this.#requeue(entry, nowMs, Math.max(waitMs, this.#retries.reserve(nowMs)));
     } else {
@@ -290,7 +290,7 @@ export class WorkQueue {
   #shutdown(): void {
     if (this.#ends()) return;
     this.#life = "shutdown";
-    this.#ready = new FairLines();
+    this.#ready = new FairQueue();
     this.#deadlines.retain(() => false);
     for (const entry of [...this.#entries.values()]) {
       if (entry.state !== "running") this.#entries.delete(entry.key);

@@ -21,7 +21,7 @@ import {
   RefusalCode,
   type Welcome,
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { durationText } from "../../../runtime/pure/duration-text.ts";
+import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import { assertNever, type Incarnation, type Random } from "../../../runtime/pure/ports.ts";
 import { CertificateRenewal } from "./certificate-renewal.ts";
 import type {
@@ -32,7 +32,7 @@ import type {
   FreshToken,
 } from "./control-events.ts";
 import { controlLimits } from "./control-limits.ts";
-import { durationMs } from "../../../runtime/pure/duration-message.ts";
+import { durationToMs } from "../../../runtime/pure/duration-message.ts";
 import type { HeldConfig, StoredConfig } from "./held-config.ts";
 import { helloOf, type RequestKind, toOperator } from "./messages.ts";
 import type { NodeStatus } from "../../node/ports.ts";
@@ -272,10 +272,10 @@ export class ControlSession {
       return;
     }
     const pace = {
-      intervalMs: durationMs(welcome.reportInterval) ?? defaultPace.intervalMs,
-      minIntervalMs: durationMs(welcome.minReportInterval) ?? defaultPace.minIntervalMs,
+      intervalMs: durationToMs(welcome.reportInterval) ?? defaultPace.intervalMs,
+      minIntervalMs: durationToMs(welcome.minReportInterval) ?? defaultPace.minIntervalMs,
     };
-    const token = new TokenRenewal(durationMs(welcome.tokenExpiresIn) ?? Infinity, nowMs);
+    const token = new TokenRenewal(durationToMs(welcome.tokenExpiresIn) ?? Infinity, nowMs);
     const reporting = new Reporting(pace, nowMs);
     this.#state = { type: "attached", sinceMs: nowMs, reporting, token };
     this.#emit({ type: "machine", kubeNode: welcome.kubeNode });
@@ -291,7 +291,7 @@ export class ControlSession {
     this.#leave(nowMs);
     const { delayMs, address } = this.#reconnect.next(wasOpen, refusal);
     if (address === undefined) {
-      const wait = `trying again in ${durationText(delayMs)}`;
+      const wait = `trying again in ${formatDurationMs(delayMs)}`;
       this.#note("warn", "lost", `${refusal?.message ?? reason}; ${wait}`);
     } else this.#note("info", "leader", `the leader is ${address}`);
     this.#state = { type: "waiting", untilMs: nowMs + delayMs, address };
@@ -357,12 +357,12 @@ export class ControlSession {
       case RefusalCode.CERTIFICATE_REQUEST_INVALID:
       case RefusalCode.CERTIFICATE_LIMIT:
       case RefusalCode.CERTIFICATE_UNAVAILABLE:
-        this.#renewal.failed(durationMs(refusal.retryAfter) ?? 0, nowMs);
+        this.#renewal.failed(durationToMs(refusal.retryAfter) ?? 0, nowMs);
         return;
       case RefusalCode.REVIEW_LIMIT:
       case RefusalCode.REVIEW_UNAVAILABLE:
         if (this.#state.type !== "attached") return;
-        this.#state.token.notReviewed(durationMs(refusal.retryAfter) ?? 0, nowMs);
+        this.#state.token.notReviewed(durationToMs(refusal.retryAfter) ?? 0, nowMs);
         return;
       default:
         return; // of no consequence here, or of a later version

@@ -22,7 +22,7 @@ import type {
   ControlIdentity,
   ResourceKind,
 } from "./control-events.ts";
-import { durationMs } from "../../../runtime/pure/duration-message.ts";
+import { durationToMs } from "../../../runtime/pure/duration-message.ts";
 import { HeldConfig, sameVersion, type StoredConfig, type Taken } from "./held-config.ts";
 import type { TierState, TierRefusal } from "../../sessions/tier-state.ts";
 
@@ -164,7 +164,7 @@ export class Provision {
     const certificate = this.#certificate;
     if (certificate === undefined || this.held.trustBundle === "") return [];
     this.#certificate = undefined;
-    return this.#use(certificate.certificatePem, durationMs(certificate.renewAfter) ?? 0);
+    return this.#use(certificate.certificatePem, durationToMs(certificate.renewAfter) ?? 0);
   }
 
   #use(certificatePem: string | undefined, renewAfterMs: number | undefined): ControlEffect[] {

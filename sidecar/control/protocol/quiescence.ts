@@ -9,7 +9,7 @@ import {
   QuiesceConfirmationSchema,
   type QuiescedCapability,
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { durationMs } from "../../../runtime/pure/duration-message.ts";
+import { durationToMs } from "../../../runtime/pure/duration-message.ts";
 import type { CapabilityStatus } from "../../work/work-status.ts";
 import type { NodeStatus } from "../../node/ports.ts";
 
@@ -37,7 +37,7 @@ export class Quiescence {
   take(quiesce: Quiesce, nowMs: number): void {
     this.#sequence = quiesce.sequence;
     this.#uids = quiesce.capabilityUids;
-    const ttlMs = durationMs(quiesce.ttl) ?? 0;
+    const ttlMs = durationToMs(quiesce.ttl) ?? 0;
     this.#untilMs = this.#uids.length === 0 ? Infinity : nowMs + ttlMs;
     this.#confirmed = "";
   }

@@ -7,8 +7,8 @@
 import { type Refusal, RefusalCode } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
 import { controlLimits } from "./control-limits.ts";
-import { durationMs } from "../../../runtime/pure/duration-message.ts";
-import { longestWaitMs } from "../../../runtime/pure/backoff.ts";
+import { durationToMs } from "../../../runtime/pure/duration-message.ts";
+import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
 /** The next opening. */
 export interface NextOpening {
@@ -52,7 +52,7 @@ export class Reconnect {
     const stepMs = this.#handOverStepMs(refusal);
     if (stepMs !== undefined) return { delayMs: stepMs, address: undefined };
     this.#failures += 1;
-    const leastMs = durationMs(refusal?.retryAfter) ?? 0;
+    const leastMs = durationToMs(refusal?.retryAfter) ?? 0;
     return { delayMs: leastMs + this.#jitterMs(wasOpen, refusal), address: undefined };
   }
 
@@ -63,7 +63,7 @@ export class Reconnect {
    */
   #handOverStepMs(refusal: Refusal | undefined): number | undefined {
     const { handOverMs, handOverStepMs } = controlLimits;
-    const leastMs = durationMs(refusal?.retryAfter);
+    const leastMs = durationToMs(refusal?.retryAfter);
     if (refusal?.code === RefusalCode.STOPPING) {
       this.#handOverMs = leastMs === undefined ? handOverMs : 0;
       return leastMs === undefined ? this.#random.next() * handOverStepMs : undefined;
@@ -83,7 +83,7 @@ export class Reconnect {
 
   #jitterMs(wasOpen: boolean, refusal: Refusal | undefined): number {
     const { backoffInitialMs: initialMs, backoffMaxMs: maxMs, reconnectJitterMs } = controlLimits;
-    const backoffMs = longestWaitMs({ initialMs, maxMs }, this.#failures + 1);
+    const backoffMs = backoffCeilingMs({ initialMs, maxMs }, this.#failures + 1);
     const spread = wasOpen || refusal?.retryAfter !== undefined;
     const boundMs = spread ? Math.max(backoffMs, reconnectJitterMs) : backoffMs;
     // Two sidecars that take one pod's place from each other would do so as fast as they can.

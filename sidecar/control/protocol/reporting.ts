@@ -12,7 +12,7 @@ import {
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { ResourceKind } from "./control-events.ts";
 import { controlLimits } from "./control-limits.ts";
-import { durationOf } from "../../../runtime/pure/duration-message.ts";
+import { durationFromMs } from "../../../runtime/pure/duration-message.ts";
 import { peerAddressOf } from "./messages.ts";
 import type { TierState } from "../../sessions/tier-state.ts";
 import type { CapabilityStatus, DemandStatus } from "../../work/work-status.ts";
@@ -146,7 +146,7 @@ function demandReport(demand: DemandStatus) {
       cancelled: BigInt(counts.cancelled),
       expired: BigInt(counts.expired),
     },
-    ...(counts.ready === 0 ? {} : { oldestReady: durationOf(oldestReadyMs) }),
+    ...(counts.ready === 0 ? {} : { oldestReady: durationFromMs(oldestReadyMs) }),
     blockedItems: BigInt(demand.blockedItems),
     queuedBytes: BigInt(demand.queuedBytes),
     fillPermille: demand.fillPermille,
@@ -165,7 +165,7 @@ function capabilityReport(capability: CapabilityStatus) {
     slots,
     credit,
     joinedNodes: joinedNodes.slice(0, 1_000),
-    ...(idleMs === 0 ? {} : { idle: durationOf(idleMs) }),
+    ...(idleMs === 0 ? {} : { idle: durationFromMs(idleMs) }),
     notDelivering: notDelivering.slice(0, 1_024),
   };
 }

@@ -57,7 +57,7 @@ export class GrpcServer {
     });
     server.on("connection", (socket: Socket) => {
       this.#sniff(socket, () => {
-        this.#admission.keep(socket);
+        this.#admission.exempt(socket);
         for (const handler of http1Handlers) handler.call(server, socket);
         socket.resume();
       });
@@ -97,7 +97,7 @@ export class GrpcServer {
 
   #serveHttp2(socket: Socket): void {
     const gate = this.#options.isPublic ? new StrangerGate(socket) : undefined;
-    if (gate === undefined) this.#admission.keep(socket);
+    if (gate === undefined) this.#admission.exempt(socket);
     // The HTTP/1.1 server allows half-open sockets. The streams of a dead program would stay open.
     socket.allowHalfOpen = false;
     const session = performServerHandshake(gate ?? socket, sessionOptions);
@@ -110,7 +110,7 @@ export class GrpcServer {
       const refusal = this.#options.guard(headers.authorization);
       const hasToken = refusal?.code !== "UNAUTHENTICATED";
       gate?.countCall(hasToken);
-      if (hasToken) this.#admission.keep(socket);
+      if (hasToken) this.#admission.exempt(socket);
       if (socket.destroyed || stream.closed || stream.destroyed) return;
       try {
         this.#serveCall(stream, headers, refusal);

@@ -13,7 +13,7 @@
  */
 import type { ServerHttp2Stream } from "node:http2";
 import type { ByteHolder } from "../../../runtime/byte-budget.ts";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 import type { ServerComponents } from "../http-server.ts";
 import { apiLimits } from "../limits.ts";
 import type { BudgetContext } from "../program-budget.ts";
@@ -152,7 +152,7 @@ class ServerCall<Command, Event> implements ServerStream<Event> {
       commands = this.#method.commands.decode(message);
     } catch (error) {
       const detail =
-        `A message is no valid request of ${this.#method.path}: ${errorText(error)}. ` +
+        `A message is no valid request of ${this.#method.path}: ${errorMessage(error)}. ` +
         "Generate the client from the .proto files of this version.";
       this.end({ code: "INVALID_ARGUMENT", detail });
       return;

@@ -14,7 +14,7 @@ import type { agentMetrics } from "./metrics.ts";
 import { packetFrame, PacketReader } from "./packet-frames.ts";
 
 export type { AgentSecurity } from "./agent-security.ts";
-import { endAtError } from "../../../runtime/end-at-error.ts";
+import { destroyOnError } from "../../../runtime/destroy-on-error.ts";
 
 /** Where an agent listens. */
 export interface AgentPlace {
@@ -123,7 +123,7 @@ export class AgentConnection {
       // from the same authority and carry none.
       servername: serverNameOfRole(discoveryAgentRole),
     });
-    endAtError(socket);
+    destroyOnError(socket);
     this.#socket = socket;
     let reason = "it ended the connection";
     socket.on("error", (error: Error) => {

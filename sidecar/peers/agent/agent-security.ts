@@ -4,7 +4,7 @@ import { createSecureContext, type SecureContextOptions, type TLSSocket } from "
 import { type CertificateName, nameInSubjectAltName } from "../../../runtime/certificate-name.ts";
 import { realWallClock, type Timers } from "../../../runtime/index.ts";
 import { AgentError } from "./agent-error.ts";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 
 /** Certificate, key and authorities of one end, and the cluster that they are of. */
 export interface AgentSecurity {
@@ -40,7 +40,7 @@ export function checkSecurity(security: AgentSecurity): void {
   try {
     createSecureContext(tlsOptionsOf(security));
   } catch (cause) {
-    const reason = errorText(cause);
+    const reason = errorMessage(cause);
     const message = `certificate, key and authorities cannot be used together: ${reason}`;
     throw new AgentError("CREDENTIALS_INVALID", message, { cause });
   }

@@ -22,7 +22,7 @@ import {
 import { agentLimits } from "./limits.ts";
 import type { agentServerMetrics } from "./metrics.ts";
 import { packetFrame, PacketReader, signOfLifeFrame } from "./packet-frames.ts";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 
 /** What a server works with. */
 export interface AgentServerComponents {
@@ -73,7 +73,7 @@ export class AgentServer {
     });
     this.#sockets = guardListener(this.#server, {
       max: agentLimits.unprovenSockets,
-      onEnding: () => {
+      onEvict: () => {
         components.metrics.refused.inc({ reason: "TOO_MANY_SOCKETS" });
       },
     });
@@ -91,7 +91,7 @@ export class AgentServer {
       this.#server.listen(place.port, place.host);
       await once(this.#server, "listening");
     } catch (cause) {
-      const reason = errorText(cause);
+      const reason = errorMessage(cause);
       const where = `${place.host} port ${String(place.port)}`;
       throw new AgentError("LISTEN_FAILED", `the agent cannot listen on ${where}: ${reason}`, {
         cause,
@@ -130,7 +130,7 @@ export class AgentServer {
     this.#pump.close();
     const closed = once(this.#server, "close");
     this.#server.close();
-    this.#sockets.cut();
+    this.#sockets.destroyAll();
     await closed;
   }
 
@@ -143,7 +143,7 @@ export class AgentServer {
       return this.#refuse("OTHER_CLUSTER", socket, `it belongs to cluster ${peer.clusterId}`);
     }
     // The relay bounds how many sidecars there are, and has one connection of each.
-    this.#sockets.keep(socket);
+    this.#sockets.exempt(socket);
     this.#lastId += 1;
     const id = this.#lastId;
     this.#connections.set(id, { socket, nodeId: peer.nodeId, isPaused: false });
@@ -226,7 +226,7 @@ export class AgentServer {
     this.#components.metrics.cut.inc({ reason });
     this.#components.logger.info({ peer: connection.nodeId, reason }, "disconnected a sidecar");
     this.#forget(id);
-    this.#sockets.end(connection.socket);
+    this.#sockets.close(connection.socket);
     connection.socket.destroy();
   }
 

@@ -10,7 +10,7 @@
  * Full jitter: AWS Architecture Blog, Exponential Backoff And Jitter.
  */
 import { assertNever, type Random } from "../../../runtime/pure/ports.ts";
-import { longestWaitMs } from "../../../runtime/pure/backoff.ts";
+import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
 /** Times of the link; each is in docs/limits.md. */
 export const agentLinkLimits = {
@@ -118,7 +118,7 @@ export class AgentLink {
     const state = this.#state;
     if (state.type === "open" && nowMs - state.sinceMs >= steadyAfterMs) this.#failures = 0;
     this.#failures += 1;
-    const boundMs = longestWaitMs({ initialMs, maxMs }, this.#failures);
+    const boundMs = backoffCeilingMs({ initialMs, maxMs }, this.#failures);
     this.#state = { type: "waiting", untilMs: nowMs + this.#random.next() * boundMs };
   }
 }

@@ -19,7 +19,7 @@ import {
   type Random,
 } from "../../../runtime/pure/ports.ts";
 import { type Endpoint, endpointKey } from "./sighting.ts";
-import { longestWaitMs } from "../../../runtime/pure/backoff.ts";
+import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
 /** Everything the dialler may be told. */
 export type DiallerInput =
@@ -309,7 +309,7 @@ export class Dialler {
 
   #backoffMs(failures: number): number {
     const { backoffInitialMs: initialMs, backoffMaxMs: maxMs } = this.#options;
-    return this.#random.next() * longestWaitMs({ initialMs, maxMs }, failures + 1);
+    return this.#random.next() * backoffCeilingMs({ initialMs, maxMs }, failures + 1);
   }
 
   #peerFor(nodeId: NodeId): Peer {

@@ -9,7 +9,7 @@
  * can send to the group can use up that of one, and no other hears less.
  */
 import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
-import { RateBucket } from "../../../runtime/pure/rate-bucket.ts";
+import { TokenBucket } from "../../../runtime/pure/token-bucket.ts";
 import { discoveryLimits } from "./discovery-limits.ts";
 
 /** Bounds of an agent; each is in docs/limits.md. */
@@ -85,9 +85,9 @@ export type RelayEffect =
 interface Connection {
   readonly nodeId: NodeId;
   readonly namespace: string;
-  readonly rate: RateBucket;
+  readonly rate: TokenBucket;
   /** For what the network sends; shared by all of the namespace. */
-  readonly heardRate: RateBucket;
+  readonly heardRate: TokenBucket;
   heardAtMs: number;
 }
 
@@ -190,7 +190,7 @@ export class PacketRelay {
   }
 
   /** @returns undefined when no sidecar of the namespace is connected. */
-  #heardRateOf(namespace: string): RateBucket | undefined {
+  #heardRateOf(namespace: string): TokenBucket | undefined {
     for (const connection of this.#connections.values()) {
       if (connection.namespace === namespace) return connection.heardRate;
     }
@@ -220,13 +220,13 @@ export class PacketRelay {
   }
 }
 
-function newRate(): RateBucket {
+function newRate(): TokenBucket {
   const { packetsPerSecond, packetBurst } = relayLimits;
-  return new RateBucket({ perSecond: packetsPerSecond, burst: packetBurst });
+  return new TokenBucket({ perSecond: packetsPerSecond, burst: packetBurst });
 }
 
-function newHeardRate(): RateBucket {
-  return new RateBucket({ perSecond: relayLimits.heardPerSecond, burst: relayLimits.heardBurst });
+function newHeardRate(): TokenBucket {
+  return new TokenBucket({ perSecond: relayLimits.heardPerSecond, burst: relayLimits.heardBurst });
 }
 
 function isPacket(bytes: Uint8Array): boolean {

@@ -5,7 +5,7 @@
 import { networkInterfaces } from "node:os";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Handles, Logger, Timers } from "../../../runtime/index.ts";
-import { LogGap } from "../../../runtime/log-gap.ts";
+import { LogThrottle } from "../../../runtime/log-throttle.ts";
 import type { multicastMetrics } from "./metrics.ts";
 import {
   dialableAddresses,
@@ -51,7 +51,7 @@ export class MulticastGroupMember {
   readonly #components: MulticastMemberComponents;
   readonly #events: MulticastMemberEvents;
   readonly #sockets: MulticastSockets;
-  readonly #logGap: LogGap;
+  readonly #logGap: LogThrottle;
   #addresses = "";
   #looking = false;
   #lookDueMs = Infinity;
@@ -67,7 +67,7 @@ export class MulticastGroupMember {
     this.settings = resolveMulticastSettings(settings);
     this.#components = components;
     this.#events = events;
-    this.#logGap = new LogGap(components.clock);
+    this.#logGap = new LogThrottle(components.clock);
     this.#sockets = new MulticastSockets(this.settings, {
       packet: (bytes, fromAddress) => {
         if (this.#stopped) return;
@@ -116,7 +116,7 @@ export class MulticastGroupMember {
   #failed(failure: MulticastFailure): void {
     const { operation, code } = failure;
     this.#components.metrics.errors.inc({ operation, code });
-    if (this.#logGap.take(`${operation} ${code} ${failure.interfaceName}`)) {
+    if (this.#logGap.shouldLog(`${operation} ${code} ${failure.interfaceName}`)) {
       this.#components.logger.warn({ ...failure }, "multicast failed on a network interface");
     }
     if (operation !== "join") this.#lookLater(lookAfterFailureMs);

@@ -26,7 +26,7 @@ import type { DialTarget, PeerSession, PeerTransport, SessionEnd } from "./ports
 import { judgeSessions } from "./session-registry.ts";
 import { TransportError } from "./transport-error.ts";
 import { realTurns, type Turns } from "./turns.ts";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 
 /** What a transport works with. */
 export interface TransportComponents {
@@ -200,7 +200,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
         if (fresh.dialled) this.#sessionListener?.(fresh);
       },
       (error: unknown) => {
-        const reason = errorText(error);
+        const reason = errorMessage(error);
         this.#logger.info(
           { peer: nodeId, reason },
           "cannot renew the connection to another sidecar yet",
@@ -331,6 +331,6 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
 
 function dialError(where: string, error: unknown): TransportError {
   if (error instanceof TransportError) return error;
-  const what = errorText(error);
+  const what = errorMessage(error);
   return new TransportError("DIAL_FAILED", `${where}: ${what}`, { cause: error });
 }

@@ -1,6 +1,6 @@
 /** A stream to a handler in this process. Commands and events are passed as objects. */
 import { setImmediate as nextTick } from "node:timers/promises";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 import { BatchQueue } from "../../http/grpc/batch-queue.ts";
 import type { ServerStream, StreamHandler } from "../../http/grpc/stream.ts";
 import type { Refusal } from "../../http/refusal.ts";
@@ -29,7 +29,7 @@ export class LocalStream<Command, Event> implements ClientStream<Command> {
     ready.then(
       (createHandler) => this.#start(createHandler),
       (error: unknown) => {
-        this.#end({ kind: "failed", code: "NODE_FAILED", message: errorText(error) });
+        this.#end({ kind: "failed", code: "NODE_FAILED", message: errorMessage(error) });
       },
     );
   }

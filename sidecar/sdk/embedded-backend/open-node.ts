@@ -6,7 +6,7 @@ import type { SdkWarning, WarningListener } from "../warning.ts";
 import type { EmbeddedConfig, EmbeddedNode } from "./embedded-node.ts";
 import { identityOf, type EmbeddedIdentity } from "./identity.ts";
 import { nodeConfigOf, nodeResourcesOf } from "./node-config.ts";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 
 /**
  * Starts a node by `CML.Config`.
@@ -41,7 +41,7 @@ export async function openNode(
       close: () => node.close("the program closed its last Demand or Capability"),
     };
   } catch (error) {
-    const reason = errorText(error);
+    const reason = errorMessage(error);
     const message = `The SDK could not start without a sidecar: ${reason}.`;
     throw new SdkError("NODE_FAILED", message, { cause: error });
   }

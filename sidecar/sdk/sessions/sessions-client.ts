@@ -21,7 +21,7 @@ import {
   type SessionEvent,
   type SessionsOpened,
 } from "../../../proto/gen/spillway/app/v1/sessions_pb.ts";
-import { durationText } from "../../../runtime/pure/duration-text.ts";
+import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import type { ClientStream, ClientStreamEnd, Endpoint } from "../client-stream.ts";
 
 /** What a call asks for. */
@@ -44,7 +44,7 @@ export const closedMessage = "the SessionCacheManager was closed before the side
 
 /** The message for a sidecar that is stuck. */
 export function timedOut(timeoutMs: number): string {
-  return `the sidecar did not answer within ${durationText(timeoutMs)}.`;
+  return `the sidecar did not answer within ${formatDurationMs(timeoutMs)}.`;
 }
 
 /** The message for a sidecar that is not there. */

@@ -4,7 +4,7 @@
  */
 import { get, type IncomingMessage } from "node:http";
 import { json as readJson } from "node:stream/consumers";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 
 /** A response, or why there is none. `aborted`: by the call's own signal. */
 export type JsonResponse =
@@ -24,7 +24,9 @@ export async function getJson(
     });
     return { kind: "answered", status: response.statusCode ?? 0, json: await readJson(response) };
   } catch (error) {
-    return signal.aborted ? { kind: "aborted" } : { kind: "unreachable", reason: errorText(error) };
+    return signal.aborted
+      ? { kind: "aborted" }
+      : { kind: "unreachable", reason: errorMessage(error) };
   }
 }
 

@@ -6,7 +6,7 @@ import {
   type IncomingHttpHeaders,
 } from "node:http2";
 import { createConnection, type Socket } from "node:net";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 import { BatchQueue } from "../../http/grpc/batch-queue.ts";
 import type { StreamMethod } from "../../http/grpc/stream.ts";
 import {
@@ -62,7 +62,7 @@ class GrpcStream<Command, Event> implements ClientStream<Command> {
   ) {
     this.#method = method;
     this.#listener = listener;
-    const fail = (error: unknown): void => this.#end(unavailable(errorText(error)));
+    const fail = (error: unknown): void => this.#end(unavailable(errorMessage(error)));
     this.#socket = socket.on("error", fail);
     // The receive window stays at 64 KiB, which fits the socket's buffer. Node does not read while
     // it is writing, so with a larger one both ends can wait for each other forever.
@@ -122,7 +122,7 @@ class GrpcStream<Command, Event> implements ClientStream<Command> {
     try {
       events = this.#method.events.decode(message);
     } catch (error) {
-      this.#end(unavailable(`the sidecar sent an invalid message: ${errorText(error)}`));
+      this.#end(unavailable(`the sidecar sent an invalid message: ${errorMessage(error)}`));
       return;
     }
     for (const event of events) if (!this.#isEnded) this.#listener.onEvent(event);

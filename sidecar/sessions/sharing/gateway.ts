@@ -5,9 +5,9 @@
  */
 import { type Result, refusal } from "../../http/refusal.ts";
 import { type Logger, realClock, realTimers } from "../../../runtime/index.ts";
-import { LogGap } from "../../../runtime/log-gap.ts";
+import { LogThrottle } from "../../../runtime/log-throttle.ts";
 import { Semaphore } from "../../../runtime/semaphore.ts";
-import { JoinedBytes } from "../../../runtime/pure/joined-bytes.ts";
+import { ByteBuffer } from "../../../runtime/pure/byte-buffer.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { sessionOfHeaders, type WriteHeaders } from "../http/session-input.ts";
 import { unknownSession } from "../session-refusals.ts";
@@ -38,7 +38,7 @@ export class Gateway {
   readonly #logger: Logger;
   readonly url: string;
   /** Anybody can have it asked, by inventing ids. */
-  readonly #logGap = new LogGap(realClock);
+  readonly #logGap = new LogThrottle(realClock);
   readonly #asked = new Map<string, Promise<Result<SessionView>>>();
   readonly #calls = new Semaphore({
     permits: maxCalls,
@@ -98,7 +98,7 @@ export class Gateway {
       );
     } catch (error) {
       this.#isDown = true;
-      if (this.#logGap.take("")) {
+      if (this.#logGap.shouldLog("")) {
         this.#logger.warn({ err: error }, "the gateway of a SessionTier did not answer");
       }
       return away("does not answer");
@@ -147,13 +147,13 @@ function headersOf({ headers }: Response): WriteHeaders {
 
 /** @returns undefined: there are too many. */
 async function bytesOf({ body }: Response): Promise<Uint8Array | undefined> {
-  const joined = new JoinedBytes();
+  const joined = new ByteBuffer();
   const parts: AsyncIterable<Uint8Array> | readonly Uint8Array[] = body ?? [];
   for await (const part of parts) {
     if (joined.length + part.length > apiLimits.sessionBytes) return undefined;
-    joined.add(part);
+    joined.append(part);
   }
-  return joined.all;
+  return joined.bytes;
 }
 
 function away(why: string): ReturnType<typeof refusal> {

@@ -8,7 +8,7 @@
  */
 import type { Clock, NodeId, Random } from "../../../runtime/pure/ports.ts";
 import type { WallClock } from "../../../runtime/index.ts";
-import { TurnPump } from "../../../runtime/turn-pump.ts";
+import { BatchPump } from "../../../runtime/batch-pump.ts";
 import type { LinkId, LinkOwner, Links } from "../../peers/links.ts";
 import type { KeptLinkComponents, NamedLinks } from "../../peers/named-links.ts";
 import {
@@ -101,7 +101,7 @@ export class ReliefHost {
   readonly #options: ReliefHostOptions;
   readonly #components: ReliefHostComponents;
   readonly #engine: ReliefEngine;
-  readonly #pump: TurnPump<Input, never>;
+  readonly #pump: BatchPump<Input, never>;
   readonly #memberLinks: MemberLinks;
   readonly #peers: PeerLinks;
   readonly #toFronts: Outbox<LinkId, ReliefMessage>;
@@ -228,10 +228,10 @@ export class ReliefHost {
     this.#onStopped?.();
   }
 
-  #newPump(): TurnPump<Input, never> {
+  #newPump(): BatchPump<Input, never> {
     const { clock, timers, links } = this.#components;
     const engine = this.#engine;
-    return new TurnPump<Input, never>(
+    return new BatchPump<Input, never>(
       {
         nextDeadlineMs: () => engine.nextDeadlineMs(),
         begin: (nowMs) => {
@@ -245,7 +245,7 @@ export class ReliefHost {
       },
       {
         ...{ clock, timers, maxInputs },
-        afterTurn: queueMicrotask,
+        afterTick: queueMicrotask,
         perform: () => undefined,
         onWaiting: () => undefined,
         flush: () => links.flush(),

@@ -2,7 +2,7 @@
 import { closeSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { markAsUntransferable } from "node:worker_threads";
-import { realMachineClock } from "../../../runtime/clock.ts";
+import { realHostClock } from "../../../runtime/clock.ts";
 import {
   isFrozen,
   isReady,
@@ -41,7 +41,7 @@ export class Attachment {
   constructor(
     generation: OpenGeneration,
     slot: ProcessSlot | undefined,
-    machineClock = realMachineClock,
+    machineClock = realHostClock,
   ) {
     const { header, descriptor } = generation;
     this.header = header;

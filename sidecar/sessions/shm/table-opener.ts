@@ -39,7 +39,7 @@ export interface SharedTableOptions {
   readonly waitMs?: number;
   /** Ends the waiting: `open` rejects then. @default none */
   readonly signal?: AbortSignal;
-  /** Cache entries and their leases end by it. @default `realMachineClock` */
+  /** Cache entries and their leases end by it. @default `realHostClock` */
   readonly machineClock?: Clock | undefined;
 }
 

@@ -4,7 +4,7 @@
  */
 import { type Layout } from "./geometry.ts";
 import { counterBytes, processSlots } from "./sizes.ts";
-import { isPossibleMs } from "../../../runtime/pure/stamp.ts";
+import { isPlausibleMs } from "../../../runtime/pure/stamp.ts";
 import type { TableMemory } from "./table-memory.ts";
 
 /** Why an entry left its slot. */
@@ -60,7 +60,7 @@ export class Counters {
   wroteAt(ms: number): void {
     const double = this.#own + lastWriteDouble;
     const before = this.#memory.doubles[double] ?? 0;
-    if (ms > before || !isPossibleMs(before, ms)) this.#memory.setDouble(double, ms);
+    if (ms > before || !isPlausibleMs(before, ms)) this.#memory.setDouble(double, ms);
   }
 
   /** Notes whose line it is from now on; what earlier ones counted stays in it. */
@@ -73,7 +73,7 @@ export class Counters {
     let newest = 0;
     for (let slot = 0; slot < processSlots; slot += 1) {
       const at = this.#memory.doubles[this.#lineOf(slot) + lastWriteDouble] ?? 0;
-      if (at > newest && isPossibleMs(at, nowMs)) newest = at;
+      if (at > newest && isPlausibleMs(at, nowMs)) newest = at;
     }
     return newest;
   }

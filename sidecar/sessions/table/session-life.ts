@@ -1,5 +1,5 @@
 /** How long sessions live: what holds for their table, and what a write says of one. */
-import { durationText } from "../../../runtime/pure/duration-text.ts";
+import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import { TableError } from "./table-error.ts";
 
 /** How long a session lives. */
@@ -34,8 +34,8 @@ export function lifeToWrite(
   if (maxAgeMs !== undefined && maxAgeMs > life.maxAgeMs) {
     throw new TableError(
       "OUT_OF_BOUNDS",
-      `maxAge is ${durationText(maxAgeMs)}, but sessions of this table may last at most ` +
-        `${durationText(life.maxAgeMs)}. Use less`,
+      `maxAge is ${formatDurationMs(maxAgeMs)}, but sessions of this table may last at most ` +
+        `${formatDurationMs(life.maxAgeMs)}. Use less`,
     );
   }
   return {

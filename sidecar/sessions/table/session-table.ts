@@ -16,7 +16,7 @@ import { SetWays } from "./set-ways.ts";
 import { type EntryToWrite, Slots, type Tombstone } from "./slots.ts";
 import {
   isExpected,
-  isPossibleMs,
+  isPlausibleMs,
   laterStamp,
   noStamp,
   type Stamp,
@@ -430,7 +430,7 @@ export class SessionTable<Value extends Uint8Array> {
   /** After what stands there, after all that this process wrote, and after every revocation. */
   #nextVersion(found: Stamp, nowMs: number): Stamp {
     const ms = Math.max(nowMs, this.#lastRevocationMs(nowMs) + 1);
-    const isPossible = isPossibleMs(stampMs(found), nowMs);
+    const isPossible = isPlausibleMs(stampMs(found), nowMs);
     const after = isPossible ? laterStamp(found, this.#lastVersion) : this.#lastVersion;
     this.#lastVersion = stampAfter(ms, after);
     this.counters.wroteAt(stampMs(this.#lastVersion));
@@ -439,7 +439,7 @@ export class SessionTable<Value extends Uint8Array> {
 
   #lastRevocationMs(nowMs: number): number {
     const { newestMs } = this.revocations;
-    return isPossibleMs(newestMs, nowMs) ? newestMs : 0;
+    return isPlausibleMs(newestMs, nowMs) ? newestMs : 0;
   }
 
   /** @throws {TableError} `ENTRY_TOO_LARGE`, `TOO_MANY_TAGS`. */

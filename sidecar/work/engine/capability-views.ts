@@ -1,5 +1,5 @@
 /** What a CapabilityPool shows of itself. */
-import { inSeconds } from "../../../runtime/pure/duration-text.ts";
+import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { outstandingOf, type Target } from "./held-lease.ts";
 import { lapsesText } from "./lapsed-lease.ts";
@@ -66,7 +66,7 @@ function reasonOf(target: Target, nowMs: number): string {
   // Asking again mends no contract: the reason alone says what to do.
   if (waitMs <= 0 || target.refusal === "incompatible") return target.reason;
   if (target.reason === "") return "";
-  return `${target.reason}; next try in ${inSeconds(Math.max(1_000, waitMs))} or later`;
+  return `${target.reason}; next try in ${formatSeconds(Math.max(1_000, waitMs))} or later`;
 }
 
 function stateOf(target: Target): CapabilityLinkState {

@@ -1,5 +1,5 @@
 /** Items that died lately, and those of which nothing is left: what status tells of them. */
-import { inSeconds } from "../../../runtime/pure/duration-text.ts";
+import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { Outcome } from "./item.ts";
 import type { ItemStore } from "./item-store.ts";
 import { oneLine } from "./one-line.ts";
@@ -22,7 +22,7 @@ export function deadDroppedText(store: ItemStore, nowMs: number): string | undef
   const { deadOverflowAtMs } = store;
   if (!isTold(deadOverflowAtMs, nowMs)) return undefined;
   return (
-    `the last one ${inSeconds(nowMs - deadOverflowAtMs)} ago. Their work is lost. ` +
+    `the last one ${formatSeconds(nowMs - deadOverflowAtMs)} ago. Their work is lost. ` +
     "Redrive dead items sooner, or raise deadLetter.maxItems of the Demand. If the items are " +
     "large, raise the annotation spillway.dev/memory-limit"
   );

@@ -113,7 +113,7 @@ export class LeaseBook {
   readonly #timers = new IndexedHeap<HeldLease>({
     before: (left, right) => left.dueMs < right.dueMs,
     indexOf: (lease) => lease.timerIndex,
-    place: (lease, index) => {
+    setIndex: (lease, index) => {
       lease.timerIndex = index;
     },
   });

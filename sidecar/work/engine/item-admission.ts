@@ -1,8 +1,8 @@
 /**
  * What an added item must be like; every bound of its options, each refusal naming field and bound.
  */
-import { durationText } from "../../../runtime/pure/duration-text.ts";
-import { keyFault, maxKeyLength } from "../../../runtime/pure/item-key.ts";
+import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
+import { validateKey, maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import type { AddItemOptions, AddOrigin } from "./demand-events.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { maxDurationMs } from "./option-bound.ts";
@@ -75,7 +75,7 @@ function refuseDuration(
   if (valueMs === undefined || !(valueMs > maxDurationMs)) {
     return refuseNumber(`${field} in ms`, valueMs, minMs, maxDurationMs);
   }
-  const [value, bound] = [durationText(valueMs), durationText(maxDurationMs)];
+  const [value, bound] = [formatDurationMs(valueMs), formatDurationMs(maxDurationMs)];
   const detail = `${field} is ${value}. It may be ${bound} at most.`;
   return { code: "INVALID_ARGUMENT", detail, bound, value };
 }
@@ -83,7 +83,7 @@ function refuseDuration(
 /** An item that may start only when its time is over can do nothing but expire. */
 function refuseLateStart({ delayMs = 0, deadlineMs }: AddItemOptions): WorkRefusal | undefined {
   if (deadlineMs === undefined || delayMs < deadlineMs) return undefined;
-  const [value, bound] = [durationText(delayMs), durationText(deadlineMs)];
+  const [value, bound] = [formatDurationMs(delayMs), formatDurationMs(deadlineMs)];
   const detail =
     `delay is ${value} and deadline is ${bound}, so the item would expire before it could ` +
     "start. Both count from now. Use a deadline that is longer than the delay.";
@@ -91,7 +91,7 @@ function refuseLateStart({ delayMs = 0, deadlineMs }: AddItemOptions): WorkRefus
 }
 
 function refuseText(field: string, value: string | undefined): WorkRefusal | undefined {
-  const detail = keyFault(field, value);
+  const detail = validateKey(field, value);
   return detail === undefined
     ? undefined
     : { code: "INVALID_ARGUMENT", detail, bound: maxKeyLength };

@@ -43,7 +43,7 @@ export class ItemStore {
   readonly #timers = new IndexedHeap<Item>({
     before: (left, right) => left.dueMs < right.dueMs,
     indexOf: (item) => item.timerIndex,
-    place: (item, index) => {
+    setIndex: (item, index) => {
       item.timerIndex = index;
     },
   });

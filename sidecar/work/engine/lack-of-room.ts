@@ -1,5 +1,5 @@
 /** How full a queue is, and whether callers were refused for it. */
-import { inSeconds } from "../../../runtime/pure/duration-text.ts";
+import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { DemandState } from "./demand-state.ts";
 import { isTold } from "./past-trouble.ts";
 
@@ -26,7 +26,7 @@ export function lackOfRoom(state: DemandState, nowMs: number): string | undefine
   const { refusedFullAtMs } = state;
   if (!isTold(refusedFullAtMs, nowMs)) return undefined;
   return (
-    `the last item was refused ${inSeconds(nowMs - refusedFullAtMs)} ago, and the queue ${fillText(state)}. ` +
+    `the last item was refused ${formatSeconds(nowMs - refusedFullAtMs)} ago, and the queue ${fillText(state)}. ` +
     (state.wasRefusedForMemory
       ? memoryAdvice
       : "Start more providers, or raise queue.maxItems and queue.maxBytes of the Demand")

@@ -1,5 +1,5 @@
 /** Leases that ran out while the application worked: its refusals, and what status tells. */
-import { durationText, inSeconds } from "../../../runtime/pure/duration-text.ts";
+import { formatDurationMs, formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { HeldLease } from "./held-lease.ts";
 import { countTrouble, isTold, type Trouble } from "./past-trouble.ts";
 import type { WorkRefusal } from "./refusal.ts";
@@ -42,8 +42,8 @@ export function lapsesText(lapses: Lapses | undefined, nowMs: number): string | 
   const { count, lastMs, leaseDurationMs } = lapses;
   const noun = count === 1 ? "lease" : "leases";
   return (
-    `${String(count)} ${noun} of ${durationText(leaseDurationMs)} ended without a result. ` +
-    `This last happened ${inSeconds(nowMs - lastMs)} ago. ` +
+    `${String(count)} ${noun} of ${formatDurationMs(leaseDurationMs)} ended without a result. ` +
+    `This last happened ${formatSeconds(nowMs - lastMs)} ago. ` +
     "Send heartbeats, or raise lease.duration of the Demand"
   );
 }
@@ -64,7 +64,7 @@ export function staleOf(lease: HeldLease, itemState?: string): WorkRefusal {
     ? "The lease has ended: the work took longer than lease.maxRuntime or " +
       "lease.progressTimeout of the Demand, or the Demand could not be reached. Drop the " +
       "result."
-    : `The lease has ended: it lasts ${durationText(target.leaseDurationMs)} after the pull or ` +
+    : `The lease has ended: it lasts ${formatDurationMs(target.leaseDurationMs)} after the pull or ` +
       "the last heartbeat, and lease.maxRuntime in all. Drop the result. If the work takes " +
       "longer, call POST /v1/leases/{lease}/heartbeat in time.";
   return { code: "STALE_LEASE", detail };

@@ -16,7 +16,7 @@ export class PullLine {
   readonly #timers = new IndexedHeap<WaitingPull>({
     before: (left, right) => left.untilMs < right.untilMs,
     indexOf: (pull) => pull.timerIndex,
-    place: (pull, index) => {
+    setIndex: (pull, index) => {
       pull.timerIndex = index;
     },
   });

@@ -17,7 +17,7 @@ const priorityCount = 10;
 const byOrder: HeapAccess<Item> = {
   before: (left, right) => left.order < right.order,
   indexOf: (item) => item.readyIndex,
-  place: (item, index) => {
+  setIndex: (item, index) => {
     item.readyIndex = index;
   },
 };
@@ -25,7 +25,7 @@ const byOrder: HeapAccess<Item> = {
 const byPosition: HeapAccess<Item> = {
   before: (left, right) => left.position < right.position,
   indexOf: (item) => item.keyIndex,
-  place: (item, index) => {
+  setIndex: (item, index) => {
     item.keyIndex = index;
   },
 };

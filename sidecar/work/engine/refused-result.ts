@@ -1,5 +1,5 @@
 /** Results that were refused: their leases run out too, and the worker is not slow. */
-import { inSeconds } from "../../../runtime/pure/duration-text.ts";
+import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { oneLine } from "./one-line.ts";
 import { countTrouble, isTold, type Trouble } from "./past-trouble.ts";
 
@@ -30,7 +30,7 @@ export function refusedResultsText(
   const { count, lastMs, reason } = refused;
   const results = count === 1 ? "1 result was" : `${String(count)} results were`;
   return (
-    `${results} refused, the last ${inSeconds(nowMs - lastMs)} ago. ${reason} ` +
+    `${results} refused, the last ${formatSeconds(nowMs - lastMs)} ago. ${reason} ` +
     "Correct the results of the application"
   );
 }

@@ -1,6 +1,6 @@
 import type { Random } from "../../../runtime/pure/ports.ts";
 import type { DemandOptions } from "./demand-options.ts";
-import { longestWaitMs } from "../../../runtime/pure/backoff.ts";
+import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
 /**
  * How long an item waits after its nth failed attempt: any part of the longest wait.
@@ -12,5 +12,5 @@ export function backoffMs(
   failed: number,
   random: Random,
 ): number {
-  return Math.round(random.next() * longestWaitMs(backoff, failed));
+  return Math.round(random.next() * backoffCeilingMs(backoff, failed));
 }

@@ -3,7 +3,7 @@
  * store alone: no links, no messages.
  */
 import type { Random } from "../../../runtime/pure/ports.ts";
-import { PayloadRoom } from "../../../runtime/pure/payload-room.ts";
+import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import type { ApplicationErrorFacts, Item, ItemLease, LeaseEnd, SystemCode } from "./item.ts";
 import type { EndState, ItemStore } from "./item-store.ts";
@@ -32,7 +32,7 @@ export class Settlement {
   readonly #store: ItemStore;
   readonly #random: Random;
   readonly #listener: SettlementListener;
-  readonly #results = new PayloadRoom();
+  readonly #results = new SlabAllocator();
 
   constructor(store: ItemStore, random: Random, listener: SettlementListener) {
     this.#store = store;

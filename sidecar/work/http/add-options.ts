@@ -1,7 +1,7 @@
 /** Parses the options of an add, from headers (one item) or from JSON (a batch). */
 import { isUtf8 } from "node:buffer";
 import type { Socket } from "node:net";
-import { keyFault, maxKeyLength } from "../../../runtime/pure/item-key.ts";
+import { validateKey, maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import { formatDuration, type Timers } from "../../../runtime/index.ts";
 import { longPoll } from "../../http/connection-queue.ts";
@@ -158,7 +158,7 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
   for (const field of ["idempotencyKey", "orderingKey", "submitter"] as const) {
     if (input[field] === undefined) continue;
     const fieldPath = pathOf(field);
-    const detail = keyFault(fieldPath, input[field]);
+    const detail = validateKey(fieldPath, input[field]);
     if (detail === undefined) continue;
     return {
       ok: false,

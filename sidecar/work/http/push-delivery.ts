@@ -42,7 +42,7 @@ import type { ApplicationObstacle, LeaseVerb, PulledItem } from "../work-service
 import { exchange, type PushAnswer, type PushMemory, type PushRequest } from "./push-exchange.ts";
 import { noRoute, notListening, notReady, probePort } from "./push-probe.ts";
 import { isMissingRoute, verbOfAnswer } from "./push-verb.ts";
-import { longestWaitMs } from "../../../runtime/pure/backoff.ts";
+import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
 /** Where the items of a Capability are posted. */
 export interface PushTarget {
@@ -208,7 +208,7 @@ export class PushDelivery {
       const { triesWithoutPause, pauseMs } = missingRoute;
       return wasAccepting && this.#failures < triesWithoutPause ? 0 : pauseMs;
     }
-    const ceilingMs = longestWaitMs(probePause, this.#failures);
+    const ceilingMs = backoffCeilingMs(probePause, this.#failures);
     return ceilingMs * (0.5 + this.#components.random.next() / 2);
   }
 

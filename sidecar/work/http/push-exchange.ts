@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import type { Timers } from "../../../runtime/index.ts";
 import type { ByteHolder } from "../../../runtime/byte-budget.ts";
 import { readBody } from "../../http/read-body.ts";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 
 /** The memory of one delivery. */
 export interface PushMemory {
@@ -148,5 +148,5 @@ async function readAnswer(
 }
 
 function messageOf(error: unknown): string {
-  return errorText(error);
+  return errorMessage(error);
 }

@@ -1,4 +1,4 @@
-import type { PayloadRoom } from "../../../runtime/pure/payload-room.ts";
+import type { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import { readVarint, varintSize } from "../../peers/transport/frames/frame.ts";
 
 const double = new DataView(new ArrayBuffer(8));
@@ -10,13 +10,13 @@ const noBytes = new Uint8Array(0);
  */
 export class FieldReader {
   readonly #bytes: Uint8Array;
-  readonly #room: PayloadRoom | undefined;
+  readonly #room: SlabAllocator | undefined;
   readonly #size: number;
   at = 0;
   end: number;
 
   /** @param slabs receives a copy of each payload. Without it, payloads are views of `bytes`. */
-  constructor(bytes: Uint8Array, room?: PayloadRoom) {
+  constructor(bytes: Uint8Array, room?: SlabAllocator) {
     this.#bytes = bytes;
     this.#room = room;
     this.#size = bytes.length;

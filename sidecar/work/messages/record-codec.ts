@@ -13,7 +13,7 @@ import {
   type ToQueue,
   ToQueueSchema,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { PayloadRoom } from "../../../runtime/pure/payload-room.ts";
+import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import { varintSize } from "../../peers/transport/frames/frame.ts";
 import { FieldReader } from "./field-reader.ts";
 import { FieldWriter, isAscii, isUint32 } from "./field-writer.ts";
@@ -178,7 +178,7 @@ function writeResult(to: Fields, run: number, result: Uint8Array): void {
 /**
  * All replicas share these slabs, because their payloads are freed in about the order of arrival.
  */
-const room = new PayloadRoom();
+const room = new SlabAllocator();
 
 /**
  * Decodes any request. Payloads are copied, because a view would keep the whole message in memory.

@@ -10,7 +10,7 @@ import type {
   ToDemand,
   ToProvider,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { PayloadRoom } from "../../../runtime/pure/payload-room.ts";
+import type { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import { FieldReader } from "./field-reader.ts";
 import { workTag } from "./work-encode.ts";
 
@@ -21,7 +21,7 @@ import { workTag } from "./work-encode.ts";
 export const maxEntries = 1_000;
 
 /** @returns undefined if the message needs the generated codec. Payloads are copied to `slabs`. */
-export function decodeHotToDemand(bytes: Uint8Array, room: PayloadRoom): ToDemand | undefined {
+export function decodeHotToDemand(bytes: Uint8Array, room: SlabAllocator): ToDemand | undefined {
   const reader = new FieldReader(bytes, room);
   let kind: ToDemand["kind"] | undefined;
   if (reader.chunk(workTag.toDemand.started)) kind = readStarted(reader);
@@ -32,7 +32,10 @@ export function decodeHotToDemand(bytes: Uint8Array, room: PayloadRoom): ToDeman
 }
 
 /** @returns undefined if the message needs the generated codec. Payloads are copied to `slabs`. */
-export function decodeHotToProvider(bytes: Uint8Array, room: PayloadRoom): ToProvider | undefined {
+export function decodeHotToProvider(
+  bytes: Uint8Array,
+  room: SlabAllocator,
+): ToProvider | undefined {
   const reader = new FieldReader(bytes, room);
   let kind: ToProvider["kind"] | undefined;
   if (reader.chunk(workTag.toProvider.settled)) kind = readSettled(reader);

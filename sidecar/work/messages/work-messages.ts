@@ -11,10 +11,10 @@ import {
   type ToProvider,
   ToProviderSchema,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { PayloadRoom } from "../../../runtime/pure/payload-room.ts";
+import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import { decodeHotToDemand, decodeHotToProvider, maxEntries } from "./work-decode.ts";
 import { encodeHotToDemand, encodeHotToProvider } from "./work-encode.ts";
-import { errorText } from "../../../runtime/error-text.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 import { readMessage } from "../../../runtime/pure/read-message.ts";
 
 /** docs/limits.md lists these limits. */
@@ -54,7 +54,7 @@ export function encodeToProvider(message: ToProvider): Uint8Array {
  */
 export function decodeToDemand(
   bytes: Uint8Array,
-  room: PayloadRoom = new PayloadRoom(),
+  room: SlabAllocator = new SlabAllocator(),
 ): WorkDecodeResult<ToDemand> {
   const hot = decodeHotToDemand(bytes, room);
   return hot === undefined
@@ -68,7 +68,7 @@ export function decodeToDemand(
  */
 export function decodeToProvider(
   bytes: Uint8Array,
-  room: PayloadRoom = new PayloadRoom(),
+  room: SlabAllocator = new SlabAllocator(),
 ): WorkDecodeResult<ToProvider> {
   const hot = decodeHotToProvider(bytes, room);
   return hot === undefined
@@ -86,7 +86,7 @@ function decode<M extends { kind: { case?: string | undefined } }>(
     // Copy the whole message, because the decoder returns payloads as views of its input.
     value = parse(new Uint8Array(bytes));
   } catch (error) {
-    const reason = errorText(error);
+    const reason = errorMessage(error);
     return { ok: false, reason: `the work message cannot be read: ${reason}` };
   }
   // A message type from a newer version is not an error. The engines ignore it.

@@ -33,7 +33,7 @@ import {
   type ProduceEvent,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Timers } from "../../../runtime/index.ts";
-import { keyFault } from "../../../runtime/pure/item-key.ts";
+import { validateKey } from "../../../runtime/pure/item-key.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import { CommandWindow } from "../../http/grpc/command-window.ts";
 import {
@@ -107,7 +107,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     const fault =
       producerId.length > maxProducerIdLength
         ? `producer_id has ${producerId.length} characters. Use at most ${maxProducerIdLength}.`
-        : (keyFault("producer_id", producerId || undefined) ?? keyFault("name", name));
+        : (validateKey("producer_id", producerId || undefined) ?? validateKey("name", name));
     if (fault !== undefined) return refusal("INVALID_ARGUMENT", fault);
     const contract = this.#contract.current();
     if (!contract.ok) return contract;

@@ -4,7 +4,7 @@ import {
   contractNames,
   jsonNameOf,
 } from "../../../runtime/pure/contract-names.ts";
-import { PayloadRoom } from "../../../runtime/pure/payload-room.ts";
+import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import { programDifference } from "../../contract/contract-difference.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
 import { checkedPayload } from "../../http/payload.ts";
@@ -18,7 +18,7 @@ export class ProgramContract {
   readonly #owner: "demand" | "capability";
   readonly #name: string;
   readonly #program: Contract | undefined;
-  readonly #slabs = new PayloadRoom();
+  readonly #slabs = new SlabAllocator();
   #compared: ResolvedContract | undefined;
   #result: Result<ResolvedContract> | undefined;
 

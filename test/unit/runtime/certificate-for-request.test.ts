@@ -8,14 +8,14 @@ import {
   maxCertificateRequestBytes,
 } from "../../../runtime/certificate-for-request.ts";
 import { createCertificateRequest } from "../../../runtime/certificate-request.ts";
-import { createAuthority, readLeaf } from "../../../runtime/certificate.ts";
+import { createCa, readLeaf } from "../../../runtime/certificate.ts";
 
 cryptoProvider.set(webcrypto);
 
 const nowMs = Date.UTC(2026, 10, 21);
 const validity = { nowMs, validForMs: 3_600_000 };
 const name = { clusterId: "c.example", namespace: "shop", nodeId: "node-1" };
-const authority = await createAuthority({ clusterId: "c.example", ...validity });
+const authority = await createCa({ clusterId: "c.example", ...validity });
 
 async function requestOf(algorithm: object, subject: string): Promise<Uint8Array> {
   const keys = await webcrypto.subtle.generateKey(algorithm as EcKeyGenParams, true, [

@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { checkServerIdentity } from "node:tls";
 import { describe, expect, it } from "vitest";
-import { createAuthority, issueLeaf, readLeaf, selfSigned } from "../../../runtime/certificate.ts";
+import { createCa, issueLeaf, readLeaf, selfSigned } from "../../../runtime/certificate.ts";
 
 const nowMs = Date.UTC(2026, 10, 21);
 const validity = { nowMs, validForMs: 3_600_000 };
@@ -9,7 +9,7 @@ const name = { clusterId: "c.example", namespace: "shop", nodeId: "Node-1.a" };
 
 describe("createAuthority", () => {
   it("makes a certificate that may sign leaves and nothing else", async () => {
-    const authority = await createAuthority({ clusterId: "c", ...validity });
+    const authority = await createCa({ clusterId: "c", ...validity });
     const certificate = new X509Certificate(authority.certificatePem);
     expect(certificate.ca).toBe(true);
     expect(certificate.verify(certificate.publicKey)).toBe(true);
@@ -17,13 +17,13 @@ describe("createAuthority", () => {
   });
 
   it("ends its PEMs with a newline, so that two of them can be joined", async () => {
-    const authority = await createAuthority({ clusterId: "c", ...validity });
+    const authority = await createCa({ clusterId: "c", ...validity });
     expect(authority.certificatePem.endsWith("-----END CERTIFICATE-----\n")).toBe(true);
     expect(authority.privateKeyPem.endsWith("-----END PRIVATE KEY-----\n")).toBe(true);
   });
 
   it("refuses a cluster id outside its alphabet", async () => {
-    await expect(createAuthority({ clusterId: "A b", ...validity })).rejects.toMatchObject({
+    await expect(createCa({ clusterId: "A b", ...validity })).rejects.toMatchObject({
       code: "CERTIFICATE_NAME_INVALID",
     });
   });
@@ -31,7 +31,7 @@ describe("createAuthority", () => {
 
 describe("issueLeaf", () => {
   it("names the node in a SAN URI, is signed by the authority and is no authority", async () => {
-    const authority = await createAuthority({ clusterId: "c.example", ...validity });
+    const authority = await createCa({ clusterId: "c.example", ...validity });
     const leaf = await issueLeaf(authority, { name, ...validity });
     const certificate = new X509Certificate(leaf.certificatePem);
     expect(certificate.subjectAltName).toBe("URI:spiffe://c.example/ns/shop/node/Node-1.a");
@@ -42,7 +42,7 @@ describe("issueLeaf", () => {
   });
 
   it("is good from 5 minutes before now until the end of its validity", async () => {
-    const authority = await createAuthority({ clusterId: "c", ...validity });
+    const authority = await createCa({ clusterId: "c", ...validity });
     const leaf = await issueLeaf(authority, { name, ...validity });
     const certificate = new X509Certificate(leaf.certificatePem);
     expect(certificate.validFromDate.getTime()).toBe(nowMs - 300_000);
@@ -50,7 +50,7 @@ describe("issueLeaf", () => {
   });
 
   it("is known to TLS by its roles, and by no name without one", async () => {
-    const authority = await createAuthority({ clusterId: "test", ...validity });
+    const authority = await createCa({ clusterId: "test", ...validity });
     const names = async (roles: readonly string[]) => {
       const { certificatePem } = await issueLeaf(authority, { name, roles, ...validity });
       return new X509Certificate(certificatePem).subjectAltName;
@@ -60,7 +60,7 @@ describe("issueLeaf", () => {
   });
 
   it("is not taken for the operator's, even if the node is called as that is", async () => {
-    const authority = await createAuthority({ clusterId: "c", ...validity });
+    const authority = await createCa({ clusterId: "c", ...validity });
     const called = { ...name, nodeId: "control.spillway.dev" };
     const { certificatePem } = await issueLeaf(authority, { name: called, ...validity });
     const shown = new X509Certificate(certificatePem).toLegacyObject();
@@ -68,7 +68,7 @@ describe("issueLeaf", () => {
   });
 
   it("carries roles that readLeaf gives back", async () => {
-    const authority = await createAuthority({ clusterId: "c", ...validity });
+    const authority = await createCa({ clusterId: "c", ...validity });
     const roles = Array.from(
       { length: 16 },
       (_, index) => `role-${"abcdefghijklmnop".charAt(index)}`,
@@ -89,7 +89,7 @@ describe("issueLeaf", () => {
     ["a second's validity", { name, validForMs: 1000 }, "CERTIFICATE_VALIDITY_INVALID"],
     ["a validity of NaN", { name, validForMs: Number.NaN }, "CERTIFICATE_VALIDITY_INVALID"],
   ])("refuses %s", async (_case, over, code) => {
-    const authority = await createAuthority({ clusterId: "c", ...validity });
+    const authority = await createCa({ clusterId: "c", ...validity });
     await expect(issueLeaf(authority, { ...validity, ...over })).rejects.toMatchObject({ code });
   });
 
@@ -110,7 +110,7 @@ describe("selfSigned and readLeaf", () => {
   });
 
   it("refuses text that is no certificate, and an authority that names no node", async () => {
-    const authority = await createAuthority({ clusterId: "c", ...validity });
+    const authority = await createCa({ clusterId: "c", ...validity });
     for (const text of ["", "-----BEGIN CERTIFICATE-----", authority.certificatePem]) {
       await expect(readLeaf(text)).rejects.toMatchObject({ code: "CERTIFICATE_MALFORMED" });
     }

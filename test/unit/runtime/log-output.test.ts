@@ -2,7 +2,7 @@ import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { spawn } from "node:child_process";
 import { describe, expect, it } from "vitest";
-import { LogOutput, maxWaitingCharacters } from "../../../runtime/log-output.ts";
+import { LogOutput, maxBufferedCharacters } from "../../../runtime/log-output.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 describe("LogOutput", () => {
@@ -23,7 +23,7 @@ describe("LogOutput", () => {
     const fd = openSync(file, "w");
     const output = new LogOutput(fd);
     const line = "x".repeat(64 * 1024);
-    const count = (maxWaitingCharacters / line.length) * 2;
+    const count = (maxBufferedCharacters / line.length) * 2;
     for (let index = 0; index < count; index += 1) output.write(line);
     expect(output.droppedCount).toBeGreaterThan(0);
     await output.flush(5_000);

@@ -105,7 +105,7 @@ describe("metrics", () => {
   });
 
   test("report a blocked event loop, without the interval between the samples", async () => {
-    const metrics = createMetrics({ processFigures: true });
+    const metrics = createMetrics({ processMetrics: true });
     /** @returns the delay of a period with two samples before it blocks. */
     const lagS = async (blockedMs: number): Promise<number> => {
       await metrics.expose();
@@ -119,7 +119,7 @@ describe("metrics", () => {
   });
 
   test("have the process figures when asked", async () => {
-    expect(await createMetrics({ processFigures: true }).expose()).toContain(
+    expect(await createMetrics({ processMetrics: true }).expose()).toContain(
       "nodejs_eventloop_lag",
     );
     expect(await createMetrics().expose()).not.toContain("nodejs_");

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { isOfOwnUser } from "../../../runtime/own-client.ts";
+import { isFromSameUser } from "../../../runtime/own-client.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 
 async function accepted(dial: (port: number) => unknown): Promise<Socket> {
@@ -21,8 +21,8 @@ test("a program of this user is known, from the address that sidecars use", asyn
     const socket = connect({ port, host: "127.0.0.1", localAddress });
     onTestFinished(() => void socket.destroy());
   };
-  expect(await isOfOwnUser(await accepted(from("127.0.0.1")))).toBe(true);
-  expect(await isOfOwnUser(await accepted(from("127.0.0.2")))).toBe(false);
+  expect(await isFromSameUser(await accepted(from("127.0.0.1")))).toBe(true);
+  expect(await isFromSameUser(await accepted(from("127.0.0.2")))).toBe(false);
 });
 
 skipUnless(isRoot(), "needs root: it runs a program as another user")("another user", () => {
@@ -32,6 +32,6 @@ skipUnless(isRoot(), "needs root: it runs a program as another user")("another u
       const program = spawn(process.execPath, ["-e", code], { uid: 12_345, cwd: "/" });
       onTestFinished(() => void program.kill());
     });
-    expect(await isOfOwnUser(socket)).toBe(false);
+    expect(await isFromSameUser(socket)).toBe(false);
   });
 });

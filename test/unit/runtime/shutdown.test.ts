@@ -23,7 +23,7 @@ describe("Shutdown", () => {
     const { shutdown, ended, step, time } = fixture();
     step("a");
     step("b");
-    expect(shutdown.begun).toBe(false);
+    expect(shutdown.hasStarted).toBe(false);
     const both = await Promise.all([shutdown.run(), shutdown.run()]);
     expect(both).toEqual([true, true]);
     expect(ended).toEqual(["b", "a"]);

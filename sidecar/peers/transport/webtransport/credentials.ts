@@ -9,7 +9,7 @@ import { selfSigned } from "../../../../runtime/certificate.ts";
 import { splitCertificates } from "../../../../runtime/pem.ts";
 import type { CertificateIdentity } from "../carrier.ts";
 import { TransportError } from "../transport-error.ts";
-import { errorText } from "../../../../runtime/error-text.ts";
+import { errorMessage } from "../../../../runtime/error-message.ts";
 
 /** A PEM text, or the file that holds it. */
 export type PemSource = { readonly pem: string } | { readonly file: string };
@@ -137,5 +137,5 @@ async function readPem(source: PemSource, what: string): Promise<string> {
 }
 
 function sentence(cause: unknown): string {
-  return errorText(cause);
+  return errorMessage(cause);
 }

@@ -16,8 +16,8 @@ import {
 import { commonLifeMs, hasCertificate, identityOf, nameDifference } from "./peer-certificate.ts";
 import { withTlsConnect } from "./tls-connect.ts";
 import { WebTransportCarrier } from "./webtransport-carrier.ts";
-import { errorText } from "../../../../runtime/error-text.ts";
-import { endAtError } from "../../../../runtime/end-at-error.ts";
+import { errorMessage } from "../../../../runtime/error-message.ts";
+import { destroyOnError } from "../../../../runtime/destroy-on-error.ts";
 
 /** What a dial needs. */
 export interface DialComponents {
@@ -98,7 +98,7 @@ class DialAttempt {
       this.#takeOver(made);
     } catch (cause) {
       const code = cause instanceof TransportError ? cause.code : "DIAL_FAILED";
-      const text = errorText(cause);
+      const text = errorMessage(cause);
       this.#fail(code, `${this.#where()}: ${text}`, cause);
     }
   }
@@ -115,7 +115,7 @@ class DialAttempt {
       rejectUnauthorized: !noCa,
       checkServerIdentity: (_host, certificate) => this.#checkPeer(certificate),
     });
-    endAtError(socket);
+    destroyOnError(socket);
     socket.setNoDelay(true);
     socket.on("error", (cause: Error) => {
       this.#fail("DIAL_FAILED", `${this.#where()}: ${cause.message}`, cause);
@@ -188,7 +188,7 @@ class DialAttempt {
         this.#succeed();
       },
       (cause: unknown) => {
-        const text = errorText(cause);
+        const text = errorMessage(cause);
         this.#fail("DIAL_FAILED", `${this.#where()}: ${text}`, cause);
       },
     );

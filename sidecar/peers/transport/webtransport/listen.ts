@@ -7,7 +7,7 @@ import {
   type ConnectionAdmission,
   guardListener,
   type ListenerOptions,
-  type OtherEnd,
+  type RemoteEnd,
 } from "../../../../runtime/listener/index.ts";
 import type { Carrier, CarrierListener, CertificateIdentity } from "../carrier.ts";
 import { TransportError } from "../transport-error.ts";
@@ -30,7 +30,7 @@ import {
 import { commonLifeMs, hasCertificate, identityOf, nameDifference } from "./peer-certificate.ts";
 import type { RefusalCode, Refusals } from "./refusal.ts";
 import { WebTransportCarrier } from "./webtransport-carrier.ts";
-import { errorText } from "../../../../runtime/error-text.ts";
+import { errorMessage } from "../../../../runtime/error-message.ts";
 
 /** What a listener needs. */
 export interface ListenComponents {
@@ -113,7 +113,7 @@ export class WebTransportListener implements CarrierListener {
       isHttp2: true,
       mayBegin: components.mayBegin,
       wait: { maxMs: openTimeoutMs, timers: realTimers },
-      onEnding: (why, end) => {
+      onEvict: (why, end) => {
         this.#refuseOpening(why, addressOf(end));
       },
     });
@@ -130,7 +130,7 @@ export class WebTransportListener implements CarrierListener {
     try {
       await this.#server.ready;
     } catch (cause) {
-      const text = errorText(cause);
+      const text = errorMessage(cause);
       const { host, port } = this.#wanted;
       throw new TransportError("LISTEN_FAILED", `listening on ${host}:${port}: ${text}`, { cause });
     }
@@ -252,7 +252,7 @@ export class WebTransportListener implements CarrierListener {
     }
     peer.open = true;
     // The transport above bounds how many sessions there are.
-    this.#openings.keep(peer.socket);
+    this.#openings.exempt(peer.socket);
     const carrier = new WebTransportCarrier({
       native,
       dialled: false,
@@ -302,6 +302,6 @@ export class WebTransportListener implements CarrierListener {
   }
 }
 
-function addressOf({ remoteAddress = "unknown", remotePort = 0 }: OtherEnd): string {
+function addressOf({ remoteAddress = "unknown", remotePort = 0 }: RemoteEnd): string {
   return `${remoteAddress}:${remotePort}`;
 }

@@ -13,7 +13,7 @@ import {
 import type { InstalledDefinition, Pod } from "../../../../cli/cluster/resources.ts";
 import { customResourceDefinition } from "../../../../resources/index.ts";
 import { injectionSettings, plainPod } from "../../../support/injection-settings.ts";
-import { createAuthority } from "../../../../runtime/certificate.ts";
+import { createCa } from "../../../../runtime/certificate.ts";
 import { withFacts } from "../../../support/message-facts.ts";
 
 const nowEpochMs = Date.UTC(2026, 10, 21);
@@ -118,7 +118,7 @@ describe("certificates", () => {
   const config = (trustBundle: string) => ({ metadata: { name: "x" }, data: { trustBundle } });
 
   test("are judged by the authority that lasts longest", async () => {
-    const { certificatePem } = await createAuthority({
+    const { certificatePem } = await createCa({
       clusterId: "test",
       nowMs: Date.now(),
       validForMs: 365 * 24 * 3_600_000,

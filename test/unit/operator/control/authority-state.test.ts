@@ -8,7 +8,7 @@ import {
   planRotation,
 } from "../../../../operator/control/authority-state.ts";
 import { issueServer } from "../../../../runtime/certificate-for-request.ts";
-import { createAuthority } from "../../../../runtime/certificate.ts";
+import { createCa } from "../../../../runtime/certificate.ts";
 
 const nowMs = Date.UTC(2026, 10, 21);
 const hourMs = 3_600_000;
@@ -16,7 +16,7 @@ const dayMs = 24 * hourMs;
 const policy = defaultRotationPolicy;
 
 const [current, next] = await Promise.all(
-  [0, 1].map(() => createAuthority({ clusterId: "c", nowMs, validForMs: policy.authorityLifeMs })),
+  [0, 1].map(() => createCa({ clusterId: "c", nowMs, validForMs: policy.authorityLifeMs })),
 );
 if (current === undefined || next === undefined) throw new Error("no authorities");
 const server = await issueServer(current, { dnsNames: ["a"], nowMs, validForMs: dayMs });

@@ -16,7 +16,7 @@ async function rig(options: ListenerOptions, path?: string) {
   server.listen(path ?? { host: "127.0.0.1", port: 0 });
   await once(server, "listening");
   onTestFinished(() => {
-    connections.cut();
+    connections.destroyAll();
     server.close();
   });
   /** @returns both ends of a new connection. */
@@ -38,11 +38,11 @@ test("one that waits too long is ended; one that is kept is not, until it is rel
   const { connections, dial } = await rig({
     max: 10,
     wait: { maxMs: 10_000, timers: time },
-    onEnding: (why, { remoteAddress }) => endings.push(`${why} ${remoteAddress}`),
+    onEvict: (why, { remoteAddress }) => endings.push(`${why} ${remoteAddress}`),
   });
   const [silent, proven] = [await dial(), await dial()];
   await time.elapse(9_000);
-  connections.keep(proven.far);
+  connections.exempt(proven.far);
   await time.elapse(1_000);
   expect([silent.far.destroyed, proven.far.destroyed]).toEqual([true, false]);
   await time.elapse(60_000);
@@ -58,7 +58,7 @@ test("one that waits too long is ended; one that is kept is not, until it is rel
 test("one that is kept takes no place, and gives way to nobody", async () => {
   const { connections, dial } = await rig({ max: 1 });
   const kept = await dial();
-  connections.keep(kept.far);
+  connections.exempt(kept.far);
   const [first, second] = [await dial(), await dial()];
   expect([kept, first, second].map(({ far }) => far.destroyed)).toEqual([false, true, false]);
   connections.release(kept.far);
@@ -82,7 +82,7 @@ test("those of a unix socket are told apart, though none has an address", async 
   });
   const { connections, dial } = await rig({ max: 2 }, join(folder, "s"));
   const [used, silent] = [await dial(), await dial()];
-  connections.used(used.far);
+  connections.markUsed(used.far);
   await dial();
   expect([used.far.destroyed, silent.far.destroyed]).toEqual([false, true]);
 });
@@ -103,7 +103,7 @@ test("one that is ended while it shuts down is closed all the same", async () =>
   const { far } = await dial();
   const closed = once(far, "close");
   far.end();
-  process.nextTick(() => connections.end(far));
+  process.nextTick(() => connections.close(far));
   await closed;
 });
 
@@ -117,7 +117,7 @@ test.each([
     readonly number = ++parsed;
   }
   const server = createHttpServer({ IncomingMessage: Counted }, (_, response) => response.end());
-  guardListener(server, { max: 10, maxUnanswered: 1 });
+  guardListener(server, { max: 10, maxInFlight: 1 });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
   const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");

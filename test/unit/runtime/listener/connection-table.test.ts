@@ -12,7 +12,7 @@ function tableOf(...names: readonly string[]): ConnectionTable<string> {
 }
 
 const open = (table: ConnectionTable<string>, name: string): string | undefined =>
-  table.opened(name, name.slice(0, 1));
+  table.add(name, name.slice(0, 1));
 
 test("beyond the bound, the address that has the most gives its oldest", () => {
   const table = tableOf("B1", "A1", "A2", "A3", "A4", "C1");
@@ -27,24 +27,24 @@ test("who opens one more than the others have loses one, not they", () => {
 
 test("a connection that was used goes after those that were not", () => {
   const table = tableOf("A1", "A2", "A3", "A4", "A5", "A6");
-  for (const name of ["A1", "A2", "A1"]) table.used(name);
+  for (const name of ["A1", "A2", "A1"]) table.markUsed(name);
   const opened = ["A7", "A8", "A9", "Aa", "Ab"].map((name) => open(table, name));
   expect(opened).toEqual(["A3", "A4", "A5", "A6", "A7"]);
-  for (const name of ["A8", "A9", "Aa", "Ab"]) table.used(name);
+  for (const name of ["A8", "A9", "Aa", "Ab"]) table.markUsed(name);
   expect(open(table, "Ac")).toBe("A2");
 });
 
 test("of addresses that have as many, one that does not use its connection gives it", () => {
   const table = tableOf("A1", "B1", "C1", "D1", "E1", "F1");
-  for (const name of ["A1", "B1", "D1"]) table.used(name);
+  for (const name of ["A1", "B1", "D1"]) table.markUsed(name);
   expect(open(table, "G1")).toBe("C1");
 });
 
 test("one that is over leaves its place, and using it has no effect", () => {
   const table = tableOf("A1", "A2", "A3", "A4", "A5", "A6");
-  table.closed("A2");
-  table.closed("A2");
-  table.used("A2");
+  table.remove("A2");
+  table.remove("A2");
+  table.markUsed("A2");
   expect([table.size, table.has("A2")]).toEqual([5, false]);
   expect(open(table, "A7")).toBeUndefined();
 });
@@ -59,12 +59,12 @@ test.each([
   ["one IPv4 address at both kinds of listeners", "10.0.0.1", "::ffff:10.0.0.1", true],
 ])("%s count together: %s, %s: %s", (_, one, other, together) => {
   const table = new ConnectionTable<string>(4);
-  table.opened("honest 1", "192.0.2.1");
-  table.opened("honest 2", "192.0.2.1");
+  table.add("honest 1", "192.0.2.1");
+  table.add("honest 2", "192.0.2.1");
   const own = "fd00:10:244:7::1";
-  table.opened("one", one, own);
-  table.opened("other", other, own);
-  expect(table.opened("new", one, own)).toBe(together ? "one" : "honest 1");
+  table.add("one", one, own);
+  table.add("other", other, own);
+  expect(table.add("new", one, own)).toBe(together ? "one" : "honest 1");
 });
 
 test("whatever comes: the bound holds, and an address within its share loses nothing", () => {
@@ -94,9 +94,9 @@ test("whatever comes: the bound holds, and an address within its share loses not
           }
         } else if (own.length > 0) {
           const it = own[at % own.length] ?? "";
-          if (does === "uses") table.used(it);
+          if (does === "uses") table.markUsed(it);
           else {
-            table.closed(it);
+            table.remove(it);
             own.splice(own.indexOf(it), 1);
           }
         }

@@ -31,7 +31,7 @@ async function rig(mayBegin?: ListenerOptions["mayBegin"]) {
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   onTestFinished(() => {
-    connections.cut();
+    connections.destroyAll();
     server.close();
   });
   const { port } = server.address() as AddressInfo;

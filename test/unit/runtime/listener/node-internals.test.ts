@@ -15,7 +15,7 @@ test("an HTTP listener does not start if it cannot reach the parser of a connect
   const server = createServer();
   const emit = vi.spyOn(HttpServer.prototype, "emit").mockReturnValue(false);
   onTestFinished(() => emit.mockRestore());
-  expect(() => guardListener(server, { max: 1, maxUnanswered: 1 })).toThrow(unsupported("parser"));
+  expect(() => guardListener(server, { max: 1, maxInFlight: 1 })).toThrow(unsupported("parser"));
 });
 
 test("a TLS listener does not start if it cannot tell whether it requests certificates", () => {
@@ -44,7 +44,7 @@ test.each([
 test("a connection that a guard cannot watch is closed", () => {
   const server = createServer();
   server.removeAllListeners("connection");
-  guardListener(server, { max: 1, maxUnanswered: 1 });
+  guardListener(server, { max: 1, maxInFlight: 1 });
   const socket = new Socket();
   server.emit("connection", socket);
   expect(socket.destroyed).toBe(true);

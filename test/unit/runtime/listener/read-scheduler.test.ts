@@ -27,7 +27,7 @@ test.each(["tcp", "tls"])("bodies in chunks of a byte leave turns to others: %s"
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => {
-    connections.cut();
+    connections.destroyAll();
     server.close();
   });
   const { port } = server.address() as AddressInfo;
@@ -69,7 +69,7 @@ test("what follows a ping of HTTP/2 waits for its turn too", async () => {
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => {
-    connections.cut();
+    connections.destroyAll();
     server.close();
   });
   const { port } = server.address() as AddressInfo;

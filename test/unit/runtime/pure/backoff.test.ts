@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { JitteredBackoff, longestWaitMs } from "../../../../runtime/pure/backoff.ts";
+import { JitteredBackoff, backoffCeilingMs } from "../../../../runtime/pure/backoff.ts";
 
 test("each failure in a row makes the wait longer, up to the maximum, however many there are", () => {
   const backoff = { initialMs: 100, maxMs: 1_000 };
-  const waits = [1, 2, 3, 4, 5, 5_000].map((failures) => longestWaitMs(backoff, failures));
+  const waits = [1, 2, 3, 4, 5, 5_000].map((failures) => backoffCeilingMs(backoff, failures));
   expect(waits).toEqual([100, 200, 400, 800, 1_000, 1_000]);
-  expect(longestWaitMs({ ...backoff, factor: 1 }, 50)).toBe(100);
+  expect(backoffCeilingMs({ ...backoff, factor: 1 }, 50)).toBe(100);
 });
 
 test("a backoff with jitter waits between half and the whole of the longest wait", () => {

@@ -18,7 +18,7 @@ test("gives members out in order under any puts, moves and removals, as a sorted
       const heap = new IndexedHeap<Member>({
         before: (left, right) => left.key < right.key,
         indexOf: (member) => member.index,
-        place: (member, index) => {
+        setIndex: (member, index) => {
           member.index = index;
         },
       });

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { realMachineClock } from "../../../../../runtime/clock.ts";
+import { realHostClock } from "../../../../../runtime/clock.ts";
 import type { Clock } from "../../../../../runtime/pure/ports.ts";
 import { partitionCount } from "../../../../../sidecar/ring/engine/index.ts";
 import { SharedTable } from "../../../../../sidecar/sessions/shm/index.ts";
@@ -64,7 +64,7 @@ test("a lapsed lease hides the entries of its pod, and a renewal shows them agai
 });
 
 test("a program that was paused beyond the lease misses at its very next read", async () => {
-  const { file, sidecar, cache } = await pod(realMachineClock);
+  const { file, sidecar, cache } = await pod(realHostClock);
   const shm = new URL("../../../../../sidecar/sessions/shm/index.ts", import.meta.url);
   // No timer of the program runs between its two reads.
   const code = `
@@ -84,7 +84,7 @@ test("a program that was paused beyond the lease misses at its very next read", 
   await once(output, "line");
   await eventually(() => /^State:\s+T/m.test(readFileSync(`/proc/${child.pid}/status`, "utf8")));
   // The lease ends after the program last read the clock.
-  cache.setLease(1, realMachineClock.nowMs());
+  cache.setLease(1, realHostClock.nowMs());
   child.kill("SIGCONT");
   await closed;
   expect(lines).toEqual(["a", "undefined"]);
@@ -110,7 +110,7 @@ test.each(["key", "pod"])(
         layout,
         slot,
         liveness: { isAlive: () => true },
-        clock: realMachineClock,
+        clock: realHostClock,
         machineClock: { nowMs: () => 1_000 },
         newBytes: (length) => new Uint8Array(length),
         onCorrupt: () => expect.fail("the table is corrupt"),

@@ -7,7 +7,7 @@ import {
   type ToProvider,
   ToProviderSchema,
 } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { PayloadRoom } from "../../../../../runtime/pure/payload-room.ts";
+import { SlabAllocator } from "../../../../../runtime/pure/slab-allocator.ts";
 import {
   decodeHotToDemand,
   decodeHotToProvider,
@@ -27,7 +27,7 @@ import {
 type ToDemandInit = MessageInitShape<typeof ToDemandSchema>;
 type ToProviderInit = MessageInitShape<typeof ToProviderSchema>;
 
-const room = new PayloadRoom();
+const room = new SlabAllocator();
 const uint32 = fc.oneof(fc.constantFrom(0, 1, 127, 128, 16_384, 0xffff_ffff), fc.nat(0xffff_ffff));
 const uint64 = fc.oneof(
   uint32.map(BigInt),

@@ -7,7 +7,7 @@ export interface Rate {
 }
 
 /** A token that may be used after `waitMs`, or a refusal. */
-export type Turn =
+export type Reservation =
   | { readonly ok: true; readonly waitMs: number }
   | { readonly ok: false; readonly retryAfterMs: number };
 
@@ -16,7 +16,7 @@ export type Turn =
  * state is the time at which all granted tokens would have been used at the sustained rate. Tokens
  * are granted in order.
  */
-export class RateBucket {
+export class TokenBucket {
   readonly #intervalMs: number;
   readonly #toleranceMs: number;
   #usedUpToMs = -Infinity;
@@ -35,7 +35,7 @@ export class RateBucket {
    * Reserves a token.
    * @param maxWaitMs if the token would be available later than this, none is taken.
    */
-  take(nowMs: number, maxWaitMs = 0): Turn {
+  take(nowMs: number, maxWaitMs = 0): Reservation {
     const waitMs = this.waitMs(nowMs);
     if (waitMs > maxWaitMs) return { ok: false, retryAfterMs: waitMs - maxWaitMs };
     this.#usedUpToMs = Math.max(this.#usedUpToMs, nowMs) + this.#intervalMs;

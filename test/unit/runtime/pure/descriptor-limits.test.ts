@@ -9,7 +9,7 @@ import {
   descriptorExcess,
   maxDeclarations,
   maxFullNameLength,
-} from "../../../../runtime/pure/descriptor-bound.ts";
+} from "../../../../runtime/pure/descriptor-limits.ts";
 
 type File = Exclude<MessageInitShape<typeof FileDescriptorProtoSchema>, { $typeName: string }>;
 type Message = MessageInitShape<typeof DescriptorProtoSchema>;

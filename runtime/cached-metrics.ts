@@ -1,7 +1,7 @@
 import type { Clock } from "./pure/ports.ts";
 import { realClock } from "./clock.ts";
 
-const keptMs = 1_000;
+const ttlMs = 1_000;
 
 /** Metrics in the Prometheus text format. */
 export interface MetricsSource {
@@ -14,11 +14,11 @@ export interface MetricsSource {
  * Joins several sources and caches the result for a second. Rendering takes milliseconds, and
  * anybody who can reach the listener can request it.
  */
-export class MetricsText implements MetricsSource {
+export class CachedMetrics implements MetricsSource {
   readonly contentType: string;
   readonly #sources: readonly MetricsSource[];
   readonly #clock: Clock;
-  #made: { readonly atMs: number; readonly text: Promise<string> } | undefined;
+  #cached: { readonly atMs: number; readonly text: Promise<string> } | undefined;
 
   /** @param sources one or more, of the same media type. */
   constructor(sources: readonly MetricsSource[], clock: Clock = realClock) {
@@ -29,10 +29,10 @@ export class MetricsText implements MetricsSource {
 
   expose(): Promise<string> {
     const nowMs = this.#clock.nowMs();
-    if (this.#made === undefined || nowMs - this.#made.atMs >= keptMs) {
+    if (this.#cached === undefined || nowMs - this.#cached.atMs >= ttlMs) {
       const texts = Promise.all(this.#sources.map((source) => source.expose()));
-      this.#made = { atMs: nowMs, text: texts.then((all) => all.join("\n")) };
+      this.#cached = { atMs: nowMs, text: texts.then((all) => all.join("\n")) };
     }
-    return this.#made.text;
+    return this.#cached.text;
   }
 }

@@ -1,4 +1,4 @@
 /** The message of a thrown value, which need not be an `Error`. */
-export function errorText(thrown: unknown): string {
+export function errorMessage(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }

@@ -3,7 +3,7 @@
  * The signature is not checked: the API server validates tokens.
  * @returns ms since 1970, or undefined if the token is not a JWT or has no `exp` (RFC 7519 §4.1.4).
  */
-export function tokenEndMs(token: string): number | undefined {
+export function tokenExpiryMs(token: string): number | undefined {
   const [, payload] = token.split(".");
   if (payload === undefined) return undefined;
   let claims: unknown;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { type TurnEngine, TurnPump } from "../../../runtime/turn-pump.ts";
+import { type BatchEngine, BatchPump } from "../../../runtime/batch-pump.ts";
 import { FakeClock } from "../../support/fake-clock.ts";
 
 /** Says at the end of a turn what came in it; fails at `bad`. */
-class Echo implements TurnEngine<string, string> {
+class Echo implements BatchEngine<string, string> {
   deadlineMs = Infinity;
   #turn: string[] | undefined;
 
@@ -37,7 +37,7 @@ function rig(perform: (effect: string) => void = () => undefined) {
   const seen: string[] = [];
   const failures: (string | undefined)[] = [];
   const waiting: boolean[] = [];
-  const pump = new TurnPump<string, string>(engine, {
+  const pump = new BatchPump<string, string>(engine, {
     clock,
     maxInputs: 32,
     timers: {
@@ -47,7 +47,7 @@ function rig(perform: (effect: string) => void = () => undefined) {
         return () => timers.splice(timers.indexOf(timer), 1);
       },
     },
-    afterTurn: (callback) => turns.push(callback),
+    afterTick: (callback) => turns.push(callback),
     perform: (effect) => {
       seen.push(effect);
       perform(effect);

@@ -24,10 +24,10 @@ import type { Timers } from "./clock.ts";
 import { Scheduler } from "./scheduler.ts";
 
 /** The pump yields to the event loop after this time, once the current input is handled. */
-export const maxHoldMs = 50;
+export const maxBlockMs = 50;
 
 /** An engine that handles its inputs in batches. */
-export interface TurnEngine<Input, Effect> {
+export interface BatchEngine<Input, Effect> {
   /** Starts a batch, and does the work that is due. */
   begin(nowMs: number): void;
   /** Handles one input. @param nowMs is the same for the whole batch. */
@@ -38,19 +38,19 @@ export interface TurnEngine<Input, Effect> {
   nextDeadlineMs(): number;
 }
 
-export interface TurnPumpComponents<Input, Effect> {
+export interface BatchPumpComponents<Input, Effect> {
   readonly clock: Clock;
   readonly timers: Timers;
   /** The maximum size of a batch. */
   readonly maxInputs: number;
   /** Runs the callback at the end of the current tick of the event loop. */
-  readonly afterTurn: (callback: () => void) => void;
+  readonly afterTick: (callback: () => void) => void;
   /** Performs an effect. Its consequences come back as new inputs. */
   readonly perform: (effect: Effect) => void;
   /**
    * Called with true when inputs start to wait for a later batch, and with false when none is left.
    */
-  readonly onWaiting: (waits: boolean) => void;
+  readonly onWaiting: (isWaiting: boolean) => void;
   /** Called after the engine has run and its effects have been performed. */
   readonly onRan?: () => void;
   /** Called between two batches, to send the output of the first. */
@@ -63,20 +63,20 @@ export interface TurnPumpComponents<Input, Effect> {
 }
 
 /** Drives one engine in batches. */
-export class TurnPump<Input, Effect> {
-  readonly #engine: TurnEngine<Input, Effect>;
-  readonly #components: TurnPumpComponents<Input, Effect>;
+export class BatchPump<Input, Effect> {
+  readonly #engine: BatchEngine<Input, Effect>;
+  readonly #components: BatchPumpComponents<Input, Effect>;
   readonly #scheduler: Scheduler;
-  #waiting: Input[] = [];
+  #pending: Input[] = [];
   /** The index of the next pending input. `shift` would copy the rest of the array each time. */
   #next = 0;
   #running = false;
   #scheduled = false;
   /** The last value passed to `onWaiting`. */
-  #toldWaiting = false;
+  #reportedWaiting = false;
   #closed = false;
 
-  constructor(engine: TurnEngine<Input, Effect>, components: TurnPumpComponents<Input, Effect>) {
+  constructor(engine: BatchEngine<Input, Effect>, components: BatchPumpComponents<Input, Effect>) {
     this.#engine = engine;
     this.#components = components;
     this.#scheduler = new Scheduler({
@@ -84,7 +84,7 @@ export class TurnPump<Input, Effect> {
       timers: components.timers,
       nextDeadlineMs: () => engine.nextDeadlineMs(),
       onDeadline: (nowMs) => {
-        this.#runTurns(nowMs, maxHoldMs);
+        this.#runBatches(nowMs, maxBlockMs);
       },
     });
   }
@@ -95,7 +95,7 @@ export class TurnPump<Input, Effect> {
    */
   handle(input: Input): void {
     if (this.#closed) return;
-    this.#waiting.push(input);
+    this.#pending.push(input);
     if (!this.#running) this.#run();
   }
 
@@ -105,73 +105,73 @@ export class TurnPump<Input, Effect> {
    */
   later(input: Input): void {
     if (this.#closed) return;
-    this.#waiting.push(input);
+    this.#pending.push(input);
     if (this.#running || this.#scheduled) return;
     this.#scheduled = true;
-    this.#tellWaiting(true);
-    this.#components.afterTurn(this.#turnOver);
+    this.#reportWaiting(true);
+    this.#components.afterTick(this.#onTickEnd);
   }
 
   /** Runs the pending inputs now. */
   flush(): void {
-    if (!this.#running && this.#waits) this.#run();
+    if (!this.#running && this.#hasPending) this.#run();
   }
 
   /** Stops the pump permanently. No effect is performed afterwards. */
   close(): void {
     this.#closed = true;
     this.#clear();
-    this.#tellWaiting(false);
+    this.#reportWaiting(false);
     this.#scheduler.close();
   }
 
-  readonly #turnOver = (): void => {
+  readonly #onTickEnd = (): void => {
     this.#scheduled = false;
-    if (!this.#running && this.#waits) this.#run(maxHoldMs);
+    if (!this.#running && this.#hasPending) this.#run(maxBlockMs);
   };
 
-  get #waits(): boolean {
-    return this.#next < this.#waiting.length;
+  get #hasPending(): boolean {
+    return this.#next < this.#pending.length;
   }
 
-  #run(holdMs = Infinity): void {
-    this.#runTurns(this.#components.clock.nowMs(), holdMs);
+  #run(blockMs = Infinity): void {
+    this.#runBatches(this.#components.clock.nowMs(), blockMs);
     this.#scheduler.arm();
   }
 
   /** @param blockMs inputs that are still pending after this time wait for a later tick. */
-  #runTurns(nowMs: number, holdMs: number): void {
-    const untilMs = nowMs + holdMs;
+  #runBatches(nowMs: number, blockMs: number): void {
+    const untilMs = nowMs + blockMs;
     this.#running = true;
     try {
-      this.#runTurn(nowMs, untilMs);
-      while (this.#waits) {
+      this.#runBatch(nowMs, untilMs);
+      while (this.#hasPending) {
         this.#flush();
-        const turnMs = this.#components.clock.nowMs();
-        if (turnMs >= untilMs) break;
-        this.#runTurn(turnMs, untilMs);
+        const batchMs = this.#components.clock.nowMs();
+        if (batchMs >= untilMs) break;
+        this.#runBatch(batchMs, untilMs);
       }
     } finally {
       this.#running = false;
-      this.#leaveRest();
-      this.#tellWaiting(this.#waits);
+      this.#scheduleRemaining();
+      this.#reportWaiting(this.#hasPending);
     }
     this.#components.onRan?.();
   }
 
-  #tellWaiting(waits: boolean): void {
-    if (waits === this.#toldWaiting) return;
-    this.#toldWaiting = waits;
-    this.#components.onWaiting(waits);
+  #reportWaiting(isWaiting: boolean): void {
+    if (isWaiting === this.#reportedWaiting) return;
+    this.#reportedWaiting = isWaiting;
+    this.#components.onWaiting(isWaiting);
   }
 
-  #leaveRest(): void {
-    if (!this.#waits || this.#scheduled) return;
+  #scheduleRemaining(): void {
+    if (!this.#hasPending || this.#scheduled) return;
     this.#scheduled = true;
-    this.#components.timers.after(0, this.#turnOver);
+    this.#components.timers.after(0, this.#onTickEnd);
   }
 
-  #runTurn(nowMs: number, untilMs: number): void {
+  #runBatch(nowMs: number, untilMs: number): void {
     this.#begin(nowMs);
     const inputs = this.#takeNext(nowMs, untilMs);
     for (const effect of this.#finish(inputs, nowMs)) this.#perform(effect);
@@ -180,19 +180,19 @@ export class TurnPump<Input, Effect> {
   /** @returns the inputs that the engine was given. */
   #takeNext(nowMs: number, untilMs: number): readonly Input[] {
     const first = this.#next;
-    const inputs = this.#waiting.slice(first, first + this.#components.maxInputs);
+    const inputs = this.#pending.slice(first, first + this.#components.maxInputs);
     for (const input of inputs) {
       this.#next += 1;
       this.#take(input, nowMs);
       if (this.#components.clock.nowMs() >= untilMs) break;
     }
     const taken = this.#next - first;
-    if (!this.#waits) this.#clear();
+    if (!this.#hasPending) this.#clear();
     return inputs.slice(0, taken);
   }
 
   #clear(): void {
-    this.#waiting = [];
+    this.#pending = [];
     this.#next = 0;
   }
 

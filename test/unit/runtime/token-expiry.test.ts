@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { tokenEndMs } from "../../../runtime/token-end.ts";
+import { tokenExpiryMs } from "../../../runtime/token-expiry.ts";
 
 function jwtOf(claims: unknown): string {
   return `e30.${Buffer.from(JSON.stringify(claims)).toString("base64url")}.c2ln`;
@@ -7,7 +7,7 @@ function jwtOf(claims: unknown): string {
 
 describe("the end of a token", () => {
   it("is its claim `exp`", () => {
-    expect(tokenEndMs(jwtOf({ exp: 1_800_000_000 }))).toBe(1_800_000_000_000);
+    expect(tokenExpiryMs(jwtOf({ exp: 1_800_000_000 }))).toBe(1_800_000_000_000);
   });
 
   it.each([
@@ -20,6 +20,6 @@ describe("the end of a token", () => {
     jwtOf(null),
     jwtOf([]),
   ])("is unknown of %j", (token) => {
-    expect(tokenEndMs(token)).toBeUndefined();
+    expect(tokenExpiryMs(token)).toBeUndefined();
   });
 });

@@ -6,7 +6,7 @@ import type { TLSSocket } from "node:tls";
  * everything that arrives. HTTP/2 does not always close the connection either: not after a GOAWAY,
  * and not if the client chose no protocol.
  */
-export function endAtError(socket: TLSSocket): void {
+export function destroyOnError(socket: TLSSocket): void {
   // The next tick lets other listeners see the error first.
   socket.on("error", () => process.nextTick(() => socket.destroy()));
 }

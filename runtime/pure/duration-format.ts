@@ -4,14 +4,14 @@
 const unitMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
 
 /** `ms` comes before `m`, so that `5ms` does not match as five minutes. */
-const wholeText = /^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$/;
+const durationPattern = /^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$/;
 
 /**
  * @param text the caller must limit its length.
  * @returns rounded milliseconds, or NaN if `text` is not a duration.
  */
-export function durationMsOf(text: string): number {
-  if (!wholeText.test(text)) return Number.NaN;
+export function parseDurationMs(text: string): number {
+  if (!durationPattern.test(text)) return Number.NaN;
   let totalMs = 0;
   for (const [, amount, unit = ""] of text.matchAll(/([0-9.]+)(ms|s|m|h)/g)) {
     totalMs += Number(amount) * (unitMs[unit] ?? Number.NaN);
@@ -24,7 +24,7 @@ export function durationMsOf(text: string): number {
  * @param durationMs 0 or more, finite. Fractions of a millisecond are rounded.
  * @returns the shortest sum of whole units, largest first: `1h30m`, `1s500ms`, `0s`.
  */
-export function durationText(durationMs: number): string {
+export function formatDurationMs(durationMs: number): string {
   let restMs = Math.round(durationMs);
   let text = "";
   for (const [unit, sizeMs] of Object.entries(unitMs)) {
@@ -36,6 +36,6 @@ export function durationText(durationMs: number): string {
 }
 
 /** Formats a duration to the second, for measured values: `40s`, `1h2m5s`. */
-export function inSeconds(durationMs: number): string {
-  return durationText(Math.round(durationMs / 1_000) * 1_000);
+export function formatSeconds(durationMs: number): string {
+  return formatDurationMs(Math.round(durationMs / 1_000) * 1_000);
 }

@@ -1,31 +1,31 @@
 /** Payloads up to this size share a slab. */
 const maxSharedBytes = 1_024;
 /** The size of a slab, and so the most memory that one small payload can pin. */
-const roomBytes = 8 * 1_024;
+const slabBytes = 8 * 1_024;
 
 /**
  * A slab allocator for copying payloads out of network buffers. A separate allocation for each
  * small payload would be slower than the copy and would burden the garbage collector. Use one
  * allocator for each queue or pool, so that the payloads of a slab have similar lifetimes.
  */
-export class PayloadRoom {
-  #room = new ArrayBuffer(0);
+export class SlabAllocator {
+  #slab = new ArrayBuffer(0);
   #used = 0;
 
   /** @returns a copy of `bytes` from `start` to `end`, exclusive. */
   copy(bytes: Uint8Array, start: number, end: number): Uint8Array {
-    const copy = this.#take(end - start);
+    const copy = this.#allocate(end - start);
     copy.set(bytes.subarray(start, end));
     return copy;
   }
 
-  #take(sizeBytes: number): Uint8Array {
+  #allocate(sizeBytes: number): Uint8Array {
     if (sizeBytes > maxSharedBytes) return new Uint8Array(sizeBytes);
-    if (this.#used + sizeBytes > this.#room.byteLength) {
-      this.#room = new ArrayBuffer(roomBytes);
+    if (this.#used + sizeBytes > this.#slab.byteLength) {
+      this.#slab = new ArrayBuffer(slabBytes);
       this.#used = 0;
     }
-    const taken = new Uint8Array(this.#room, this.#used, sizeBytes);
+    const taken = new Uint8Array(this.#slab, this.#used, sizeBytes);
     this.#used += sizeBytes;
     return taken;
   }

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { FairLines } from "../../../../runtime/pure/fair-lines.ts";
+import { FairQueue } from "../../../../runtime/pure/fair-queue.ts";
 
 test("each line keeps its order, and none has two turns while another waits", () => {
   const steps = fc.array(fc.option(fc.constantFrom("a", "b", "c")), {
@@ -9,7 +9,7 @@ test("each line keeps its order, and none has two turns while another waits", ()
   });
   fc.assert(
     fc.property(steps, (each) => {
-      const lines = new FairLines<string>();
+      const lines = new FairQueue<string>();
       // The plain definition: lines in the order of their turns.
       let model: (readonly [name: string, waiting: readonly string[]])[] = [];
       for (const [at, name] of each.entries()) {

@@ -12,7 +12,7 @@ test.each([true, false])("a broken record ends its connection, public: %s", asyn
   const connections = guardListener(server, { max: 1, isPublic });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => {
-    connections.cut();
+    connections.destroyAll();
     server.close();
   });
   const socket = connectTcp((server.address() as AddressInfo).port, "127.0.0.1");

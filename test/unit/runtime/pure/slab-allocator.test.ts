@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { PayloadRoom } from "../../../../runtime/pure/payload-room.ts";
+import { SlabAllocator } from "../../../../runtime/pure/slab-allocator.ts";
 
 describe("PayloadRoom", () => {
   test("copies stay as they were, whatever happens to the source and to each other", () => {
     const sizes = fc.array(fc.oneof(fc.nat(200), fc.constantFrom(1_023, 1_024, 1_025, 9_000)));
     fc.assert(
       fc.property(sizes, (each) => {
-        const room = new PayloadRoom();
+        const room = new SlabAllocator();
         const copies = each.map((size, index) => {
           const source = new Uint8Array(size + 2).fill(index);
           const copy = room.copy(source, 1, size + 1);
@@ -23,7 +23,7 @@ describe("PayloadRoom", () => {
   });
 
   test("small payloads share memory, large ones have their own", () => {
-    const room = new PayloadRoom();
+    const room = new SlabAllocator();
     const source = new Uint8Array(2_000);
     const [one, two, large] = [100, 100, 2_000].map((size) => room.copy(source, 0, size));
     expect(one?.buffer).toBe(two?.buffer);
@@ -33,7 +33,7 @@ describe("PayloadRoom", () => {
 
   test("copies also from a Buffer, whose slice would be a view", () => {
     const source = Buffer.from([1, 2, 3]);
-    const copy = new PayloadRoom().copy(source, 0, 3);
+    const copy = new SlabAllocator().copy(source, 0, 3);
     source.fill(0);
     expect([...copy]).toEqual([1, 2, 3]);
     expect(Buffer.isBuffer(copy)).toBe(false);

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { MetricsText } from "../../../runtime/metrics-text.ts";
+import { CachedMetrics } from "../../../runtime/cached-metrics.ts";
 
 test("metrics are made once a second, however many ask", async () => {
   let nowMs = 0;
   const expose = () => Promise.resolve(`at ${nowMs}`);
   const source = { contentType: "text/plain", expose };
-  const text = new MetricsText([source, source], { nowMs: () => nowMs });
+  const text = new CachedMetrics([source, source], { nowMs: () => nowMs });
   const askAt = (ms: number): Promise<string> => {
     nowMs = ms;
     return text.expose();
