@@ -1,30 +1,30 @@
 #!/usr/bin/env node
 /**
- * Entry of the discovery agent: one process on each machine of a cluster, in the host's network.
- * It carries signed announcements between the sidecars of its machine and the multicast group on
- * the host's interfaces, for clusters whose pod network carries no multicast. It can make none and
- * judges none: whom to believe, sidecars decide.
+ * The entry point of the discovery agent: one process on each Kubernetes node, in the host's
+ * network. For clusters whose pod network has no multicast, it forwards authenticated announcements
+ * between the local sidecars and the multicast group on the host's interfaces. It can neither
+ * create nor verify announcements: the sidecars decide which to trust.
  *
  *     node sidecar/discovery-agent.js --control HOST:PORT --token-file FILE
  *       --trust-bundle-pem PEM --state-folder DIR --host-ip IP
  *       [--port 17081] [--admin-port 17082] [--group 239.255.77.77] [--group-port 7077]
  *       [--interfaces NAME,…] [--skip-interfaces REGEXP] [--log-level LEVEL]
  *
- *     --control           the operator's control listener, as a sidecar's
- *     --token-file        projected ServiceAccount token, audience spillway.dev: by it the operator
- *                         knows this pod and issues the agent's certificate
- *     --trust-bundle-pem  PEM of the cluster's authorities: key `trustBundle` of the ConfigMap
+ *     --control           the operator's control listener, the same as for a sidecar
+ *     --token-file        projected ServiceAccount token with the audience spillway.dev, by which
+ *                         the operator identifies this pod and issues the agent's certificate
+ *     --trust-bundle-pem  PEM of the cluster's CAs: key `trustBundle` of the ConfigMap
  *                         `spillway-trust-bundle`, which the operator writes beside the DaemonSet
- *     --state-folder      where the certificate outlives a restart (an emptyDir); of announcements
- *                         nothing is kept
- *     --host-ip           address of this machine (status.hostIP); both listeners are bound to it
+ *     --state-folder      stores the certificate across restarts (an emptyDir); announcements are
+ *                         never stored
+ *     --host-ip           the host's address (status.hostIP), to which both listeners are bound
  *     --port              for sidecars, over mutual TLS
  *     --admin-port        /healthz, /readyz, /metrics
  *     --group, --group-port, --interfaces, --skip-interfaces
- *                         the multicast group, and on which interfaces; by default on all that are
- *                         up, without those of container plugins
+ *                         the multicast group and the interfaces on which to join it; by default
+ *                         all that are up, except those of container plugins
  *
- * Exit codes: 0 ended in order, 1 failed, 2 refused to start (arguments).
+ * Exit codes: 0 graceful shutdown, 1 failure, 2 invalid arguments.
  */
 import { finishStartup } from "../runtime/small-start.ts";
 import { AgentError } from "./peers/agent/index.ts";
@@ -44,7 +44,7 @@ function refuse(error: unknown): never {
   process.exit(exitCode.refused);
 }
 
-/** Ends once; a second signal ends at once. */
+/** The first signal starts a graceful shutdown. A second one exits immediately. */
 function endOnSignals(agent: DiscoveryAgent, logger: RootLogger): void {
   let ending = false;
   const end = (signal: string): void => {

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * Entry of the sidecar: starts the node and the listeners, takes changes, ends in order. The only
- * file here that reads signals and the parent's pipe.
+ * The entry point of the sidecar. It starts the sidecar, and shuts it down on a signal or when the
+ * parent process ends.
  *
  *     node sidecar/main.js --config FILE [--parent-pipe FD] [--log-level LEVEL]
  *     node sidecar/main.js --control HOST:PORT --token-file FILE --trust-bundle-pem TEXT
@@ -21,7 +21,7 @@ import { watchMemory } from "./process/watch-memory.ts";
 import { TransportError } from "./peers/transport/index.ts";
 import { errorMessage } from "../runtime/error-message.ts";
 
-/** Exit codes: 0 ended in order, 1 failed, 2 refused to start (arguments, configuration). */
+/** Exit codes: 0 graceful shutdown, 1 failure, 2 invalid arguments or configuration. */
 const exitCode = { failed: 1, refused: 2 } as const;
 
 function refuse(error: unknown): never {
@@ -33,12 +33,12 @@ function refuse(error: unknown): never {
 /** A sidecar, however it is configured. */
 interface StartedSidecar {
   readonly addresses: SidecarAddresses;
-  /** The rest of the start, once signals are listened to. */
+  /** Completes startup. Called after the signal handlers are installed. */
   ready(): Promise<void>;
   end(reason: string, options: { readonly drain: boolean }): Promise<boolean>;
 }
 
-/** Ends once, whoever asks first; a second signal ends at once. */
+/** The first signal starts a graceful shutdown. A second one exits immediately. */
 function endOnSignals(sidecar: StartedSidecar, logger: RootLogger): void {
   let ending = false;
   const end = (signal: string): void => {
@@ -55,9 +55,9 @@ function endOnSignals(sidecar: StartedSidecar, logger: RootLogger): void {
   process.on("SIGINT", end);
 }
 
-/** The parent is gone, however it died: the program goes, and so does this process. */
+/** When the parent process ends for any reason, kills the application and shuts down. */
 function endWithParent(fd: number, sidecar: StartedSidecar, logger: RootLogger): void {
-  // A socket, not a file stream: a file read would hold one of the four threads for good.
+  // A socket, because reading a file would block one of libuv's four threads forever.
   watchParent(new Socket({ fd, readable: true, writable: false }), (program) => {
     logger.forComponent("sidecar:main").warn({}, "the parent process has ended. Stopping too");
     if (program !== null) signalProgram(program, "SIGKILL");
@@ -75,7 +75,7 @@ async function start(
   if (args.way === "file") {
     return Sidecar.start(args.configFile, logger, memory);
   }
-  // Loaded here, so that a sidecar of one machine does not carry the client of the control stream.
+  // Imported lazily, so that a sidecar without an operator does not load the control client.
   const { ControlledSidecar } = await import("./process/controlled-sidecar.ts");
   const failed = (error: unknown): void => {
     logger.forComponent("sidecar:main").fatal({ err: error }, "the sidecar cannot start");
@@ -84,7 +84,9 @@ async function start(
   return ControlledSidecar.start({ ...args.options, failed, memory }, logger);
 }
 
-/** Errors that say what to mend; any other is a bug and is told with its stack. */
+/**
+ * Whether the error tells the user what to fix. Any other is a bug, and is shown with its stack.
+ */
 async function isExpected(error: unknown, args: Arguments): Promise<boolean> {
   const expected = [ApiError, ConfigError, NodeError, TransportError];
   if (expected.some((type) => error instanceof type)) return true;

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * The preStop hook of a sidecar: tells it that its pod is ending, and ends at once. The sidecar's
- * own SIGTERM comes only after the applications have ended.
+ * The preStop hook of a sidecar. It tells the sidecar to start draining, and exits immediately.
+ * The sidecar itself only receives SIGTERM after the pod's applications have exited.
  *
  *     node sidecar/pre-stop.js --ops-port=17080
  *

@@ -1,13 +1,13 @@
 #!/usr/bin/env node
 /**
- * Sends one item through the sidecar of its own pod, does it, and compares the outcome: what
- * `helm test` runs. A Demand and a Capability of one name select the pod; their messages have one
- * field, `text`.
+ * The program that `helm test` runs. It sends one item through the sidecar of its own pod,
+ * processes the item, and checks the outcome. A Demand and a Capability with the same name select
+ * the pod. Their messages have one field, `text`.
  *
  *     node sidecar/self-test.js --socket=/run/spillway/app.sock --name=NAME [--timeout=110s]
  *
- * Exit codes: 0 the outcome is the one that was expected; 1 it is not, or did not come in time;
- * 2 refused to start (arguments, no sidecar).
+ * Exit codes: 0 the expected outcome; 1 a wrong outcome or a timeout; 2 invalid arguments, or the
+ * pod has no sidecar.
  */
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -17,24 +17,22 @@ import { errorMessage } from "../runtime/error-message.ts";
 
 const exitCode = { failed: 1, refused: 2 } as const;
 
-/** Between two looks at a sidecar that is not configured yet. */
+/** The interval for polling a sidecar that is not configured yet. */
 const lookAgainMs = 250;
 
-/** Longest answer that is read, bytes. */
 const maxAnswerBytes = 64 * 1_024;
 
-/** What the sidecar answered; `body` is what JSON there was. */
+/** A response of the sidecar. `body` is the parsed JSON, or the text if it is not JSON. */
 interface Answer {
   readonly status: number;
   readonly body: unknown;
 }
 
-/** Something went otherwise than it should. */
 class TestFailure extends Error {
   override readonly name = "TestFailure";
 }
 
-/** One call of the application's API. @throws Node's errors of a socket, and a signal's reason. */
+/** Calls the application API. @throws Node's socket errors, or the reason of `signal`. */
 function call(
   socketPath: string,
   { path, body, headers }: { path: string; body?: object; headers?: Record<string, string> },
@@ -75,7 +73,7 @@ function jsonOf(text: string): unknown {
   }
 }
 
-/** A field of a value that may be anything. */
+/** Reads a nested field of an untyped value. */
 function field(value: unknown, ...path: readonly (string | number)[]): unknown {
   return path.reduce<unknown>(
     (part, key) =>
@@ -86,7 +84,7 @@ function field(value: unknown, ...path: readonly (string | number)[]): unknown {
   );
 }
 
-/** Waits until the sidecar has been told of both resources. */
+/** Waits until the sidecar has received both resources. */
 async function untilConfigured(socket: string, name: string, signal: AbortSignal): Promise<void> {
   let last = "the sidecar has not answered";
   const isThere = async (path: string): Promise<boolean> => {
@@ -108,7 +106,7 @@ async function untilConfigured(socket: string, name: string, signal: AbortSignal
   }
 }
 
-/** Takes the item and does it: its answer is the question in capitals. */
+/** Pulls the item and completes it with its text in upper case. */
 async function work(socket: string, name: string, signal: AbortSignal): Promise<void> {
   for (;;) {
     const pull = { path: `/v1/capabilities/${name}/pull`, body: { max: 1, wait: "5s" } };

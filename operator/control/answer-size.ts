@@ -1,6 +1,6 @@
 /**
- * How long a message is, without encoding it whole: entries of resources and peers are
- * values that never change and go to many sidecars, so that each is measured once.
+ * Computes the encoded size of a response without encoding all of it. Resource and peer entries are
+ * immutable and are sent to many sidecars, so the size of each is cached.
  */
 import { create, type DescMessage, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import {
@@ -16,7 +16,7 @@ import type { Answer } from "./session.ts";
 
 const measured = new WeakMap<object, number>();
 
-/** @returns bytes of the encoded AttachResponse. */
+/** @returns the size of the encoded AttachResponse in bytes. */
 export function answerBytes(kind: Answer): number {
   switch (kind.case) {
     case "configDelta":
@@ -28,7 +28,7 @@ export function answerBytes(kind: Answer): number {
   }
 }
 
-/** A word for the kind of a message: a label's value. */
+/** The value of the metric label `kind` for a response. */
 export function answerKind(kind: Answer): string {
   switch (kind.case) {
     case "configDelta":
@@ -64,7 +64,7 @@ function entriesBytes<D extends DescMessage>(
   return bytes;
 }
 
-/** With tag and length around it; the tag of each field used here is one byte. */
+/** Adds the bytes of a field's tag and length prefix. Every tag that is used here is one byte. */
 function inField(bytes: number): number {
   let lengthBytes = 1;
   for (let rest = bytes; rest >= 0x80; rest >>>= 7) lengthBytes += 1;

@@ -1,47 +1,50 @@
 /**
- * The authority as its Secret holds it, and what is due of its rotation.
- *
- * A rotation has three steps, so that no sidecar ever meets a certificate that it does not trust:
- *   1. a next authority is made; bundles hold both, the current one still signs;
- *   2. after the overlap, when every sidecar had time to fetch the bundle, the next one signs; the
- *      previous one stays in the bundles;
- *   3. when every certificate of the previous one has ended, it is dropped.
+ * The state of the CA as it is stored in its Secret, and the schedule of its rotation.
+ * `certificate-authority.ts` explains the rotation.
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import type { IssuedCertificate } from "../../runtime/certificate.ts";
 import { ControlError } from "./control-error.ts";
 
-/** The authority of a cluster. */
 export interface AuthorityState {
-  /** Signs. */
+  /** The CA that signs certificates. */
   readonly current: IssuedCertificate;
-  /** Will sign; trusted already. */
+  /** The CA that will sign after the overlap. It is already trusted. */
   readonly next?: IssuedCertificate & { readonly sinceMs: number };
-  /** Signed before; still trusted. */
+  /** The CA that signed before `current`. It is still trusted. */
   readonly previous?: { readonly certificatePem: string; readonly untilMs: number };
-  /** 32 bytes, base64: what the namespaces' announcement keys are derived from. */
+  /** 32 bytes in base64, from which the announcement key of each namespace is derived. */
   readonly announcementSecret: string;
 }
 
-/** When an authority is replaced. */
+/** The schedule on which the CA is replaced. */
 export interface RotationPolicy {
-  /** How long an authority is good. */
+  /** The validity period of a CA certificate. */
   readonly authorityLifeMs: number;
-  /** Age at which its replacement begins. */
+  /** The age of the current CA at which the next one is created. */
   readonly rotateAfterMs: number;
-  /** From the next one's making until it signs: longer than any sidecar may be out of touch. */
+  /**
+   * The time from creating the next CA until it signs. It must be longer than any sidecar may stay
+   * disconnected.
+   */
   readonly overlapMs: number;
-  /** From then until the previous one is dropped: longer than the life of a leaf. */
+  /**
+   * The time from a promotion until the previous CA is dropped. It must be longer than the lifetime
+   * of a leaf.
+   */
   readonly trustPreviousMs: number;
 }
 
-/** What is due. `replace`: the current one ends soon and no next one is ready. */
+/**
+ * A step of the rotation. `replace` is a promotion without the overlap: the current CA is about to
+ * expire and no next one is ready.
+ */
 export type RotationStep = "none" | "prepare" | "promote" | "drop" | "replace";
 
-/** What is due now, and when to ask again. */
+/** The step that is due now, and when the next one will be. */
 export interface RotationPlan {
   readonly step: RotationStep;
-  /** Wall clock, ms since 1970. */
+  /** Wall-clock time in ms since 1970. */
   readonly againAtMs: number;
 }
 
@@ -49,8 +52,9 @@ const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
 /**
- * A year, replaced after eight months; the overlap is above the 16 h that an operator may be away,
- * and the previous one is trusted an hour longer than a leaf of 24 h lives.
+ * A CA is valid for a year and is rotated after eight months. The overlap exceeds the 16 h for
+ * which the operator may be unavailable. The previous CA is trusted an hour longer than the 24 h
+ * lifetime of a leaf.
  */
 export const defaultRotationPolicy: RotationPolicy = {
   authorityLifeMs: 365 * dayMs,
@@ -59,7 +63,10 @@ export const defaultRotationPolicy: RotationPolicy = {
   trustPreviousMs: dayMs + hourMs,
 };
 
-/** What is due of a rotation. Pure. @param nowMs wall clock, ms since 1970. */
+/**
+ * Decides which step of the rotation is due. Pure.
+ * @param nowMs Wall-clock time in ms since 1970.
+ */
 export function planRotation(
   state: AuthorityState,
   policy: RotationPolicy,
@@ -68,7 +75,7 @@ export function planRotation(
   const { next, previous } = state;
   const current = validityOf(state.current.certificatePem);
   const replaceAtMs = current.endMs - policy.trustPreviousMs;
-  // While leaves of the previous one may live, the next one waits: one rotation at a time.
+  // One rotation at a time: the next CA waits while leaves of the previous one may be valid.
   const promoteAtMs =
     next === undefined
       ? Infinity
@@ -86,13 +93,13 @@ export function planRotation(
   return { step, againAtMs };
 }
 
-/** The certificates to trust, PEM: the one that signs first. */
+/** The trust bundle as PEM. The signing CA comes first. */
 export function bundleOf({ current, next, previous }: AuthorityState): string {
   const all = [current.certificatePem, next?.certificatePem, previous?.certificatePem];
   return all.filter((pem) => pem !== undefined).join("");
 }
 
-/** As the Secret holds it. */
+/** Encodes the state as the data of the Secret. */
 export function encodeAuthority(state: AuthorityState): Record<string, string> {
   const { current, next, previous } = state;
   return {
@@ -116,8 +123,8 @@ export function encodeAuthority(state: AuthorityState): Record<string, string> {
 }
 
 /**
- * Reads what the Secret holds.
- * @throws {ControlError} `AUTHORITY_MALFORMED`; the message names the key of the data, never its
+ * Decodes and validates the data of the Secret.
+ * @throws {ControlError} `AUTHORITY_MALFORMED`. The message names the key of the data, never its
  *   value.
  */
 export function decodeAuthority(data: Readonly<Record<string, string>>): AuthorityState {
@@ -142,7 +149,7 @@ export function decodeAuthority(data: Readonly<Record<string, string>>): Authori
   return { current, ...next, ...previous, announcementSecret };
 }
 
-/** Begin and end of a certificate, ms since 1970. */
+/** The validity period of a certificate, in ms since 1970. */
 export function validityOf(certificatePem: string): { beginMs: number; endMs: number } {
   const certificate = new X509Certificate(certificatePem);
   return {
@@ -152,8 +159,9 @@ export function validityOf(certificatePem: string): { beginMs: number; endMs: nu
 }
 
 /**
- * Running operators take over what is written, and every sidecar with them: half of a change, or a
- * certificate that may sign nothing, must not get that far.
+ * Reads a CA certificate and its key. Running operators adopt whatever the Secret holds and pass it
+ * on to every sidecar, so a half-edited pair or a certificate that cannot sign must be rejected
+ * here.
  */
 function pair(data: Readonly<Record<string, string>>, name: string): IssuedCertificate {
   const certificatePem = pem(data, `${name}.crt`);

@@ -1,6 +1,25 @@
 /**
- * The cluster's certificate authority: kept in a Secret, shared by the operator's replicas, rotated
- * by the leader.
+ * The cluster's certificate authority (CA). It signs the certificates of sidecars and of the
+ * operator's listeners. It is stored in one Secret that all operator replicas read. Any replica may
+ * create a missing Secret at startup; after that only the leader writes it. Every write is a
+ * compare-and-swap on the Secret's version, and the loser reloads.
+ *
+ * Rotation has three steps, so that no sidecar sees a certificate that it does not trust yet:
+ * - prepare: a next CA is created and added to the trust bundle. The current one still signs.
+ * - promote: after the overlap, in which every sidecar can receive the bundle, the next CA signs.
+ *   The old one stays in the bundle as the previous CA, and sidecars are asked to renew.
+ * - drop: the previous CA leaves the bundle once all of its leaves have expired.
+ *
+ * Invariants: only one rotation runs at a time, no leaf outlives the CA that signed it, and the
+ * private keys exist only in this object and in the Secret.
+ *
+ * Failures:
+ * - No leader ran for so long that the current CA is about to expire: the step `replace` promotes a
+ *   CA without the overlap.
+ * - The Secret cannot be read or is malformed: a running operator keeps using the CA in memory.
+ * - The Secret is deleted: the leader writes it again from memory (`restore`).
+ * - An administrator writes an unrelated CA into the Secret: operators adopt it, and cross-sign it
+ *   with the old one so that sidecars can still connect and receive the new bundle.
  */
 import { hkdfSync, randomBytes } from "node:crypto";
 import { issueForRequest, issueServer } from "../../runtime/certificate-for-request.ts";
@@ -22,53 +41,49 @@ import type { NamespaceTrust } from "./pod-assignment.ts";
 import type { SecretStore } from "./ports.ts";
 import { vouchFor } from "./vouch.ts";
 
-/** What an authority works with. */
 export interface AuthorityComponents {
   readonly secrets: SecretStore;
   readonly wallClock: WallClock;
 }
 
-/** What an authority is. */
 export interface AuthorityOptions {
-  /** Cluster that it speaks for, `[-a-z0-9.]{1,63}`. */
+  /** The cluster that the CA issues certificates for, `[-a-z0-9.]{1,63}`. */
   readonly clusterId: string;
-  /** How long a leaf is good. @default 24 h */
+  /** The lifetime of a leaf certificate. @default 24 h */
   readonly leafLifeMs?: number;
-  /** Age at which a sidecar asks for the next leaf. @default a third of its life */
+  /** The age of a leaf at which the sidecar renews it. @default a third of its lifetime */
   readonly renewAfterMs?: number;
-  /** @default a year, begun to be replaced after eight months */
+  /** The rotation schedule. @default valid for a year, rotated after eight months */
   readonly rotation?: RotationPolicy;
 }
 
-/** Whom a leaf is for. */
+/** The pod that a leaf certificate is issued to. */
 export interface LeafSubject {
   readonly namespace: string;
   readonly podUid: string;
   readonly roles: readonly string[];
 }
 
-/** A leaf, and how long it may be used. */
 export interface IssuedLeaf {
   readonly certificatePem: string;
   readonly validForMs: number;
   readonly renewAfterMs: number;
 }
 
-/** What a step of the rotation changed. */
+/** The rotation step that was taken, if any. */
 export interface Tended {
   readonly step: RotationStep;
-  /** When to tend again, wall clock, ms since 1970; Infinity: nothing is to come. */
+  /** When the next step is due, in ms since 1970. Infinity if none is scheduled. */
   readonly againAtMs: number;
 }
 
-/** DNS name that every control listener answers to, whatever its address. */
+/** The DNS name in the certificate of every control listener, whatever its address. */
 export const controlServerName = "control.spillway.dev";
 
 const leafLifeMs = 24 * 3_600_000;
-/** Two operators that begin at once both write; the loser reads the winner's. */
+/** Two operators that start at the same time both write the Secret. The loser reads it again. */
 const maxAttempts = 5;
 
-/** The authority. Its private keys stay in this object and in the Secret. */
 export class Authority {
   readonly #components: AuthorityComponents;
   readonly #clusterId: string;
@@ -78,11 +93,12 @@ export class Authority {
   #state: AuthorityState;
   #version: string;
   /**
-   * Signed until somebody wrote another authority into the Secret. No bundle holds it any more; it
-   * vouches for the operator to sidecars that know no other one yet, as long as this process runs.
+   * The CA that signed until an unrelated one was written into the Secret. It is no longer in the
+   * bundle. While this process runs, it cross-signs the new CA for sidecars that trust only the old
+   * one.
    */
   #former: IssuedCertificate | undefined;
-  /** When this leader looked last, there was no Secret. */
+  /** Whether the Secret was missing at the last call of `restore`. */
   #isMissing = false;
 
   private constructor(
@@ -100,8 +116,9 @@ export class Authority {
   }
 
   /**
-   * Reads the authority, or makes it when there is none.
-   * @throws {ControlError} `AUTHORITY_MALFORMED`, `AUTHORITY_CONFLICT`; and what the store throws.
+   * Loads the CA from its Secret, or creates one if there is no Secret.
+   * @throws {ControlError} `AUTHORITY_MALFORMED`, `AUTHORITY_CONFLICT`. Errors of the store are
+   *   rethrown.
    */
   static async open(
     components: AuthorityComponents,
@@ -131,22 +148,25 @@ export class Authority {
     return this.#clusterId;
   }
 
-  /** PEM of every authority to trust. */
+  /** The PEM of all CAs to trust. */
   get bundlePem(): string {
     return bundleOf(this.#state);
   }
 
-  /** Of the authority that signs: changes when certificates should be asked for anew. */
+  /** The certificate of the signing CA. When it changes, leaves should be renewed. */
   get signerPem(): string {
     return this.#state.current.certificatePem;
   }
 
-  /** When that one ends, wall clock, ms since 1970. */
+  /** When the signing CA expires, in ms since 1970. */
   get signerEndMs(): number {
     return validityOf(this.#state.current.certificatePem).endMs;
   }
 
-  /** What the sidecars of a namespace are to trust. The key is HKDF-SHA256 (RFC 5869). */
+  /**
+   * The bundle and the announcement key of a namespace. The key is derived with HKDF-SHA256 (RFC
+   * 5869).
+   */
   trustOf(namespace: string): NamespaceTrust {
     const secret = Buffer.from(this.#state.announcementSecret, "base64");
     const info = `spillway announcement key\0${namespace}`;
@@ -155,8 +175,8 @@ export class Authority {
   }
 
   /**
-   * Issues the leaf of a pod over the key of its request.
-   * @throws {RuntimeError} as `issueForRequest`. Cost: 3–5 ms.
+   * Issues a pod's leaf certificate for the public key in its request. Takes 3–5 ms.
+   * @throws {RuntimeError} The errors of `issueForRequest`.
    */
   async issue(subject: LeafSubject, requestDer: Uint8Array): Promise<IssuedLeaf> {
     const nowMs = this.#components.wallClock.nowEpochMs();
@@ -176,8 +196,8 @@ export class Authority {
   }
 
   /**
-   * Issues the certificate of a listener of the operator.
-   * @param dnsNames that clients check it by, one or more.
+   * Issues a server certificate for one of the operator's listeners.
+   * @param dnsNames The names that clients verify, at least one.
    */
   async issueServer(dnsNames: readonly string[]): Promise<IssuedCertificate> {
     const nowMs = this.#components.wallClock.nowEpochMs();
@@ -190,9 +210,10 @@ export class Authority {
   }
 
   /**
-   * Reads the Secret again: the leader may have taken a step, or somebody wrote another authority.
-   * @returns whether there is one; one that was deleted changes nothing.
-   * @throws {ControlError} `AUTHORITY_MALFORMED`, and the one in memory stays in use.
+   * Reads the Secret again, because the leader may have taken a rotation step or somebody may have
+   * written another CA.
+   * @returns whether the Secret exists. If it does not, the CA in memory is unchanged.
+   * @throws {ControlError} `AUTHORITY_MALFORMED`. The CA in memory stays in use.
    */
   async reload(): Promise<boolean> {
     const found = await this.#components.secrets.read();
@@ -206,27 +227,29 @@ export class Authority {
   }
 
   /**
-   * Takes the step of the rotation that is due. Only the leader calls it.
-   * @throws {ControlError} `AUTHORITY_CONFLICT` when others keep writing; what the store throws.
+   * Takes the rotation step that is due, if any. Only the leader may call it.
+   * @throws {ControlError} `AUTHORITY_CONFLICT` if every attempt loses to another writer. Errors of
+   *   the store are rethrown.
    */
   async tend(): Promise<Tended> {
     return this.#write((nowMs) => planRotation(this.#state, this.#policy, nowMs).step);
   }
 
-  /** Begins a rotation now, unless one is under way. Only the leader calls it. */
+  /** Starts a rotation now, unless one is in progress. Only the leader may call it. */
   async rotate(): Promise<Tended> {
     return this.#write(() => (this.#state.next === undefined ? "prepare" : "none"));
   }
 
   /**
-   * Reads the Secret again, and writes it when it stays deleted. Only the leader calls it, once a
-   * minute.
+   * Reloads the Secret, and recreates it from memory if it stays deleted. The leader calls this
+   * once a minute.
    *
-   * Every sidecar trusts this authority; without the Secret the next operator would make another.
-   * Somebody who wants that deletes the Secret and then the operators (docs/upgrade.md), so that
-   * only a Secret which is missing twice in a row is written again.
-   * @returns whether it was written.
-   * @throws as `reload`, and what the store throws.
+   * Every sidecar trusts this CA, and without the Secret the next operator would create a different
+   * one. An administrator who wants that deletes the Secret and then the operator pods
+   * (docs/upgrade.md). To leave time for this, the Secret is only recreated when it is missing
+   * twice in a row.
+   * @returns whether the Secret was recreated.
+   * @throws The errors of `reload` and of the store.
    */
   async restore(): Promise<boolean> {
     const wasMissing = this.#isMissing;
@@ -251,7 +274,7 @@ export class Authority {
     throw conflict();
   }
 
-  /** @returns false when another write came first. */
+  /** @returns false if another writer changed the Secret first. */
   async #take(step: Exclude<RotationStep, "none">, nowMs: number): Promise<boolean> {
     const state = await this.#after(step, nowMs);
     const written = await this.#components.secrets.write(encodeAuthority(state), this.#version);
@@ -285,7 +308,7 @@ export class Authority {
     return newAuthority(this.#clusterId, nowMs, this.#policy);
   }
 
-  /** No leaf outlives the authority that signed it. */
+  /** The lifetime of a new leaf, capped so that it does not outlive the signing CA. */
   #validForMs(nowMs: number): number {
     const { endMs } = validityOf(this.#state.current.certificatePem);
     return Math.min(this.#leafLifeMs, endMs - nowMs);

@@ -8,8 +8,9 @@ import type { SessionBook } from "./session-book.ts";
 import type { Session } from "./session.ts";
 
 /**
- * Certificates: a request waits until the pod is known, since its name and roles are the operator's
- * word; one at a time, and not too many for one pod.
+ * Handles the certificate requests of sidecars. A request waits until the pod is assigned, because
+ * the name and roles in the certificate come from the assignment. Each stream may have one request
+ * in flight, and each pod is rate-limited.
  */
 export class CertificateDesk {
   readonly #book: SessionBook;
@@ -18,7 +19,7 @@ export class CertificateDesk {
     this.#book = book;
   }
 
-  /** @param record undefined while the pod is not known. */
+  /** @param record Undefined while the pod is not assigned. */
   request(
     session: Session,
     record: PodRecord | undefined,
@@ -33,7 +34,7 @@ export class CertificateDesk {
     if (record !== undefined) this.issue(session, record, asked.nowMs);
   }
 
-  /** The pod is known: whatever waited is issued. */
+  /** Issues the pending request, if there is one. The pod must be assigned. */
   issue(session: Session, { assignment, certificates }: PodRecord, nowMs: number): void {
     const requestDer = session.certificateRequest;
     session.certificateRequest = undefined;
@@ -50,7 +51,7 @@ export class CertificateDesk {
     this.#book.push({ type: "issue", stream: session.stream, subject, requestDer });
   }
 
-  /** The certificate, or why there is none. */
+  /** Sends the certificate, or the refusal, to the sidecar. */
   issued({ stream, answer }: Extract<HubInput, { type: "issued" }>, nowMs: number): void {
     const session = this.#book.get(stream);
     if (session === undefined) return;
@@ -64,14 +65,16 @@ export class CertificateDesk {
     );
   }
 
-  /** The sidecar is to ask for a certificate. */
+  /** Asks the sidecar to renew its certificate. */
   want(session: Session, nowMs: number): void {
     session.certificateWantedAtMs = Infinity;
     const value = create(CertificateWantedSchema);
     this.#book.answer(session, { case: "certificateWanted", value }, nowMs);
   }
 
-  /** All are to ask, one after the other, so that their requests do not come at once. */
+  /**
+   * Schedules a renewal for every sidecar, staggered so that the requests do not arrive at once.
+   */
   wantAll(nowMs: number): void {
     let atMs = nowMs;
     for (const session of this.#book.all()) {

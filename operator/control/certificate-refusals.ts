@@ -1,15 +1,13 @@
-/** Why a certificate request is not taken. The stream goes on. */
+/** Refusals of a certificate request. They do not end the stream. */
 import { type Refusal, RefusalCode } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { controlLimits } from "./control-limits.ts";
 import { refusal } from "./refusal.ts";
 
-/** A certificate request while one is being answered. */
 export function certificatePending(): Refusal {
   const message = "The previous certificate request has no answer yet. Wait for it.";
   return refusal(RefusalCode.CERTIFICATE_LIMIT, message, { retryAfterMs: 1_000 });
 }
 
-/** More certificates than a pod may have. */
 export function tooManyCertificates(retryAfterMs: number): Refusal {
   const { certificateBurst, certificateEveryMs } = controlLimits;
   const message =

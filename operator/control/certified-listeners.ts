@@ -1,27 +1,25 @@
-/** Listeners with a certificate of the authority, each renewed in time and without a restart. */
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { IssuedCertificate } from "../../runtime/certificate.ts";
 import type { Authority } from "./authority.ts";
 
-/** A TLS listener whose certificate the authority issues. */
+/** A TLS listener whose certificate is issued by the CA. */
 export interface CertifiedListener {
-  /** DNS names that clients check it by, one or more. */
+  /** The DNS names that clients verify, at least one. */
   readonly dnsNames: readonly string[];
-  /** From now on new connections see this certificate; open ones stay. Must not throw. */
+  /** Uses this certificate for new connections. Open ones are not affected. Must not throw. */
   updateCertificate(certificate: IssuedCertificate): void;
 }
 
-/** What certificates are issued with. */
 export interface CertifiedListenersComponents {
   readonly authority: Authority;
   /** Monotonic. */
   readonly clock: Clock;
 }
 
-/** A third of a listener certificate's life of 24 h. */
+/** A third of the 24 h lifetime of a listener's certificate. */
 const renewAfterMs = 8 * 3_600_000;
 
-/** See the head of the file. */
+/** Issues the certificates of the operator's listeners, and renews them without a restart. */
 export class CertifiedListeners {
   readonly #components: CertifiedListenersComponents;
   readonly #listeners: CertifiedListener[] = [];
@@ -34,15 +32,15 @@ export class CertifiedListeners {
     this.#renewedAtMs = components.clock.nowMs();
   }
 
-  /** Gives a listener its first certificate, and each later one when it is due. */
+  /** Gives a listener its first certificate and registers it for renewal. */
   async add(listener: CertifiedListener): Promise<void> {
     await this.#issue(listener);
     this.#listeners.push(listener);
   }
 
   /**
-   * Renews every certificate, when that is due or another authority signs now.
-   * @returns whether another authority signs.
+   * Renews all certificates if they are due or if the signing CA has changed.
+   * @returns whether the signing CA has changed.
    */
   async renew(): Promise<boolean> {
     const { authority, clock } = this.#components;

@@ -1,9 +1,11 @@
 /**
- * Holds what a sidecar says against its bounds, so that nobody behind this has to distrust it. Each
- * function returns what is wrong, one clause with field, value and bound; undefined: nothing is.
+ * Validates the messages of sidecars, so that later code can trust them. Each function returns the
+ * first problem as a clause that names the field, its value and the limit, or undefined if the
+ * message is valid.
  *
- * What the `check` functions find ends the stream. Numbers do not: a sidecar of another version may
- * count further than this operator knows of. `boundNumbers` puts the nearest bound in their place.
+ * A problem found by a `check…` function ends the stream. A number that is out of range does not,
+ * because a sidecar of another version may count higher than this operator expects. `clampNumbers`
+ * replaces it with the nearest allowed value.
  */
 import { isIP } from "node:net";
 import type { DescField } from "@bufbuild/protobuf";
@@ -30,19 +32,18 @@ const maxNodes = 1_000;
 const maxAddresses = 4;
 const maxSentenceLength = 1_024;
 const maxNumber = 2n ** 62n;
-/** Whole numbers up to here are exact in JavaScript and in every JSON reader. */
+/** Integers up to this are exact in JavaScript and in every JSON parser. */
 const maxExact = Number.MAX_SAFE_INTEGER;
 /**
- * What is counted at one moment, such as the items of a queue. Ten times the largest queue that a
- * Demand may have; the sum over all streams still fits into a status.
+ * The limit for gauges, such as the items in a queue. It is ten times the largest queue that a
+ * Demand may have, and the sum over all streams still fits into a status.
  */
 const maxCount = 10_000_000;
-/** An age: ten years, so that the moment which it names has a date. */
+/** The limit for ages: ten years, so that subtracting one from now gives a valid date. */
 const maxAgeSeconds = 315_576_000;
 const hashPattern = /^[0-9a-f]{64}$/;
 const nodePattern = /^[-A-Za-z0-9.]{1,63}$/;
 
-/** The first message. */
 export function checkHello(hello: Hello): Problem {
   return (
     tooLong("sidecar_version", hello.sidecarVersion, 64) ??
@@ -57,7 +58,6 @@ export function checkHello(hello: Hello): Problem {
   );
 }
 
-/** What is in force. */
 export function checkAcknowledgement({ configVersion, resources }: Acknowledgement): Problem {
   return (
     versionProblem("config_version", configVersion) ??
@@ -71,7 +71,6 @@ export function checkAcknowledgement({ configVersion, resources }: Acknowledgeme
   );
 }
 
-/** How a sidecar is doing. */
 export function checkReport(report: Report): Problem {
   const { demands, capabilities, tiers } = report;
   return (
@@ -111,8 +110,8 @@ export function checkReport(report: Report): Problem {
 }
 
 /**
- * Brings every number and duration of a report within its bounds, in place.
- * @returns the first that was outside.
+ * Clamps every number and duration of a report to its allowed range, in place.
+ * @returns the first value that was out of range.
  */
 export function boundNumbers(report: Report): Problem {
   return boundFields(reflect(ReportSchema, report), "");
@@ -141,7 +140,7 @@ function boundNumber(message: ReflectMessage, field: DescField, name: string): P
   return `${name} ${value.toString()} is outside 0 … ${most.toString()}`;
 }
 
-/** @param isLong it has 64 bits: what adds up for years, bytes, a date. */
+/** @param is64Bit Whether the field has 64 bits, as lifetime counters, byte counts and dates do. */
 function mostOf({ name, parent }: DescField, isLong: boolean): number {
   if (parent.typeName === DurationSchema.typeName) {
     return name === "seconds" ? maxAgeSeconds : 999_999_999;
@@ -154,7 +153,6 @@ function isFound(problem: Problem): boolean {
   return problem !== undefined;
 }
 
-/** What is quiet. */
 export function checkQuiesceConfirmation({ capabilities }: QuiesceConfirmation): Problem {
   return (
     tooMany("capabilities", capabilities, controlLimits.maxResourcesPerKind) ??
@@ -162,7 +160,7 @@ export function checkQuiesceConfirmation({ capabilities }: QuiesceConfirmation):
   );
 }
 
-/** Its peers accept no greater one. */
+/** Peers reject an incarnation above `maxExact`. */
 function incarnationProblem(incarnation: bigint): Problem {
   return incarnation > maxExact
     ? `incarnation ${incarnation.toString()} is above ${maxExact.toString()}`
@@ -174,7 +172,7 @@ function versionProblem(field: string, version: Version | undefined): Problem {
   if (version.digest.length !== 32) {
     return `${field}.digest has ${version.digest.length.toString()} bytes, must have 32`;
   }
-  // Deltas count on from here: room is left for every delta that could ever come.
+  // Deltas are numbered upward from this value, so the limit leaves headroom for all of them.
   return version.number > maxNumber ? `${field}.number is above 2^62` : undefined;
 }
 
@@ -189,7 +187,7 @@ function addressProblem(field: string, address: PeerAddress | undefined): Proble
   );
 }
 
-/** Without a zone, which may be of any length: other machines do not know it. */
+/** Rejects an IPv6 zone, which may have any length and means nothing on other hosts. */
 function isAddress(text: string): boolean {
   return isIP(text) > 0 && !text.includes("%");
 }
@@ -201,7 +199,7 @@ function resourceProblem(field: string, resource: ResourceVersion | undefined): 
     : `${field}.resource.uid has ${length.toString()} characters, must have 1 … 63`;
 }
 
-/** @param nodeIds of all lists together: each different one takes memory. */
+/** @param nodeIds The ids of all lists together, because each distinct id takes memory. */
 function nodesProblem(nodeIds: readonly string[]): Problem {
   const different = [...new Set(nodeIds)];
   return (

@@ -1,4 +1,3 @@
-/** Parts of what a sidecar is configured with. */
 import { toBinary } from "@bufbuild/protobuf";
 import {
   type Resource,
@@ -6,22 +5,24 @@ import {
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { digestOf, type Part } from "./snapshot.ts";
 
-/** One part of what a sidecar is configured with. */
+/** One entry of a sidecar's configuration. */
 export type ConfigPart =
   | { readonly type: "resource"; readonly resource: Resource }
-  /** What the sidecar holds of this uid stays as it is. */
+  /** The sidecar retains whatever it has cached for this uid. */
   | { readonly type: "kept"; readonly uid: string }
   | { readonly type: "trust"; readonly bundlePem: string }
-  /** 32 bytes; never logged. */
+  /** 32 bytes. Never log it. */
   | { readonly type: "announcementKey"; readonly key: Uint8Array };
 
-/** A resource as it is told. */
 export function resourcePart(resource: Resource): Part<ConfigPart> {
   const digest = digestOf(toBinary(ResourceSchema, resource));
   return { key: resource.uid, digest, value: { type: "resource", resource } };
 }
 
-/** What a sidecar is told of a resource of which nothing but the uid is known. */
+/**
+ * The entry for a resource whose current settings cannot be sent. The sidecar retains the version
+ * that it has.
+ */
 export function keptPart(uid: string, rest = ""): Part<ConfigPart> {
   const digest = digestOf(Buffer.from(`kept ${uid} ${rest}`));
   return { key: uid, digest, value: { type: "kept", uid } };

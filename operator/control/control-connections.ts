@@ -1,4 +1,3 @@
-/** The connections of the control listener: where they come from, which may stay, how they end. */
 import type { Http2SecureServer, Http2Server, Http2Session } from "node:http2";
 import type { Logger, Timers } from "../../runtime/index.ts";
 import {
@@ -8,24 +7,23 @@ import {
 } from "../../runtime/listener/index.ts";
 import { controlLimits } from "./control-limits.ts";
 
-/** What the connections are watched with. */
 export interface ControlConnectionsComponents {
   readonly timers: Timers;
   readonly log: Logger;
 }
 
 /**
- * A sidecar has one connection for each stream. So one without a stream is at its opening, or
- * nobody needs it.
+ * Tracks and limits the connections of the control listener. A sidecar opens one connection for
+ * each stream, so a connection without a stream is either still opening or unused.
  */
 export class ControlConnections {
   readonly #open: ConnectionAdmission;
-  /** Of those past their handshake. */
+  /** The remote addresses of connections that have completed their handshake. */
   readonly #ends = new Map<Http2Session, RemoteEnd>();
-  /** By uid of the pod, the newest last. */
+  /** Connections by pod uid, oldest first. */
   readonly #ofPods = new Map<string, readonly Http2Session[]>();
 
-  /** @param server has its handlers, and is not listening yet. */
+  /** @param server Must already have its handlers, and must not be listening yet. */
   constructor(
     server: Http2SecureServer | Http2Server,
     { timers, log }: ControlConnectionsComponents,
@@ -52,19 +50,19 @@ export class ControlConnections {
     });
   }
 
-  /** Address of the other end; empty when the connection is gone. */
+  /** The remote address, or "" if the connection is closed. */
   addressOf(connection: Http2Session | undefined): string {
     return this.#endOf(connection).remoteAddress ?? "";
   }
 
-  /** A request came over it, and is being judged. */
+  /** Records that a request has arrived and is being authenticated. */
   asked(connection: Http2Session | undefined): void {
     this.#open.markUsed(this.#endOf(connection));
   }
 
   /**
-   * The token of a pod was accepted on it. If the pod has too many, the oldest end: each can hold
-   * messages that never become whole.
+   * Records that a pod's token was accepted on this connection. If the pod has too many
+   * connections, the oldest are destroyed, because each can hold incomplete messages in memory.
    */
   proven(connection: Http2Session | undefined, podUid: string): void {
     const before = this.#ofPods.get(podUid) ?? [];
@@ -79,22 +77,22 @@ export class ControlConnections {
     for (const old of all.slice(0, -controlLimits.maxConnectionsOfPod)) old.destroy();
   }
 
-  /** A stream of a proven pod begins. */
+  /** Records that the stream of an authenticated pod has started. */
   attached(connection: Http2Session | undefined): void {
     this.#open.exempt(this.#endOf(connection));
   }
 
-  /** The stream is over. Extra calls are harmless. */
+  /** Records that the stream has ended. Idempotent. */
   detached(connection: Http2Session | undefined): void {
     this.#open.release(this.#endOf(connection));
   }
 
-  /** Each ends after the streams that it has. */
+  /** Closes each connection gracefully, after its streams have ended. */
   close(): void {
     for (const connection of this.#ends.keys()) connection.close();
   }
 
-  /** Ends all of them now. */
+  /** Destroys all connections immediately. */
   cut(): void {
     this.#open.destroyAll();
   }

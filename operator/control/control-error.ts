@@ -1,17 +1,16 @@
 import { CodedError } from "../../runtime/pure/coded-error.ts";
 
-/** Everything that can be refused here to the operator's other rooms; sidecars get a Refusal. */
+/** The errors that this module throws to the rest of the operator. Sidecars get a Refusal. */
 export type ControlErrorCode =
-  /** What the Secret holds is no authority of this version. */
+  /** The Secret does not hold a CA that this version can use. */
   | "AUTHORITY_MALFORMED"
-  /** Another operator wrote the Secret at the same time, again and again. */
+  /** Every attempt to write the Secret lost to another writer. */
   | "AUTHORITY_CONFLICT"
-  /** The listener can't be opened. */
+  /** The listener cannot be opened. */
   | "LISTEN_FAILED"
-  /** An option is outside its bounds. */
+  /** An option is out of range. */
   | "OPTION_INVALID"
-  /** It was closed. */
+  /** The control plane is closed. */
   | "CLOSED";
 
-/** The error of the control room; match on `code`. */
 export class ControlError extends CodedError<ControlErrorCode> {}

@@ -1,10 +1,60 @@
 /**
- * The operator's side of every control stream, without IO: which stream is whose, what each is to
- * be told next, what each said. Like a telephone exchange that writes nothing down for a caller who
- * does not listen: a message is made when the line can take it (`take`), from what is wanted at
- * that moment, so that a slow sidecar gets one large change instead of many and costs no memory.
+ * The operator's side of the control stream protocol, without IO.
  *
- * Invariant: a session is told and heard only of the resources of its own pod's assignment.
+ * Each sidecar needs its resources, its peers and a certificate, and the operator needs to know how
+ * each sidecar is doing. One bidirectional stream per sidecar carries all of this
+ * (`proto/spillway/control/v1/control.proto`). Messages are level-triggered: they describe a state,
+ * so a lost stream is repaired by opening a new one. The sidecar's states are described in
+ * `sidecar/control/protocol/control-engine.ts`.
+ *
+ * States of a stream:
+ * - authenticating: the server checks the pod's ServiceAccount token with a TokenReview and waits
+ *   for Hello. The hub does not know the stream yet. Left by the input `attached`.
+ * - attached, pod not assigned: Welcome is sent. Reports and a certificate request are held back.
+ *   Left by `assigned`, or by POD_UNKNOWN after 10 s.
+ * - attached, pod assigned: messages flow in both directions.
+ * - ended: the sidecar disconnected, or the hub sent a refusal because the token expired, the
+ *   sidecar was silent for three report intervals, it broke a limit, its pod was deleted, a newer
+ *   stream of the pod arrived, or this operator stopped leading.
+ *
+ * Authentication. The identity of a sidecar comes only from its reviewed token. Before that token
+ * expires, the sidecar sends a fresh one on the same stream.
+ *
+ * Certificates. The sidecar generates a key and sends a signing request. The name and roles in the
+ * certificate come from the pod's assignment. The hub asks for a renewal when the roles or the
+ * signing CA change.
+ *
+ * Snapshots and deltas. The configuration and the peers are two versioned sets. Hello names the
+ * version of each that the sidecar has cached. The hub sends nothing if the digest is current, a
+ * delta if it remembers that digest, and a full snapshot otherwise. Digests depend only on content,
+ * so a stream can resume at another operator. A message is built only when the stream can accept
+ * one (`take`): a slow sidecar gets one large delta, and no backlog grows in memory.
+ *
+ * Reports. The sidecar acknowledges each configuration that it has applied. It sends a report at a
+ * fixed interval, which also serves as its heartbeat, and sooner after an important change.
+ *
+ * Quiescing. Before the controller removes replicas, it asks pods to stop taking items for some
+ * capabilities. The sidecar confirms which of them are idle. An order has a sequence number and a
+ * TTL. A confirmation counts only for the current order and on the current stream.
+ *
+ * Leadership. Only the leader accepts streams. A follower refuses with NOT_LEADER and the leader's
+ * address, if it knows it. An operator that shuts down ends its streams with STOPPING.
+ *
+ * Invariants:
+ * - A pod has at most one stream.
+ * - A sidecar receives, and may report on, only the resources of its own pod's assignment.
+ * - Version numbers only increase on a stream, starting from those in Hello.
+ *
+ * Failures:
+ * - The operator fails: sidecars keep working with their cached configuration, and reconnect with
+ *   jitter. A quiesce order expires by its TTL. The new leader learns peer addresses as sidecars
+ *   return, so for `settlePeersMs` it sends no peers to a sidecar whose cached set it does not
+ *   know. Otherwise it would remove peers that have not reconnected yet.
+ * - A sidecar fails: its last report and its peer address are retained until the pod is deleted.
+ *   After a restart it attaches with a new incarnation, and the old report shows how many items
+ *   were lost.
+ * - The API server fails: open streams continue until their tokens expire. New streams need a token
+ *   whose review is cached.
  */
 import { create } from "@bufbuild/protobuf";
 import { EndedNodesSchema, type Refusal } from "../../proto/gen/spillway/control/v1/control_pb.ts";
@@ -39,13 +89,12 @@ import type { SidecarState } from "./sidecar-state.ts";
 
 type Input<T extends HubInput["type"]> = Extract<HubInput, { type: T }>;
 
-/** Who leads; `following` before anything is known. */
+/** This operator's role. It is `following` until the first election result. */
 type Lead =
   | { readonly type: "leading" }
   | { readonly type: "following"; readonly leaderAddress: string | undefined }
   | { readonly type: "stopping" };
 
-/** The exchange. */
 export class ControlHub {
   readonly #options: ResolvedHubOptions;
   readonly #pods = new Map<string, PodRecord>();
@@ -54,12 +103,12 @@ export class ControlHub {
   readonly #intake: SessionIntake;
   readonly #orders: QuiesceDesk;
   readonly #directory = new PeerDirectory();
-  /** Of the namespaces that have pods. */
+  /** Cached trust, for the namespaces that have pods. */
   readonly #trust = new Map<string, NamespaceTrust>();
   #lead: Lead = { type: "following", leaderAddress: undefined };
-  /** When changed peers are told; Infinity: none changed. */
+  /** When the batched peer changes are published. Infinity if there are none. */
   #refreshAtMs = Infinity;
-  /** When sidecars that hold unknown peers are told of peers; Infinity: they are. */
+  /** When the settling period of a new leader ends. Infinity if none is running. */
   #settledAtMs = Infinity;
 
   /** @throws {ControlError} `OPTION_INVALID`. */
@@ -80,46 +129,45 @@ export class ControlHub {
     });
   }
 
-  /** Streams that are attached. */
+  /** The number of attached streams. */
   get streamCount(): number {
     return this.#book.size;
   }
 
-  /** What is known of a pod's sidecar; undefined for a pod that was not assigned. */
+  /** The state of a pod's sidecar, or undefined if the pod is not assigned. */
   sidecar(podUid: string): SidecarState | undefined {
     return this.#pods.get(podUid)?.state;
   }
 
-  /** Addresses of a pod; none for one that was not assigned. */
+  /** The IP addresses of a pod. Empty if the pod is not assigned. */
   addressesOf(podUid: string): readonly string[] {
     return this.#pods.get(podUid)?.assignment.pod.ips ?? [];
   }
 
-  /** What is known of every assigned pod's sidecar. */
+  /** The sidecar states of all assigned pods. */
   *sidecars(): Generator<SidecarState> {
     for (const { state } of this.#pods.values()) yield state;
   }
 
-  /** How far attached sidecars are behind. Cost: one walk over everything that pods are told. */
+  /** How far the attached sidecars lag behind their configuration. Walks all their resources. */
   lag(): GenerationLag {
     return generationLag(this.#pods.values());
   }
 
-  /** Why a stream would be refused now, whoever it is; undefined when it would not. */
+  /** The refusal that every new stream would get now, or undefined if streams are accepted. */
   refusesAll(): Refusal | undefined {
     if (this.#lead.type === "stopping") return stopping(this.#book.size);
     return this.#lead.type === "following" ? notLeader(this.#lead.leaderAddress) : undefined;
   }
 
-  /** Takes one input. */
   handle(input: HubInput, nowMs: number): HubEffect[] {
     this.#dispatch(input, nowMs);
     return this.#book.takeEffects();
   }
 
   /**
-   * The next message of a stream, counted as sent. To be called when the stream can take one, until
-   * there is none.
+   * Builds the next message of a stream and counts it as sent. Call it whenever the stream can
+   * accept a message, until it returns undefined.
    */
   take(stream: StreamId, nowMs: number): Answer | undefined {
     const session = this.#book.get(stream);
@@ -133,7 +181,7 @@ export class ControlHub {
     });
   }
 
-  /** When time alone may change something; Infinity when it can't. */
+  /** When to call `advance`. Infinity if nothing is scheduled. */
   nextDeadlineMs(): number {
     return Math.min(
       this.#refreshAtMs,
@@ -144,7 +192,8 @@ export class ControlHub {
   }
 
   /**
-   * Lets time pass; extra calls are harmless. Cost: a walk over the sessions when one may be due.
+   * Handles the deadlines that have passed. Extra calls are harmless. Walks all streams if one of
+   * them may be due.
    */
   advance(nowMs: number): HubEffect[] {
     if (this.#refreshAtMs <= nowMs) this.#refreshPeers();
@@ -220,7 +269,10 @@ export class ControlHub {
     return isNew && this.#book.size >= maxStreams ? tooManyStreams(maxStreams) : undefined;
   }
 
-  /** The pod of a session is known: since before, or now. What it said until now counts. */
+  /**
+   * Joins a stream with its pod's record, whichever came first, and processes what the sidecar has
+   * sent so far.
+   */
   #known(session: Session, record: PodRecord, nowMs: number): void {
     session.assignmentDueAtMs = Infinity;
     this.#setRoutes(record);
@@ -253,7 +305,7 @@ export class ControlHub {
     this.#book.wake(session);
   }
 
-  /** Only for a pod whose sidecar listens: thousands of others may have hundreds of routes each. */
+  /** Called only for attached pods: thousands of others may have hundreds of routes each. */
   #setRoutes({ assignment: { pod, demands, capabilities, tiers } }: PodRecord): void {
     const routes = [...demands, ...capabilities, ...tiers].flatMap(({ route }) => route ?? []);
     this.#directory.setRoutes(pod, new Set(routes));
@@ -329,7 +381,7 @@ export class ControlHub {
 
   #hostChanged({ assignment, endpoint, state }: PodRecord, nowMs: number): void {
     const { pod } = assignment;
-    // What is kept has a queue only where its sidecar says so.
+    // An unresolved Demand has a queue only on sidecars that have acknowledged it.
     const demands = assignment.demands.filter(
       ({ uid, descriptorSet }) => descriptorSet !== undefined || state.acknowledged?.has(uid),
     );

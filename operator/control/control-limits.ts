@@ -1,91 +1,96 @@
-/** Every bound of the control stream, in one place; docs/limits.md lists them. */
+/** The limits of the operator's side of the control stream. docs/limits.md lists them. */
 export const controlLimits = {
-  /** Streams at once on one operator. */
+  /** Concurrent streams on one operator. */
   maxStreams: 20_000,
   /**
-   * Connections without a stream at once, those in their handshake included. A stranger can make
-   * each take 300 KiB, and 250 sidecars may wait for the review of their tokens.
+   * Concurrent connections without a stream, including those in their handshake. An attacker can
+   * make each take 300 KiB, and 250 sidecars may be waiting for a token review.
    */
   maxWithoutStream: 320,
-  /** … and how long each may be without. */
+  /** How long a connection may stay without a stream. */
   withoutStreamMs: 10_000,
-  /** Connections of one pod: that of its stream, and that of the stream which replaces it. */
+  /** Connections per pod: one for its stream, and one for the stream that replaces it. */
   maxConnectionsOfPod: 2,
-  /** One message, either way; the largest there is (2,048 peers) stays below. */
+  /** The size of a message in either direction. The largest one (2,048 peers) stays below it. */
   maxMessageBytes: 1_048_576,
   /**
-   * Values of one message of a sidecar, its absent fields included. The largest report that fits
-   * into a message has 256 resources of each kind and 26,000 ids of pods.
+   * Values in one message from a sidecar, including absent fields. The largest report that fits
+   * into a message has 256 resources of each kind and 26,000 pod ids.
    */
   maxMessageValues: 150_000,
-  /** … and of one stream: five reports a second about 256 resources of each kind. */
+  /** Values per stream: enough for five reports a second about 256 resources of each kind. */
   valuesPerSecond: 150_000,
-  /** Bytes of one stream: it also takes time to read past what is not decoded. */
+  /** Bytes per stream, because skipping fields that are not decoded also takes time. */
   bytesPerSecond: 2 * 1_048_576,
-  /** Demands that a pod is told of; as many Capabilities, and as many SessionTiers. */
+  /** Demands per pod. The same limit applies to Capabilities and to SessionTiers. */
   maxResourcesPerKind: 256,
   /** Lost nodes that a sidecar may ask about. */
   maxLostNodes: 64,
-  /** Queues that a sidecar may say it took over, for each Demand. */
+  /** Taken-over queues that a sidecar may report for each Demand. */
   maxTakenOver: 16,
-  /** Peers that a sidecar is told of. */
+  /** Peers that are sent to one sidecar. */
   maxPeers: 2_048,
-  /** Queues of all those peers together. */
+  /** The queues of all those peers together. */
   maxPeerDemands: 4_096,
   /**
-   * … told to all pods of a namespace, those with the same Capabilities counted once. What takes
-   * more has an even share.
+   * The queues sent to all pods of a namespace, counting pods with the same Capabilities once. A
+   * group of pods that needs more than is left gets an equal share.
    */
   maxPeerDemandsOfNamespace: 65_536,
-  /** Answers that wait for one sidecar to read. */
+  /** Responses that may be queued for one sidecar. */
   maxAnswers: 64,
-  /** Messages of one sidecar: on average, and at once after a pause. */
+  /** The sustained rate and the burst of messages from one sidecar. */
   messagesPerSecond: 20,
   messageBurst: 100,
-  /** The first message is due within this. */
+  /** The deadline for the first message. */
   helloTimeoutMs: 5_000,
-  /** Silence of this many report intervals ends a stream. */
+  /** A stream times out after this many report intervals without a message. */
   silentIntervals: 3,
-  /** A pod that the operator does not know is waited for. */
+  /** How long a stream waits for its pod to be assigned. */
   assignmentTimeoutMs: 10_000,
-  /** Changes of peers are gathered for this long: a rollout is one change, not hundreds. */
+  /**
+   * Peer changes are batched for this long, so that a rollout causes one delta and not hundreds.
+   */
   gatherPeersMs: 200,
-  /** Certificates of one pod: this many at once, then one in this time. */
+  /** The rate limit on certificates per pod: the burst, and then one in each interval. */
   certificateBurst: 3,
   certificateEveryMs: 30_000,
-  /** Streams that one pod begins. */
+  /** The rate limit on new streams per pod. */
   attachesOfPod: { perSecond: 1, burst: 30 },
-  /** Changes of the address at which one pod's sidecar listens. */
+  /** The rate limit on changes of a sidecar's peer address. */
   movesOfPod: { perSecond: 0.1, burst: 3 },
-  /** Certificates being issued at once. */
+  /** Certificates that are signed concurrently. */
   maxIssuing: 8,
-  /** A changed authority asks this many sidecars a second for a request. */
+  /** After the signing CA changes, this many sidecars a second are asked to renew. */
   recertifyPerSecond: 50,
-  /** Token reviews: a second, and at once. */
+  /** Token reviews in total. This is both the rate and the burst. */
   reviewsPerSecond: 50,
-  /** … of tokens from one address: of a pod, or of a machine with many. */
+  /** Token reviews per source address, which may be a pod's or that of a host with many pods. */
   reviewsOfAddress: { perSecond: 10, burst: 20 },
-  /** Reviews that go before others, for a pod that shows its token from its own address. */
+  /** Priority reviews, for a token that arrives from the address of its own pod. */
   reviewsOfPod: { perSecond: 0.2, burst: 3 },
-  /** The others wait this much less than `maxReviewWaitMs`, so that these always find a turn. */
+  /**
+   * Other reviews may wait this much less than `maxReviewWaitMs`, which reserves capacity for
+   * priority reviews.
+   */
   reviewHeadStartMs: 1_000,
-  /** Addresses of which that is known. */
+  /** Source addresses whose rate limit is tracked. */
   maxReviewedAddresses: 8_192,
   /**
-   * Sidecars that an operator which ends sends to the next one without delay: as many as that one
-   * reviews within a second.
+   * An operator that stops with at most this many streams lets them reconnect without delay. The
+   * next leader can review that many tokens within a second.
    */
   promptHandOvers: 100,
-  /** A review waits this long for its turn, then it is refused. */
+  /** A review that would have to wait longer for the rate limiter is refused. */
   maxReviewWaitMs: 5_000,
-  /** Requests that wait for one review. Each stays in memory, also after its connection. */
+  /** Requests that may wait for one review. Each stays in memory even if its connection closes. */
   maxWaitingForReview: 4,
-  /** Tokens whose review is remembered. */
+  /** Accepted tokens in the cache. */
   maxKnownTokens: 32_768,
-  /** Refused tokens that are remembered, and for how long. */
+  /** Refused tokens in the cache, and how long each stays there. */
   maxRefusedTokens: 4_096,
   refusedTokenMs: 10_000,
-  /** A token that ended longer ago by this operator's clock is not asked about. */
+  /** A token that expired longer ago than this, by our clock, is refused without a review. */
   tokenClockToleranceMs: 300_000,
   maxTokenBytes: 16_384,
 } as const;

@@ -1,7 +1,3 @@
-/**
- * The whole of the operator's end: listener, hub, tokens, authority and its upkeep, behind the few
- * calls that the controllers need.
- */
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { Logger, Metrics, Timers, WallClock } from "../../runtime/index.ts";
 import { splitCertificates } from "../../runtime/pem.ts";
@@ -18,7 +14,6 @@ import type { SidecarState } from "./sidecar-state.ts";
 import type { Rate } from "../../runtime/pure/token-bucket.ts";
 import { TokenReviewer } from "./token-reviewer.ts";
 
-/** What a control plane works with. */
 export interface ControlPlaneComponents {
   readonly authority: Authority;
   readonly reviews: TokenReviews;
@@ -27,29 +22,34 @@ export interface ControlPlaneComponents {
   readonly wallClock: WallClock;
   readonly timers: Timers;
   readonly log: Logger;
-  /** Takes `controlPlaneMetrics`. One control plane for each. */
+  /** The registry for `controlPlaneMetrics`. Each control plane needs its own. */
   readonly metrics: Metrics;
-  /** What is known of a pod's sidecar has changed: ask `sidecar`. Must not throw or block. */
+  /** Called when the result of `sidecar(podUid)` has changed. Must not throw or block. */
   readonly onSidecarChange: (podUid: string) => void;
-  /** The bundle has changed: sidecars are told, the injection's ConfigMap is the caller's. */
+  /**
+   * Called when the trust bundle has changed. Sidecars get it on their streams; the caller must
+   * update the ConfigMap that injection uses.
+   */
   readonly onBundleChange: (bundlePem: string) => void;
 }
 
-/** What a control plane is. */
 export interface ControlPlaneOptions
   extends Omit<HubOptions, "clusterId" | "trustOf" | "firstSequence"> {
   readonly listen: ListenOptions;
-  /** Names of the listener besides `control.spillway.dev`. @default none */
+  /** The listener's DNS names in addition to `control.spillway.dev`. @default none */
   readonly dnsNames?: readonly string[];
-  /** Reviews of tokens from one address. @default controlLimits.reviewsOfAddress */
+  /** The rate limit on token reviews per address. @default controlLimits.reviewsOfAddress */
   readonly reviewsOfAddress?: Rate;
-  /** How often the authority is looked after. @default 1 min */
+  /** How often `maintainCa` runs. @default 1 min */
   readonly tendIntervalMs?: number;
 }
 
 const closeGraceMs = 2_000;
 
-/** The operator's end of the control stream, running. */
+/**
+ * The running operator side of the control stream. It wires together the listener, the hub, token
+ * reviews and CA maintenance, and offers the few calls that the controllers need.
+ */
 export class ControlPlane {
   readonly #components: ControlPlaneComponents;
   readonly #options: ControlPlaneOptions;
@@ -62,7 +62,7 @@ export class ControlPlane {
   #bundlePem: string;
   #cancelTend = (): void => undefined;
   #closed = false;
-  /** Of the listener; 0 before it is open. */
+  /** 0 until the listener is open. */
   #port = 0;
 
   private constructor(components: ControlPlaneComponents, options: ControlPlaneOptions) {
@@ -100,7 +100,7 @@ export class ControlPlane {
   }
 
   /**
-   * Opens the listener. Until `lead` or `follow` is called every stream gets NOT_LEADER.
+   * Opens the listener. Every stream is refused with NOT_LEADER until `lead` is called.
    * @throws {ControlError} `LISTEN_FAILED`, `OPTION_INVALID`.
    */
   static async start(
@@ -114,76 +114,78 @@ export class ControlPlane {
     return plane;
   }
 
-  /** Port of the listener. */
+  /** The port that the listener is bound to. */
   get port(): number {
     return this.#port;
   }
 
-  /** Streams that are attached. */
+  /** The number of attached streams. */
   get streamCount(): number {
     return this.#hub.streamCount;
   }
 
   /**
-   * Gives another listener of this process a certificate of the authority, and renews it with the
-   * control listener's.
+   * Gives another listener of this process a certificate from the CA, and renews it together with
+   * that of the control listener.
    */
   async certify(listener: CertifiedListener): Promise<void> {
     await this.#listeners.add(listener);
   }
 
-  /** This operator leads: streams are taken, the authority is rotated here. */
+  /** Acts as the leader from now on: accepts streams and rotates the CA. */
   lead(): void {
     this.#isLeading = true;
     this.#driver.tell({ type: "leading" });
   }
 
-  /** @param leaderAddress `IP:PORT` of the leader's control listener; undefined: not known. */
+  /**
+   * Acts as a follower from now on.
+   * @param leaderAddress `IP:PORT` of the leader's control listener, if it is known.
+   */
   follow(leaderAddress: string | undefined): void {
     this.#isLeading = false;
     this.#driver.tell({ type: "following", leaderAddress });
   }
 
-  /** A pod with a sidecar, and what selects it: whole each time, repeated at will. */
+  /** Sets the complete list of resources that select a pod. Idempotent. */
   assign(assignment: PodAssignment): void {
     this.#driver.tell({ type: "assigned", assignment });
   }
 
-  /** The pod was deleted: its stream ends, its token is forgotten. */
+  /** Forgets a deleted pod: ends its stream and evicts its tokens from the cache. */
   release(podUid: string): void {
     this.#reviewer.forget(podUid);
     this.#driver.tell({ type: "released", podUid });
   }
 
   /**
-   * Asks a pod's sidecar to take no further items for these capabilities; those not named take
-   * items again. Repeat it before `ttlMs` is over to keep it so. `SidecarState.quiesced` has the
-   * answer.
+   * Asks a pod's sidecar to stop taking items for these capabilities. All others resume. Repeat the
+   * call within `ttlMs` to extend the order. The confirmation appears in `SidecarState.quiesced`.
    */
   quiesce(podUid: string, capabilityUids: readonly string[], ttlMs: number): void {
     this.#driver.tell({ type: "quiesce", podUid, capabilityUids, ttlMs });
   }
 
-  /** Answers a pod's sidecar that asks of nodes which it lost: these have certainly ended. */
+  /** Tells a sidecar which of the nodes that it reported as lost have certainly ended. */
   tellEnded(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void {
     this.#driver.tell({ type: "nodesEnded", podUid, nodeIds, terminated });
   }
 
-  /** What is known of a pod's sidecar; undefined for a pod that was not assigned. */
+  /** The state of a pod's sidecar, or undefined if the pod is not assigned. */
   sidecar(podUid: string): SidecarState | undefined {
     return this.#hub.sidecar(podUid);
   }
 
-  /** What is known of every assigned pod's sidecar. */
+  /** The sidecar states of all assigned pods. */
   sidecars(): Iterable<SidecarState> {
     return this.#hub.sidecars();
   }
 
   /**
-   * Looks after the authority now: takes the due step of its rotation when this operator leads,
-   * reads what the leader did when it does not. While the Secret's store is away the authority at
-   * hand goes on, and the listener's certificate is renewed by it.
-   * @throws what the Secret's store throws.
+   * Maintains the CA now. The leader takes the rotation steps that are due, and a follower reloads
+   * the Secret. If the Secret is unavailable, the CA in memory stays in use and still renews the
+   * listeners' certificates.
+   * @throws The errors of the Secret's store.
    */
   async tend(): Promise<void> {
     try {
@@ -193,13 +195,13 @@ export class ControlPlane {
     }
   }
 
-  /** Begins a rotation of the authority now. Only while this operator leads. */
+  /** Starts a CA rotation now. Only the leader may call it. */
   async rotate(): Promise<void> {
     await this.#components.authority.rotate();
     await this.#authorityChanged();
   }
 
-  /** Ends every stream with STOPPING and closes the listener; extra calls are harmless. */
+  /** Ends every stream with STOPPING and closes the listener. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
@@ -215,14 +217,14 @@ export class ControlPlane {
       await authority.reload();
       return;
     }
-    // First: a step of the rotation writes over the Secret that is there.
+    // Restore first, because a rotation step can only update a Secret that exists.
     if (await authority.restore()) {
       log.warn(
         {},
         "the Secret of the certificate authority was deleted. Wrote it again from memory",
       );
     }
-    // A step may make the next one due.
+    // One step may make the next one due.
     let tended: Tended;
     do tended = await authority.tend();
     while (tended.step !== "none");

@@ -1,4 +1,3 @@
-/** The control listener: Connect over HTTP/2 and TLS 1.3. */
 import { once } from "node:events";
 import { createSecureServer, type Http2SecureServer, type Http2Session } from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -39,7 +38,6 @@ import type { TokenReviewer } from "./token-reviewer.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { joinEnvelopes, joinUnread, UnbufferedRequest } from "./whole-envelopes.ts";
 
-/** What a server works with. */
 export interface ControlServerComponents {
   readonly hub: ControlHub;
   readonly driver: HubDriver;
@@ -49,11 +47,10 @@ export interface ControlServerComponents {
   readonly metrics: ControlPlaneHandles;
 }
 
-/** Where to listen. */
 export interface ListenOptions {
   /** An IP address. */
   readonly host: string;
-  /** 0 takes a free one. */
+  /** 0 picks a free port. */
   readonly port: number;
 }
 
@@ -65,16 +62,16 @@ interface Authenticated {
 const authenticated = createContextKey<Authenticated | undefined>(undefined);
 const connectionOf = createContextKey<Http2Session | undefined>(undefined);
 
-/** The listener. */
+/** The control listener: Connect over HTTP/2 and TLS 1.3. */
 export class ControlServer implements CertifiedListener {
-  /** Names that sidecars may check it by. */
+  /** The names that sidecars may verify. */
   readonly dnsNames: readonly string[];
   readonly #components: ControlServerComponents;
   readonly #server: Http2SecureServer;
   readonly #connections: ControlConnections;
   #lastStream: StreamId = 0;
 
-  /** @param dnsNames besides `control.spillway.dev`. @default none */
+  /** @param dnsNames Names in addition to `control.spillway.dev`. @default none */
   constructor(components: ControlServerComponents, dnsNames: readonly string[] = []) {
     this.#components = components;
     this.dnsNames = [controlServerName, ...dnsNames];
@@ -106,11 +103,11 @@ export class ControlServer implements CertifiedListener {
         allowHTTP1: false,
         Http2ServerRequest: UnbufferedRequest,
         minVersion: "TLSv1.3",
-        // Node keeps each piece that comes while nobody reads: of one byte, it takes a hundred.
+        // Node buffers each unread chunk separately: a chunk of one byte takes a hundred.
         settings: { maxConcurrentStreams: 2, initialWindowSize: 8_192 },
       },
       (request, response) => {
-        // No sidecar sends it. The library would set a timer, and Node warns if that is too long.
+        // Sidecars never send it. Connect would set a timer, and Node warns about huge delays.
         request.headers["connect-timeout-ms"] = undefined;
         joinUnread(request.stream);
         joinEnvelopes(request, controlLimits.maxMessageBytes);
@@ -122,8 +119,8 @@ export class ControlServer implements CertifiedListener {
   }
 
   /**
-   * Opens the listener; it has a certificate by then.
-   * @returns the port.
+   * Opens the listener. Call `updateCertificate` first.
+   * @returns the bound port.
    * @throws {ControlError} `LISTEN_FAILED`.
    */
   async listen({ host, port }: ListenOptions): Promise<number> {
@@ -141,15 +138,15 @@ export class ControlServer implements CertifiedListener {
     return addressOf(this.#server).port;
   }
 
-  /** From now on new connections see this certificate; open ones stay. */
+  /** Uses this certificate for new connections. Open ones are not affected. */
   updateCertificate(certificate: IssuedCertificate): void {
     const { certificatePem: cert, privateKeyPem: key } = certificate;
     this.#server.setSecureContext({ cert, key, minVersion: "TLSv1.3" });
   }
 
   /**
-   * Closes the listener. Streams end by what the hub told them; a connection that is not gone after
-   * `graceMs` is cut.
+   * Closes the listener. The hub ends the streams; connections that are still open after `graceMs`
+   * are destroyed.
    */
   async close(graceMs: number): Promise<void> {
     const closed = once(this.#server, "close");
@@ -162,7 +159,7 @@ export class ControlServer implements CertifiedListener {
     cancel();
   }
 
-  /** Before anything of a stream is read: is this the leader, and whose token is this? */
+  /** Checks leadership and the token before any of the request's body is read. */
   async #admit(context: HandlerContext): Promise<void> {
     const { hub, reviewer } = this.#components;
     const refused = hub.refusesAll();
@@ -249,7 +246,7 @@ export class ControlServer implements CertifiedListener {
     }
   }
 
-  /** @returns the next message; undefined when none comes any more: the line has ended. */
+  /** @returns the next request, or undefined once the stream has ended. */
   async #next(
     stream: StreamId,
     incoming: AsyncIterator<AttachRequest>,
@@ -260,20 +257,20 @@ export class ControlServer implements CertifiedListener {
       if (next.done !== true) return next.value;
       line.close();
     } catch (error) {
-      // What is no message of ours, too long a one, or a connection that broke: the same end.
+      // A malformed message, an oversized one and a broken connection are handled alike.
       this.#components.log.debug({ err: error, stream }, "cannot read the stream of a sidecar");
       line.end(invalid("stream", error instanceof ConnectError ? error.rawMessage : "it broke"));
     }
     return undefined;
   }
 
-  /** The error that a stream ends with, counted. */
+  /** Counts a refusal and converts it to the error that ends the stream. */
   #refused(ended: Refusal): ConnectError {
     this.#components.metrics.refusals.inc({ code: codeName(ended) });
     return refusalError(ended);
   }
 
-  /** A fault of this program, not of the sidecar: it ends one stream. */
+  /** Handles a bug in the operator. Only the affected stream ends. */
   #failed(stream: StreamId, error: unknown): Refusal {
     this.#components.log.error(
       { err: error, stream },
@@ -282,7 +279,7 @@ export class ControlServer implements CertifiedListener {
     return operatorFailed();
   }
 
-  /** Nothing that a client does on a connection may end the process. */
+  /** Handles error events, so that no client can crash the process. */
   #watch(): void {
     const { log } = this.#components;
     this.#server.on("tlsClientError", (err) => {

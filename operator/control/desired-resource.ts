@@ -1,6 +1,6 @@
 /**
- * What the cluster wants of one pod's sidecar: made once per resource, shared by every pod that it
- * selects.
+ * Resources in the form in which they are sent to sidecars. Each is built once and shared by all
+ * pods that it selects.
  */
 import { create } from "@bufbuild/protobuf";
 import {
@@ -18,7 +18,7 @@ import { contractNames } from "../../runtime/pure/contract-names.ts";
 import { type ConfigPart, keptPart, resourcePart } from "./config-part.ts";
 import type { Part } from "./snapshot.ts";
 
-/** Encoded message descriptors; the contracts name them by hash. */
+/** Encoded message descriptors. Contracts refer to them by hash. */
 export interface DescriptorSetBytes {
   /** SHA-256 of `content`, hex. */
   readonly hash: string;
@@ -26,10 +26,10 @@ export interface DescriptorSetBytes {
   readonly content: Uint8Array;
 }
 
-/** What a resource without a protobuf contract is sent with. */
+/** The placeholder for a resource without a protobuf contract. */
 export const noDescriptors: DescriptorSetBytes = { hash: "", content: new Uint8Array() };
 
-/** A resource that can be told: its contract, if it has one, is resolved. */
+/** A resource that can be sent to sidecars, because its contract (if any) is resolved. */
 export interface ResolvedResource<T extends Demand | Capability | SessionTier> {
   /** metadata.uid */
   readonly uid: string;
@@ -38,11 +38,11 @@ export interface ResolvedResource<T extends Demand | Capability | SessionTier> {
   readonly namespace: string;
   readonly name: string;
   readonly spec: T["spec"];
-  /** Without a protobuf contract `noDescriptors`. */
+  /** `noDescriptors` if there is no protobuf contract. */
   readonly descriptorSet: DescriptorSetBytes;
 }
 
-/** A resource that cannot be told now, such as one whose contract is gone. */
+/** A resource that cannot be sent now, for example because its contract is missing. */
 export type UnresolvedResource<T extends Demand | Capability | SessionTier> = Omit<
   ResolvedResource<T>,
   "descriptorSet" | "generation"
@@ -52,39 +52,36 @@ interface DesiredResource {
   readonly uid: string;
   readonly namespace: string;
   readonly name: string;
-  /** Undefined: there is no contract, or sidecars keep what they hold. */
+  /** Undefined if there is no contract, or if sidecars retain their cached version. */
   readonly descriptorSet: DescriptorSetBytes | undefined;
   readonly part: Part<ConfigPart>;
 }
 
 interface DesiredWork extends DesiredResource {
-  /** What a demand and a capability must share. */
+  /** A demand and a capability match if they have the same route. */
   readonly route: bigint;
 }
 
-/** A Demand as the sidecars that it selects get it. */
 export interface DesiredDemand extends DesiredWork {
   readonly kind: "Demand";
   readonly desiredProviders: number;
   readonly maxProviders: number;
 }
 
-/** A Capability as the sidecars that it selects get it. */
 export interface DesiredCapability extends DesiredWork {
   readonly kind: "Capability";
 }
 
-/** A SessionTier as the sidecars get it that its front selects, or that keep its sessions. */
+/** A SessionTier as it is sent to its front pods and its relief pods. */
 export interface DesiredTier extends DesiredResource {
   readonly kind: "SessionTier";
-  /** What pods and those that keep their sessions must share. Absent: each pod has its own. */
+  /** Matches front pods with relief pods. Absent if the pods do not share their sessions. */
   readonly route?: bigint;
 }
 
-/** Any resource as sidecars get it. */
 export type Desired = DesiredDemand | DesiredCapability | DesiredTier;
 
-/** Makes what sidecars get of a Demand. Make it once per generation and hand it to every pod. */
+/** Builds a Demand for sidecars. Call it once per generation and share the result among pods. */
 export function desiredDemand(resource: ResolvedResource<Demand>): DesiredDemand {
   return {
     kind: "Demand",
@@ -96,7 +93,7 @@ export function desiredDemand(resource: ResolvedResource<Demand>): DesiredDemand
   };
 }
 
-/** Makes what sidecars get of a Capability; as `desiredDemand`. */
+/** Like `desiredDemand`, for a Capability. */
 export function desiredCapability(resource: ResolvedResource<Capability>): DesiredCapability {
   return {
     kind: "Capability",
@@ -106,15 +103,15 @@ export function desiredCapability(resource: ResolvedResource<Capability>): Desir
   };
 }
 
-/** Makes what sidecars get of a SessionTier; as `desiredDemand`. */
+/** Like `desiredDemand`, for a SessionTier. */
 export function desiredTier(resource: ResolvedResource<SessionTier>): DesiredTier {
   return tierWith(partOf("SessionTier", resource), resource);
 }
 
-/** What was made of a tier last, and of whom: thousands of pods may be told the same. */
+/** The last result of `sharedTier` for each tier. Thousands of pods may need the same one. */
 const lastShared = new WeakMap<DesiredTier, { readonly of: Sharing; readonly made: DesiredTier }>();
 
-/** A SessionTier with who takes part in it, where its pods share their sessions. */
+/** Adds the membership to a SessionTier whose pods share their sessions. */
 export function sharedTier(tier: DesiredTier, sharing: Sharing): DesiredTier {
   const { value } = tier.part;
   if (value.type !== "resource") return tier;
@@ -126,7 +123,10 @@ export function sharedTier(tier: DesiredTier, sharing: Sharing): DesiredTier {
   return made;
 }
 
-/** A Demand of which sidecars keep what they hold; those that say they hold it have peers. */
+/**
+ * Builds an unresolved Demand: sidecars retain their cached version. Those that acknowledge it are
+ * still advertised as peers.
+ */
 export function keptDemand(resource: UnresolvedResource<Demand>): DesiredDemand {
   const { desiredProviders, maxProviders } = resource.spec;
   const names = shared(resource);
@@ -136,18 +136,18 @@ export function keptDemand(resource: UnresolvedResource<Demand>): DesiredDemand 
     descriptorSet: undefined,
     desiredProviders,
     maxProviders,
-    // Peers are told of the rest: it is another part when that differs.
+    // These values are sent to peers, so the digest must change when they do.
     part: keptPart(resource.uid, `${names.route} ${desiredProviders} ${maxProviders}`),
   };
 }
 
-/** A Capability of which sidecars keep what they hold; as `keptDemand`. */
+/** Like `retainedDemand`, for a Capability. */
 export function keptCapability(resource: UnresolvedResource<Capability>): DesiredCapability {
   const part = keptPart(resource.uid);
   return { kind: "Capability", ...shared(resource), descriptorSet: undefined, part };
 }
 
-/** A SessionTier of which sidecars keep what they hold; as `keptDemand`. */
+/** Like `retainedDemand`, for a SessionTier. */
 export function keptTier(resource: UnresolvedResource<SessionTier>): DesiredTier {
   return tierWith(keptPart(resource.uid), resource);
 }

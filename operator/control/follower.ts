@@ -2,55 +2,53 @@ import { create } from "@bufbuild/protobuf";
 import { type Version, VersionSchema } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { Difference, Snapshot, SnapshotHistory } from "./snapshot.ts";
 
-/** The next delta of one follower. */
 export interface Step<T> extends Difference<T> {
-  /** What it changes; undefined: nothing, it is the whole set. */
+  /** The version that the delta applies to. Undefined for a full snapshot. */
   readonly base: Version | undefined;
-  /** What it makes. */
+  /** The version that results from applying the delta. */
   readonly version: Version;
 }
 
 /**
- * What one sidecar holds of a set, and the delta that brings it to the latest. Deltas are made when
- * the sidecar can take one, not when something changes: a slow reader gets fewer, larger ones, and
- * nothing waits for it in memory.
+ * Tracks which version of a set one sidecar has, and builds the delta to the latest version. Deltas
+ * are built when the sidecar can accept one, not when the set changes. A slow reader gets fewer and
+ * larger deltas, and nothing is queued for it.
  *
- * Invariant: the number rises with each step, from whatever the sidecar named, so that late and
- * repeated deltas are told apart from new ones.
+ * Invariant: the version number increases with each delta, starting from the one in Hello, so the
+ * sidecar can recognize late and repeated deltas.
  */
 export class Follower<T> {
   #number: bigint;
   #digest: string | undefined;
-  /** Undefined while what it holds is not known part by part. */
+  /** The snapshot that the sidecar has. Undefined while at most its digest is known. */
   #holds: Snapshot<T> | undefined;
 
-  /** @param held what the sidecar says it holds. */
+  /** @param cached The version that the sidecar named in its Hello. */
   constructor(held: Version | undefined) {
     this.#number = held?.number ?? 0n;
     this.#digest = held === undefined ? undefined : Buffer.from(held.digest).toString("hex");
   }
 
-  /** Whether the sidecar said that it holds something that is not in this history. */
+  /** Whether the sidecar named a version that is not in this history. */
   holdsUnknown(history: SnapshotHistory<T>): boolean {
     if (this.#digest === undefined || this.#holds !== undefined) return false;
     return history.find(this.#digest) === undefined;
   }
 
-  /** Whether there is nothing to tell. */
   isCurrent(history: SnapshotHistory<T>): boolean {
     return this.#digest === history.latest.digest;
   }
 
-  /** What is new to the sidecar; empty when nothing is. Changes nothing. */
+  /** The changes that the sidecar lacks. Unlike `next`, this has no side effect. */
   pending(history: SnapshotHistory<T>): Difference<T> {
     if (this.isCurrent(history)) return { changed: [], removed: [] };
     return history.toLatest(this.#known(history));
   }
 
-  /** @returns the next delta, which counts as held from now on; undefined when it is current. */
+  /** @returns the next delta, which now counts as sent, or undefined if the sidecar is current. */
   next(history: SnapshotHistory<T>): Step<T> | undefined {
     if (this.isCurrent(history)) {
-      // A stream that resumed: from here on it is known part by part.
+      // A resumed stream: the digest matches, so we now know the sidecar's entries too.
       this.#holds = history.latest;
       return undefined;
     }

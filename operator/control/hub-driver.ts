@@ -1,7 +1,3 @@
-/**
- * Carries out what the hub asks for: wakes and ends streams, asks for reviews and certificates,
- * lets time pass. It decides nothing.
- */
 import { create } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import {
@@ -24,7 +20,6 @@ import type { StreamLine } from "./stream-line.ts";
 import type { TokenReviewer } from "./token-reviewer.ts";
 import { Semaphore } from "../../runtime/semaphore.ts";
 
-/** What a driver works with. */
 export interface HubDriverComponents {
   readonly hub: ControlHub;
   readonly authority: Authority;
@@ -33,19 +28,20 @@ export interface HubDriverComponents {
   readonly timers: Timers;
   readonly log: Logger;
   readonly metrics: ControlPlaneHandles;
-  /** Called after each change of what is known of a pod's sidecar. Must not throw or block. */
+  /** Called after the state of a pod's sidecar has changed. Must not throw or block. */
   readonly onChange: (podUid: string) => void;
 }
 
-/** A stream that is open. */
 export interface OpenStream {
-  /** Where its messages go. */
   readonly line: StreamLine;
-  /** Of the sidecar. */
+  /** The sidecar's IP address. */
   readonly address: string;
 }
 
-/** The hub in real time. */
+/**
+ * Runs the hub in real time and performs its effects: wakes and ends streams, reviews tokens,
+ * issues certificates and sets timers. It makes no decisions.
+ */
 export class HubDriver {
   readonly #components: HubDriverComponents;
   readonly #scheduler: Scheduler;
@@ -65,19 +61,18 @@ export class HubDriver {
     });
   }
 
-  /** Tells the hub. */
+  /** Passes an input to the hub and performs the effects. */
   tell(input: HubInput): void {
     const { clock, hub } = this.#components;
     this.#carryOut(hub.handle(input, clock.nowMs()));
     this.#scheduler.arm();
   }
 
-  /** A stream has begun. */
   open(stream: StreamId, opened: OpenStream): void {
     this.#streams.set(stream, opened);
   }
 
-  /** The next message of a stream. */
+  /** Takes the next message of a stream from the hub, and counts it in the metrics. */
   take(stream: StreamId): Answer | undefined {
     const { clock, hub, metrics } = this.#components;
     const answer = hub.take(stream, clock.nowMs());
@@ -89,13 +84,12 @@ export class HubDriver {
     return answer;
   }
 
-  /** The stream is over. */
   close(stream: StreamId): void {
     this.#streams.delete(stream);
     this.tell({ type: "detached", stream });
   }
 
-  /** Time stands still from here on. */
+  /** Cancels the timer. No deadline fires after this. */
   stop(): void {
     this.#scheduler.close();
   }

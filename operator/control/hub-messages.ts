@@ -1,4 +1,4 @@
-/** The only ways into the hub, and out of it. */
+/** The inputs and effects of `ControlHub`. */
 import type {
   AttachRequest,
   Certificate,
@@ -9,12 +9,11 @@ import type { LeafSubject } from "./authority.ts";
 import type { PodAssignment } from "./pod-assignment.ts";
 import type { PodIdentity } from "./pod-identity.ts";
 
-/** Names one stream in this process; never used twice. */
+/** Identifies a stream within this process. Never reused. */
 export type StreamId = number;
 
-/** Everything the hub may be told. */
 export type HubInput =
-  /** A stream whose token was reviewed, with its first message. */
+  /** A stream has been authenticated and has sent its Hello. */
   | {
       readonly type: "attached";
       readonly stream: StreamId;
@@ -23,9 +22,9 @@ export type HubInput =
       readonly hello: Hello;
     }
   | { readonly type: "message"; readonly stream: StreamId; readonly request: AttachRequest }
-  /** The stream is over, whoever ended it. */
+  /** The stream was ended by either side. */
   | { readonly type: "detached"; readonly stream: StreamId }
-  /** The answer to `review`. */
+  /** This and `notAuthenticated` are the results of the effect `review`. */
   | {
       readonly type: "authenticated";
       readonly stream: StreamId;
@@ -33,54 +32,53 @@ export type HubInput =
       readonly expiresInMs: number;
     }
   | { readonly type: "notAuthenticated"; readonly stream: StreamId; readonly refusal: Refusal }
-  /** The answer to `issue`. */
+  /** The result of the effect `issue`. */
   | {
       readonly type: "issued";
       readonly stream: StreamId;
       readonly answer: Certificate | Refusal;
     }
-  /** A pod with a sidecar, and what selects it; whole each time. */
+  /** A pod with a sidecar, and the complete list of resources that select it. */
   | { readonly type: "assigned"; readonly assignment: PodAssignment }
   /** The pod was deleted. */
   | { readonly type: "released"; readonly podUid: string }
-  /** These capabilities of a pod are to take no further items; empty: all take items again. */
+  /** These capabilities of a pod must stop taking items. An empty list resumes all of them. */
   | {
       readonly type: "quiesce";
       readonly podUid: string;
       readonly capabilityUids: readonly string[];
       readonly ttlMs: number;
     }
-  /** These nodes have ended, of which a pod's sidecar asks. */
+  /** Nodes that the pod's sidecar asked about have ended. */
   | {
       readonly type: "nodesEnded";
       readonly podUid: string;
       readonly nodeIds: readonly string[];
       readonly terminated: readonly string[];
     }
-  /** The bundle changed: `trustOf` answers otherwise now. */
+  /** The trust bundle has changed, so `trustOf` returns new values. */
   | { readonly type: "trustChanged" }
-  /** Another authority signs: every sidecar is to ask for a certificate. */
+  /** The signing CA has changed, so every sidecar should renew its certificate. */
   | { readonly type: "signerChanged" }
   | { readonly type: "leading" }
-  /** @param leaderAddress `IP:PORT`; undefined: not known. */
+  /** `leaderAddress` is `IP:PORT`, or undefined if the leader is not known. */
   | { readonly type: "following"; readonly leaderAddress: string | undefined }
-  /** Every stream ends and none is taken again. */
+  /** Ends every stream and refuses new ones. */
   | { readonly type: "stopping" };
 
-/** Everything it asks the outside to do. */
 export type HubEffect =
-  /** `take` has something for this stream. */
+  /** `take` may have a message for this stream. */
   | { readonly type: "wake"; readonly stream: StreamId }
-  /** End the stream with this; the hub has forgotten it. */
+  /** End the stream with this refusal. The hub has already forgotten the stream. */
   | { readonly type: "end"; readonly stream: StreamId; readonly refusal: Refusal }
-  /** Say whose a token is, by `authenticated` or `notAuthenticated`. */
+  /** Review the token, and respond with `authenticated` or `notAuthenticated`. */
   | { readonly type: "review"; readonly stream: StreamId; readonly token: string }
-  /** Issue a certificate, answered by `issued`. */
+  /** Issue a certificate, and respond with `issued`. */
   | {
       readonly type: "issue";
       readonly stream: StreamId;
       readonly subject: LeafSubject;
       readonly requestDer: Uint8Array;
     }
-  /** What is known of a pod's sidecar has changed: `sidecar` has it. */
+  /** The result of `sidecar(podUid)` has changed. */
   | { readonly type: "changed"; readonly podUid: string };

@@ -2,15 +2,14 @@ import { ControlError } from "./control-error.ts";
 import { controlLimits } from "./control-limits.ts";
 import type { NamespaceTrust } from "./pod-assignment.ts";
 
-/** What a hub is. */
 export interface HubOptions {
-  /** Cluster that sidecars belong to, `[-a-z0-9.]{1,63}`. */
+  /** The cluster that the sidecars belong to, `[-a-z0-9.]{1,63}`. */
   readonly clusterId: string;
-  /** Trust of a namespace's sidecars. Asked again after `trustChanged`. */
+  /** Returns the trust of a namespace. The result is cached until the input `trustChanged`. */
   readonly trustOf: (namespace: string) => NamespaceTrust;
   /**
-   * The first Quiesce has a greater number. Above all that earlier leaders gave: the wall clock in
-   * ms does.
+   * Quiesce orders are numbered from above this value. It must exceed every number that earlier
+   * leaders used, which the wall clock in ms does.
    */
   readonly firstSequence: bigint;
   /** Sidecars report at least this often, 100 ms … 1 h. @default 10 s */
@@ -18,18 +17,20 @@ export interface HubOptions {
   /** Sidecars report at most this often. @default 200 ms */
   readonly minReportIntervalMs?: number;
   /**
-   * A new leader tells sidecars that hold peers nothing of peers for this long: above the 5 s of
-   * jitter that sidecars reconnect with. @default 10 s
+   * How long a new leader sends no peers to sidecars whose cached peers it does not know. It must
+   * exceed the 5 s of jitter with which sidecars reconnect. @default 10 s
    */
   readonly settlePeersMs?: number;
-  /** Streams at once. @default 20,000 */
+  /** The limit on concurrent streams. @default 20,000 */
   readonly maxStreams?: number;
 }
 
-/** The same, complete. */
 export type ResolvedHubOptions = Required<HubOptions>;
 
-/** @throws {ControlError} `OPTION_INVALID`, naming option, value and bound. */
+/**
+ * Fills in the defaults and validates the result.
+ * @throws {ControlError} `OPTION_INVALID`, naming the option, its value and the allowed range.
+ */
 export function resolveHubOptions(options: HubOptions): ResolvedHubOptions {
   const resolved = {
     ...options,

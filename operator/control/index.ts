@@ -1,10 +1,10 @@
 /**
- * The operator's end of the control stream: who a sidecar is (tokens), what it may be (authority,
- * certificates), what it is told (versioned deltas) and what it tells (reports).
+ * The operator's side of the control stream: token authentication, the CA and its certificates,
+ * versioned configuration, and reports. Start at `ControlPlane`; `control-hub.ts` explains the
+ * protocol.
  *
- * Invariant: a sidecar can receive and report only what selects its own pod; who it is comes from
- * its reviewed token alone. Of Kubernetes this room knows ports only: `operator/controller` fills
- * them. It decides nothing about resources.
+ * This module reaches Kubernetes only through `ports.ts`, which `operator/controller` implements.
+ * It makes no decisions about resources.
  */
 export { controlLimits } from "./control-limits.ts";
 export { Authority, controlServerName } from "./authority.ts";

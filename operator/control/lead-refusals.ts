@@ -1,9 +1,9 @@
-/** Why an operator takes no stream at all. */
+/** Refusals of an operator that accepts no streams at all. */
 import { type Refusal, RefusalCode } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { controlLimits } from "./control-limits.ts";
 import { refusal } from "./refusal.ts";
 
-/** @param leaderAddress `IP:PORT`; undefined: not known. */
+/** @param leaderAddress `IP:PORT`, or undefined if the leader is not known. */
 export function notLeader(leaderAddress: string | undefined): Refusal {
   if (leaderAddress === undefined) {
     const message = "This operator is not the leader, and it does not know the leader. Try again.";
@@ -14,8 +14,8 @@ export function notLeader(leaderAddress: string | undefined): Refusal {
 }
 
 /**
- * The operator ends. A few sidecars may come to the next one at once; many are to take their time.
- * @param streams that end with it.
+ * The operator is shutting down. A few sidecars may reconnect at once; many must spread out.
+ * @param streams The number of streams that end.
  */
 export function stopping(streams: number): Refusal {
   const message = "This operator is shutting down. Connect to the new leader.";

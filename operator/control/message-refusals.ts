@@ -1,15 +1,15 @@
-/** What is wrong with what a sidecar sends, or does not read. */
+/** Refusals about the messages that a sidecar sends, or fails to read. */
 import { type Refusal, RefusalCode } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { controlLimits } from "./control-limits.ts";
 import { refusal } from "./refusal.ts";
 
-/** A message that is none: `problem` is one clause. */
+/** A malformed message. `problem` is one clause. */
 export function invalid(kind: string, problem: string): Refusal {
   const message = `The message ${kind} was refused: ${problem}. The versions of the sidecar and the operator may not match.`;
   return refusal(RefusalCode.MESSAGE_INVALID, message);
 }
 
-/** A number of a report that is not believed: `problem` is one clause. */
+/** A number in a report was out of range and has been clamped. `problem` is one clause. */
 export function outOfBounds(problem: string): Refusal {
   const message =
     `The report's ${problem}. The operator uses the nearest allowed number. Upgrade the ` +
@@ -18,7 +18,6 @@ export function outOfBounds(problem: string): Refusal {
   return refusal(RefusalCode.OUT_OF_BOUNDS, message);
 }
 
-/** More messages than a sidecar may send. */
 export function tooManyMessages(retryAfterMs: number): Refusal {
   const { messagesPerSecond, messageBurst } = controlLimits;
   const message =
@@ -27,7 +26,7 @@ export function tooManyMessages(retryAfterMs: number): Refusal {
   return refusal(RefusalCode.RATE_EXCEEDED, message, { retryAfterMs });
 }
 
-/** Of resources that do not select the pod. @param uids at least one. */
+/** The sidecar reported on resources that do not select its pod. `uids` must not be empty. */
 export function notSelected(uids: readonly string[]): Refusal {
   const [uid = ""] = uids;
   const message =
@@ -37,7 +36,7 @@ export function notSelected(uids: readonly string[]): Refusal {
   return refusal(RefusalCode.NOT_SELECTED, message, { uid });
 }
 
-/** Answers pile up. */
+/** The sidecar does not read its responses. */
 export function tooSlow(): Refusal {
   const message =
     `${controlLimits.maxAnswers.toString()} answers wait and none is read. Read the stream, then ` +

@@ -1,6 +1,5 @@
 import { declareMetrics, type Handles } from "../../runtime/index.ts";
 
-/** Metrics of the operator's end of the control stream. */
 export const controlPlaneMetrics = declareMetrics("operator/control", {
   streams: {
     kind: "gauge",
@@ -65,11 +64,10 @@ export const controlPlaneMetrics = declareMetrics("operator/control", {
   },
 });
 
-/** The registered metrics of `controlPlaneMetrics`. */
 export type ControlPlaneHandles = Handles<(typeof controlPlaneMetrics)["declarations"]>;
 
-/** What became of a token: a label's value. */
+/** The label `result` of a token review. */
 export type ReviewResult = "accepted" | "refused" | "limited" | "unavailable" | "remembered";
 
-/** What became of a certificate request: a label's value. */
+/** The label `result` of a certificate request. */
 export type CertificateResult = "issued" | "refused" | "failed";

@@ -1,7 +1,7 @@
 /**
- * Who is told of whom. A pod with capabilities or queues is told of the pods that hold a queue of
- * the same route, and one that shares sessions of those that keep them. Pods with the same routes
- * share one set of peers, one history and one difference.
+ * Decides which peers each pod is sent. A pod with capabilities or queues gets the pods that have a
+ * queue with the same route. A pod that shares sessions gets the relief pods of its tier. Pods with
+ * the same routes form a group that shares one peer set, one history and one delta.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
@@ -19,41 +19,42 @@ interface PodInNamespace {
   readonly namespace: string;
 }
 
-/** What others look for: a queue, or the sessions of a tier. */
+/** Something that other nodes connect to: a queue, or the sessions of a tier. */
 export type Served = DesiredDemand | (DesiredTier & { readonly route: bigint });
 
-/** A node that can be dialled and serves something. */
+/** A node that can be dialled and serves at least one route. */
 export interface Host {
   readonly nodeId: string;
   readonly address: PeerAddress;
   readonly incarnation: bigint;
-  /** Machine that it runs on; empty when it is not known. */
+  /** The Kubernetes node that it runs on, or "" if that is not known. */
   readonly kubeNode: string;
   readonly serves: readonly Served[];
 }
 
-/** The pods of a namespace that look for others. */
+/** The groups of one namespace, which share a quota. */
 interface Neighbourhood {
   readonly groups: Set<Group>;
-  /** Queues that they are told of, over all groups. */
+  /** The number of queues sent to all groups together. */
   toldCount: number;
 }
 
 interface Group {
   readonly neighbourhood: Neighbourhood;
-  /** Of `neighbourhood.toldCount`. */
+  /** This group's part of the namespace's `demandCount`. */
   toldCount: number;
   readonly routes: ReadonlySet<bigint>;
   readonly members: Set<string>;
-  /** Made for the first member that is told: thousands of pods may have no sidecar that listens. */
+  /** Created on first use, because thousands of pods may have no attached sidecar. */
   history: SnapshotHistory<Peer> | undefined;
-  /** As they were told last: most hosts are the same at the next refresh. */
+  /** The entries of the last snapshot. Most can be reused at the next refresh. */
   parts: ReadonlyMap<Host, Part<Peer>>;
 }
 
 /**
- * The directory. Routes are hashes over namespace, request and response, so nothing crosses
- * namespaces. Hosts change at once, groups when `refresh` is called: many changes are one.
+ * A route is a hash of the namespace, the request type and the response type, so peers never cross
+ * namespaces. Serving nodes are updated immediately, but groups only in `refresh`, which batches
+ * many changes into one.
  */
 export class PeerDirectory {
   readonly #hosts = new Map<string, Host>();
@@ -62,15 +63,15 @@ export class PeerDirectory {
   readonly #neighbourhoods = new Map<string, Neighbourhood>();
   readonly #groupOfPod = new Map<string, string>();
   readonly #changedRoutes = new Set<bigint>();
-  /** What `#hostsOfRoute` holds, in order; forgotten when something changes. */
+  /** A sorted cache of the sets in `#serversByRoute`. Cleared on every change. */
   #sorted = new WeakMap<ReadonlySet<string>, readonly string[]>();
 
-  /** Whether `refresh` may find something. */
+  /** Whether `refresh` has changes to process. */
   get isStale(): boolean {
     return this.#changedRoutes.size > 0;
   }
 
-  /** @param host undefined: it serves nothing, or can't be dialled. */
+  /** @param server Undefined if the node serves nothing or cannot be dialled. */
   setHost(nodeId: string, host: Host | undefined): void {
     const before = this.#hosts.get(nodeId);
     if (before !== undefined && host !== undefined && sameHost(before, host)) return;
@@ -91,7 +92,7 @@ export class PeerDirectory {
     }
   }
 
-  /** @param routes of the pod's resources; empty: it is told of nobody. */
+  /** @param routes The routes of the pod's resources. If there are none, it gets no peers. */
   setRoutes({ uid, namespace }: PodInNamespace, routes: ReadonlySet<bigint>): void {
     const key = [namespace, ...[...routes].sort((a, b) => (a < b ? -1 : 1))].join(" ");
     const before = this.#groupOfPod.get(uid);
@@ -117,20 +118,23 @@ export class PeerDirectory {
     return group;
   }
 
-  /** Forgets a pod, as host and as reader. */
+  /** Removes a pod, both as a serving node and as a member of a group. */
   delete(podUid: string): void {
     this.setHost(podUid, undefined);
     this.#leave(podUid);
   }
 
-  /** @returns the peers of a pod; undefined for one that was never given routes. */
+  /** @returns the peers of a pod, or undefined if `setRoutes` was never called for it. */
   peersOf(podUid: string): SnapshotHistory<Peer> | undefined {
     const group = this.#groups.get(this.#groupOfPod.get(podUid) ?? "-");
     if (group === undefined) return undefined;
     return (group.history ??= new SnapshotHistory(this.#snapshot(group)));
   }
 
-  /** Brings the groups up to date. @returns uids of the pods whose peers changed. */
+  /**
+   * Brings the groups up to date.
+   * @returns the uids of the pods whose peers have changed.
+   */
   refresh(): readonly string[] {
     const changed: string[] = [];
     for (const group of this.#groups.values()) {
@@ -167,7 +171,10 @@ export class PeerDirectory {
     return snapshotOf(parts);
   }
 
-  /** Within the bounds: of each route the first by node id, which is as good as chance. */
+  /**
+   * Selects a group's peers within the limits. Each route contributes its lowest node ids, which is
+   * as good as a random choice.
+   */
   #parts(group: Group): ReadonlyMap<Host, Part<Peer>> {
     const { routes, parts: known } = group;
     const most = mostToldTo(group);
@@ -185,7 +192,10 @@ export class PeerDirectory {
     return parts;
   }
 
-  /** A host of each route in turn. Cost: `most` hosts, whatever serves them. */
+  /**
+   * Takes nodes from the routes round-robin. The cost depends on the limits, not on how many nodes
+   * serve the routes.
+   */
   #nodeIdsOf(routes: ReadonlySet<bigint>, most: number): ReadonlySet<string> {
     const nodeIds = new Set<string>();
     let lines = [...routes].map((route) => this.#sortedHostsOf(route).values());
@@ -200,7 +210,7 @@ export class PeerDirectory {
     return nodeIds;
   }
 
-  /** Sorted once for all groups. */
+  /** The result is cached and shared by all groups. */
   #sortedHostsOf(route: bigint): readonly string[] {
     const hosts = this.#hostsOfRoute.get(route);
     if (hosts === undefined) return [];
@@ -212,17 +222,20 @@ export class PeerDirectory {
   }
 }
 
-/** What the other groups of the namespace leave, or an even share. */
+/**
+ * A group's quota of queues: what the other groups of the namespace leave, but at least an equal
+ * share.
+ */
 function mostToldTo({ neighbourhood, toldCount }: Group): number {
   const { maxPeerDemands, maxPeerDemandsOfNamespace: all } = controlLimits;
   const left = all - (neighbourhood.toldCount - toldCount);
   return Math.min(maxPeerDemands, Math.max(left, Math.floor(all / neighbourhood.groups.size)));
 }
 
-/** Ways to tell a host that groups share. */
+/** The limit on cached entries per serving node. */
 const maxSharedParts = 64;
 
-/** By what is told of a host: groups that are told the same share it. */
+/** The entries of each node, keyed by the Demands they list, so that groups can share them. */
 const knownParts = new WeakMap<Host, Map<string, Part<Peer>>>();
 
 function partOf(host: Host, routes: ReadonlySet<bigint>): Part<Peer> {

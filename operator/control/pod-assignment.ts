@@ -1,4 +1,4 @@
-/** What selects a pod: the whole of what its sidecar may be told and may tell. */
+/** The resources that select a pod. Its sidecar may receive, and report on, only these. */
 import { controlLimits } from "./control-limits.ts";
 import { type ConfigPart, keptPart } from "./config-part.ts";
 import type {
@@ -12,42 +12,41 @@ import { digestOf, type Part, type Snapshot, snapshotOf } from "./snapshot.ts";
 
 /** A pod with a sidecar, as the API server shows it. */
 export interface AssignedPod {
-  /** metadata.uid; the sidecar's node id. */
+  /** metadata.uid, which is also the sidecar's node id. */
   readonly uid: string;
   readonly namespace: string;
   readonly name: string;
   /**
-   * status.podIPs. A sidecar's peer listener is believed to be at these, whatever it reports; while
-   * there are none, what it reports is believed.
+   * status.podIPs. These override the addresses that the sidecar reports for its peer listener. The
+   * reported addresses are only used while this list is empty.
    */
   readonly ips: readonly string[];
-  /** What its certificate says besides its name; from the pod's owner. */
+  /** The roles in the pod's certificate. They are derived from the pod's owner. */
   readonly roles: readonly string[];
 }
 
-/** A pod, and what selects it. Whole each time: what is not named does not select it. */
+/** A pod and the complete list of resources that select it. */
 export interface PodAssignment {
   readonly pod: AssignedPod;
   readonly demands: readonly DesiredDemand[];
   readonly capabilities: readonly DesiredCapability[];
   readonly tiers: readonly DesiredTier[];
-  /** Uid of the tier whose sessions it keeps for others; absent: of none. */
+  /** The uid of the tier for which this is a relief pod, if any. */
   readonly keepsTier?: string | undefined;
-  /** Uids of resources that may select it and cannot be read: what it holds of them stays. */
+  /** The uids of unreadable resources that may select the pod. The sidecar retains them. */
   readonly unreadUids?: readonly string[];
 }
 
-/** What every sidecar of a namespace is to trust. */
 export interface NamespaceTrust {
-  /** PEM of the authorities. */
+  /** The PEM of the trusted CAs. */
   readonly bundlePem: string;
-  /** 32 bytes; never logged. */
+  /** 32 bytes. Never log it. */
   readonly announcementKey: Uint8Array;
 }
 
 /**
- * An assignment within its bounds, 256 of each kind: the first by name stay, so that every operator
- * keeps the same ones.
+ * An assignment limited to 256 resources of each kind. The first by name are used, so that every
+ * operator picks the same ones.
  */
 export class BoundedAssignment implements PodAssignment {
   readonly pod: AssignedPod;
@@ -68,21 +67,21 @@ export class BoundedAssignment implements PodAssignment {
     this.unreadUids = unreadUids;
   }
 
-  /** By uid; made for a sidecar that listens: thousands of pods may have none. */
+  /** The resources by uid. Built on first use, because thousands of pods may not be attached. */
   get resources(): ReadonlyMap<string, Desired> {
     return (this.#resources ??= new Map(
       [this.demands, this.capabilities, this.tiers].flat().map((it) => [it.uid, it]),
     ));
   }
 
-  /** @returns the set of this hash, if a resource has it. */
+  /** @returns the descriptor set with this hash, if one of the resources uses it. */
   descriptorSetOf(hash: string): DescriptorSetBytes | undefined {
     const all = [...this.resources.values()].map(({ descriptorSet }) => descriptorSet);
     return all.find((it) => it?.hash === hash);
   }
 }
 
-/** The configuration of a pod's sidecar. */
+/** Builds the configuration of a pod's sidecar. */
 export function configSnapshot(
   assignment: BoundedAssignment,
   trust: NamespaceTrust,
@@ -94,7 +93,7 @@ export function configSnapshot(
 
 const knownTrustParts = new WeakMap<NamespaceTrust, readonly Part<ConfigPart>[]>();
 
-/** Made once for all pods of a namespace. No uid is one of their keys: uids are UUIDs. */
+/** Built once per namespace. The keys cannot collide with resource uids, which are UUIDs. */
 function trustParts(trust: NamespaceTrust): readonly Part<ConfigPart>[] {
   const known = knownTrustParts.get(trust);
   if (known !== undefined) return known;
@@ -115,7 +114,7 @@ function trustParts(trust: NamespaceTrust): readonly Part<ConfigPart>[] {
   return made;
 }
 
-/** Within the bound of a kind. */
+/** Truncates a list to the limit per kind, keeping the first entries by name. */
 export function firstByName<T extends { readonly name: string }>(all: readonly T[]): readonly T[] {
   const bound = controlLimits.maxResourcesPerKind;
   if (all.length <= bound) return all;

@@ -1,4 +1,4 @@
-/** Who a token is: the claims that the API server confirmed, never what a sidecar says. */
+/** The identity of a pod, taken only from the claims that the API server has confirmed. */
 import type { TokenReviewStatus } from "./ports.ts";
 
 /** The pod that a token is bound to. */
@@ -6,26 +6,26 @@ export interface PodIdentity {
   readonly namespace: string;
   readonly podName: string;
   readonly podUid: string;
-  /** Empty when the token does not say. */
+  /** Empty if the token has no such claim. */
   readonly kubeNode: string;
 }
 
-/** An identity, or why there is none: one clause. */
+/** An identity, or one clause that says why there is none. */
 export type ReadIdentity =
   | { readonly ok: true; readonly identity: PodIdentity }
   | { readonly ok: false; readonly reason: string };
 
-/** Audience that the projected token must be for. */
+/** The audience that the projected token must have. */
 export const tokenAudience = "spillway.dev";
 
 const claim = "authentication.kubernetes.io/";
 const username = /^system:serviceaccount:([-a-z0-9]{1,63}):([-a-z0-9.]{1,253})$/;
 const podName = /^[-a-z0-9.]{1,253}$/;
-/** The alphabet of a node id: the uid becomes one. */
+/** The uid is used as a node id, so it must match the pattern of one. */
 const podUid = /^[-A-Za-z0-9.]{1,63}$/;
 const nodeName = /^[-a-z0-9.]{0,253}$/;
 
-/** Reads the answer of a TokenReview. */
+/** Extracts the pod's identity from the status of a TokenReview. */
 export function podIdentityOf(status: TokenReviewStatus): ReadIdentity {
   if (!status.authenticated) {
     return refused(status.error ?? "the API server does not accept it");
@@ -59,7 +59,7 @@ function refused(reason: string): ReadIdentity {
   return { ok: false, reason };
 }
 
-/** Whether an identity is this pod's: name and namespace too, not the uid alone. */
+/** Whether the identity matches the pod in uid, namespace and name. */
 export function isIdentityOf(
   { namespace, podName: ofName, podUid: ofUid }: PodIdentity,
   pod: { readonly namespace: string; readonly name: string; readonly uid: string },

@@ -17,39 +17,42 @@ import type { Session } from "./session.ts";
 import type { SidecarState } from "./sidecar-state.ts";
 import { SnapshotHistory } from "./snapshot.ts";
 
-/** What is to be quiet, and until when. */
+/** The capabilities that must stop taking items, and until when. */
 export interface QuiesceOrder {
   readonly sequence: bigint;
   readonly uids: ReadonlySet<string>;
   readonly untilMs: number;
 }
 
-/** Where a sidecar's peer listener is. */
+/** The location of a sidecar's peer listener. */
 export interface Endpoint {
   readonly address: PeerAddress;
   readonly incarnation: bigint;
-  /** Machine that it runs on, as its token says; empty when that does not. */
+  /** The Kubernetes node named in the token, or "" if it names none. */
   readonly kubeNode: string;
 }
 
 const maxAddresses = 4;
 
-/** A pod that the operator knows: what is wanted of its sidecar, and what that says. */
+/**
+ * An assigned pod: the desired configuration of its sidecar, and what the sidecar has reported. The
+ * record outlives the pod's streams.
+ */
 export class PodRecord {
   readonly certificates = new TokenBucket({
     perSecond: 1_000 / controlLimits.certificateEveryMs,
     burst: controlLimits.certificateBurst,
   });
-  /** Each stream begins with everything that the sidecar is to know. */
+  /** Rate-limited, because each new stream may cost a full snapshot. */
   readonly attaches = new TokenBucket(controlLimits.attachesOfPod);
-  /** Each change of its address is told to all its peers. */
+  /** Rate-limited, because each address change is sent to all of the pod's peers. */
   readonly #moves = new TokenBucket(controlLimits.movesOfPod);
   #assignment: BoundedAssignment;
   #trust: NamespaceTrust;
   #config: SnapshotHistory<ConfigPart> | undefined;
   #state: SidecarState;
   #quiesce: QuiesceOrder | undefined;
-  /** Of the latest session. */
+  /** The endpoint as the latest stream reported it. */
   #said: (Omit<Endpoint, "address"> & Pick<Partial<Endpoint>, "address">) | undefined;
 
   constructor(assignment: PodAssignment, trust: NamespaceTrust, nowMs: number) {
@@ -67,7 +70,7 @@ export class PodRecord {
     };
   }
 
-  /** What its sidecar is to hold; made for one that listens: thousands of pods may have none. */
+  /** The desired configuration. Built on first use: thousands of pods may not be attached. */
   get config(): SnapshotHistory<ConfigPart> {
     return (this.#config ??= new SnapshotHistory(configSnapshot(this.#assignment, this.#trust)));
   }
@@ -80,14 +83,14 @@ export class PodRecord {
     return this.#state;
   }
 
-  /** The latest order, in force or not. */
+  /** The latest order, which may have expired. */
   get quiesce(): QuiesceOrder | undefined {
     return this.#quiesce;
   }
 
   /**
-   * Where the sidecar can be dialled, as it said last. Kept when its stream ends: that the pod is
-   * gone, the API server says.
+   * Where the sidecar can be dialled, as last reported. It is retained when the stream ends,
+   * because only the API server can say that the pod is gone.
    */
   get endpoint(): Endpoint | undefined {
     const { ips } = this.#assignment.pod;
@@ -98,21 +101,22 @@ export class PodRecord {
     return { address: { ...address, addresses }, incarnation, kubeNode };
   }
 
-  /** @returns whether the configuration differs from before. */
+  /** @returns whether the configuration has changed. */
   assign(assignment: PodAssignment, trust: NamespaceTrust): boolean {
     this.#assignment = new BoundedAssignment(assignment);
     return this.trust(trust);
   }
 
-  /** @returns whether the configuration differs from before. */
+  /** @returns whether the configuration has changed. */
   trust(trust: NamespaceTrust): boolean {
     this.#trust = trust;
     return this.#config?.push(configSnapshot(this.#assignment, trust)) ?? false;
   }
 
   /**
-   * What a sidecar said before it was started anew does not count any more. What it confirmed
-   * counts on its stream alone: on each it is told the order again, and answers it.
+   * Records a new stream. If the sidecar has restarted, its old report and acknowledgement are
+   * discarded. Quiesce confirmations are always discarded: each stream gets the order again and
+   * must confirm it again.
    */
   attached({ sidecarVersion, incarnation }: Session, nowMs: number): void {
     const isNew = this.#said?.incarnation !== incarnation;
@@ -122,7 +126,7 @@ export class PodRecord {
     this.#change({ attached: true, sinceMs: nowMs, sidecarVersion, quiesced, ...forgotten });
   }
 
-  /** The last report of the start before says how many items were lost with it. */
+  /** Saves the last report of the previous incarnation, which shows how many items were lost. */
   #started(incarnation: bigint, nowMs: number): void {
     const { report, incarnation: before } = this.#state;
     this.#change({ incarnation });
@@ -136,8 +140,9 @@ export class PodRecord {
   }
 
   /**
-   * Takes over what the session said last, as far as it selects the pod.
-   * @returns uids of what it said and what does not.
+   * Copies the stream's latest address, report and acknowledgement into the record, leaving out
+   * resources that do not select the pod.
+   * @returns the uids that were left out.
    */
   listen(session: Session, nowMs: number): readonly string[] {
     const { report, reportedAtMs, acknowledgement, incarnation } = session;
@@ -158,14 +163,14 @@ export class PodRecord {
     return refused;
   }
 
-  /** One that moves too often stays where it was. */
+  /** Keeps the old address if the sidecar changes it too often. */
   #addressOf({ peerAddress, incarnation }: Session, nowMs: number): PeerAddress | undefined {
     const { address } = this.#said?.incarnation === incarnation ? this.#said : {};
     if (address === undefined || isDeepStrictEqual(address, peerAddress)) return peerAddress;
     return this.#moves.take(nowMs).ok ? peerAddress : address;
   }
 
-  /** @returns false for the confirmation of an order that is not in force. */
+  /** @returns false if the confirmation is for an order that has expired or been replaced. */
   confirmed(confirmation: QuiesceConfirmation, nowMs: number): boolean {
     const order = this.#quiesce;
     if (order?.sequence !== confirmation.sequence || order.untilMs <= nowMs) return false;
@@ -173,15 +178,15 @@ export class PodRecord {
     return true;
   }
 
-  /** A new order: what was confirmed of the one before does not count any more. */
+  /** Replaces the quiesce order, and discards the confirmations of the previous one. */
   order(quiesce: QuiesceOrder): void {
     this.#quiesce = quiesce;
     this.#change({ quiesced: new Map() });
   }
 
   /**
-   * Lets an order that is over go: what was confirmed of it is true no longer.
-   * @returns whether anything was.
+   * Discards the confirmations if the order has expired.
+   * @returns whether any were discarded.
    */
   expire(nowMs: number): boolean {
     if ((this.#quiesce?.untilMs ?? Infinity) > nowMs || this.#state.quiesced.size === 0) {

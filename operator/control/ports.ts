@@ -1,43 +1,43 @@
-/** What the control stream needs of the cluster; `operator/controller` fills it. */
+/** What the control stream needs from Kubernetes. `operator/controller` implements it. */
 
 /** The status of a TokenReview (authentication.k8s.io/v1). */
 export interface TokenReviewStatus {
   readonly authenticated: boolean;
-  /** Audiences of the token that were asked for. */
+  /** Those of the requested audiences that the token has. */
   readonly audiences: readonly string[];
   /** `system:serviceaccount:NAMESPACE:NAME`. */
   readonly username: string;
-  /** `authentication.kubernetes.io/pod-name`, `…/pod-uid`, `…/node-name`: a list of one each. */
+  /** `authentication.kubernetes.io/pod-name`, `…/pod-uid` and `…/node-name`, one value each. */
   readonly extra: Readonly<Record<string, readonly string[]>>;
-  /** Why it is not authenticated. */
+  /** Why the token was not authenticated. */
   readonly error?: string;
 }
 
-/** Asks the API server whose a token is. */
+/** Asks the API server whom a token belongs to. */
 export interface TokenReviews {
   /**
    * Creates a TokenReview.
-   * @param token never logged.
-   * @throws when the API server can't be asked.
+   * @param token Never log it.
+   * @throws if the API server is unavailable.
    */
   review(token: string, audience: string): Promise<TokenReviewStatus>;
 }
 
-/** A Secret's data as text, and which write it is from. */
+/** The data of a Secret as strings, and its version. */
 export interface StoredSecret {
   readonly data: Readonly<Record<string, string>>;
   /** metadata.resourceVersion */
   readonly version: string;
 }
 
-/** One Secret that the operator alone may read. */
+/** One Secret that only the operator may read. */
 export interface SecretStore {
-  /** @returns undefined while there is none. */
+  /** @returns undefined if the Secret does not exist. */
   read(): Promise<StoredSecret | undefined>;
   /**
-   * Writes all of it.
-   * @param expectedVersion of the one that it replaces; undefined: there is none yet.
-   * @returns undefined when another write came first: read again.
+   * Replaces all data of the Secret (compare-and-swap).
+   * @param expectedVersion The version to replace, or undefined to create the Secret.
+   * @returns undefined if another writer came first. Read the Secret again in that case.
    */
   write(
     data: Readonly<Record<string, string>>,

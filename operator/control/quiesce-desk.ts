@@ -2,22 +2,22 @@ import type { HubInput } from "./hub-messages.ts";
 import type { PodRecord } from "./pod-record.ts";
 import type { SessionBook } from "./session-book.ts";
 
-/** Which pods are to be quiet, in the order of what was asked; ends what nobody asked for again. */
+/** Numbers the quiesce orders of all pods, and expires those that are not renewed. */
 export class QuiesceDesk {
   readonly #book: SessionBook;
   #sequence: bigint;
-  /** Those whose order is in force. */
+  /** The pods whose order has not expired. */
   readonly #ordered = new Set<PodRecord>();
-  /** Lower bound of all orders' ends: exact after `expire`, early at most. */
+  /** A lower bound on the next expiry. It is exact after `expire`, and never late. */
   #nextEndMs = Infinity;
 
-  /** @param firstSequence the first order has a greater number. */
+  /** @param firstSequence Orders are numbered from above this value. */
   constructor(book: SessionBook, firstSequence: bigint) {
     this.#book = book;
     this.#sequence = firstSequence;
   }
 
-  /** A new order, whole. Of a pod that is not known nothing is asked. */
+  /** Replaces a pod's order. Does nothing if the pod is not assigned. */
   order(
     record: PodRecord | undefined,
     { podUid, capabilityUids, ttlMs }: Extract<HubInput, { type: "quiesce" }>,
@@ -34,17 +34,17 @@ export class QuiesceDesk {
     if (session !== undefined) this.#book.wake(session);
   }
 
-  /** The pod is gone. */
+  /** Forgets a deleted pod. */
   forget(record: PodRecord | undefined): void {
     if (record !== undefined) this.#ordered.delete(record);
   }
 
-  /** When an order may end; Infinity when none is in force. */
+  /** When an order may expire. Infinity if none is active. */
   nextDeadlineMs(): number {
     return this.#nextEndMs;
   }
 
-  /** Ends the orders that are over. Cost: a walk over those in force when one may be. */
+  /** Ends the expired orders. Walks all active orders if one of them may have expired. */
   expire(nowMs: number): void {
     if (nowMs < this.#nextEndMs) return;
     this.#nextEndMs = Infinity;

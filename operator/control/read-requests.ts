@@ -1,6 +1,7 @@
 /**
- * Decodes what sidecars send. A part of two bytes on the wire takes 200 in memory, so messages are
- * counted first: a few of 1 MiB would take more than the operator has.
+ * Decodes the messages of sidecars. A submessage of two bytes on the wire takes 200 in memory, so
+ * values are counted before decoding. Otherwise a few messages of 1 MiB could exhaust the
+ * operator's memory.
  */
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -16,19 +17,18 @@ import type { Timers } from "../../runtime/index.ts";
 import { countMessage } from "../../runtime/pure/read-message.ts";
 import { controlLimits } from "./control-limits.ts";
 
-/** What messages are read with. */
 export interface ReadRequestsOptions {
   readonly timers: Timers;
-  /** The stream has ended: nothing more is decoded. */
+  /** Aborted when the stream ends. Nothing is decoded after that. */
   readonly signal: AbortSignal;
-  /** Bytes that have come on its connection: a message may have had parts that count no more. */
+  /** The total bytes received on the connection, which includes fields that were discarded. */
   readonly receivedBytes: () => number;
 }
 
 /**
- * The messages of a stream, one after the other. A large one waits before it is decoded: decoding
- * such messages all the time would take the operator's processor from everybody else.
- * @throws {ConnectError} `InvalidArgument` at one that is none, or has too many values.
+ * Yields the messages of a stream in order. A large message is delayed before it is decoded, so
+ * that one sidecar cannot monopolize the operator's CPU.
+ * @throws {ConnectError} `InvalidArgument` if a message is malformed or has too many values.
  */
 export async function* readRequests(
   unread: AsyncIterable<UnreadRequest>,

@@ -5,7 +5,7 @@ import {
   RefusalSchema,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 
-/** Which of Connect's codes goes with a refusal: what a client that knows no more makes of it. */
+/** The Connect code of each refusal, for clients that do not read the error's details. */
 const codes: ReadonlyMap<RefusalCode, Code> = new Map([
   [RefusalCode.TOKEN_MISSING, Code.Unauthenticated],
   [RefusalCode.TOKEN_REFUSED, Code.Unauthenticated],
@@ -22,7 +22,7 @@ const codes: ReadonlyMap<RefusalCode, Code> = new Map([
   [RefusalCode.SILENT, Code.DeadlineExceeded],
 ]);
 
-/** The error that a stream ends with: the refusal is in its details. */
+/** Builds the error that ends a stream. The refusal is in its details. */
 export function refusalError(ended: Refusal): ConnectError {
   const code = codes.get(ended.code) ?? Code.Unavailable;
   return new ConnectError(ended.message, code, undefined, [{ desc: RefusalSchema, value: ended }]);

@@ -7,22 +7,22 @@ import {
   RefusalSchema,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 
-/** Longest sentence of a refusal, in characters. */
+/** In characters. */
 const maxMessageLength = 1_024;
 
-/** What a refusal says besides code and sentence. */
 export interface RefusalDetails {
-  /** At the earliest, from now. */
+  /** The minimum time that the sidecar should wait before it retries. */
   readonly retryAfterMs?: number;
   /** `IP:PORT`. */
   readonly leaderAddress?: string;
-  /** Of the resource. */
+  /** The uid of the resource that the refusal is about. */
   readonly uid?: string;
 }
 
 /**
- * A refusal as a sidecar gets it.
- * @param message what was refused, its value, its bound, the remedy. No token, key or payload.
+ * Builds a refusal for a sidecar.
+ * @param message What was refused, the value, the limit and the remedy. It must not contain a
+ *   token, a key or a payload.
  */
 export function refusal(code: RefusalCode, message: string, details: RefusalDetails = {}): Refusal {
   const { retryAfterMs, leaderAddress = "", uid = "" } = details;
@@ -35,7 +35,7 @@ export function refusal(code: RefusalCode, message: string, details: RefusalDeta
   });
 }
 
-/** @returns the name of a refusal's code, as logs and metrics have it. */
+/** @returns the name of a refusal's code, for logs and metrics. */
 export function codeName({ code }: Refusal): string {
   return RefusalCodeSchema.value[code]?.localName ?? "UNKNOWN";
 }

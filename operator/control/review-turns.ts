@@ -1,31 +1,30 @@
-/**
- * Whose turn it is to have a token reviewed: so many a second for all, and fewer for each address,
- * so that who shows tokens that nobody issued takes no turns of the others. A pod that shows its
- * token from its own address goes first, however many addresses ask.
- */
 import { type Rate, TokenBucket, type Reservation } from "../../runtime/pure/token-bucket.ts";
 import { networkOf } from "../../runtime/pure/client-network.ts";
 import { controlLimits } from "./control-limits.ts";
 import { RecentMap } from "../../runtime/pure/recent-map.ts";
 
-/** Hands out turns, in order. */
+/**
+ * Rate-limits token reviews, both in total and per source address, so that a client with forged
+ * tokens only uses up its own limit. A token that arrives from the address of its own pod has
+ * priority, however many other addresses send requests.
+ */
 export class ReviewTurns {
   readonly #ofAddress: Rate;
   readonly #all = new TokenBucket({
     perSecond: controlLimits.reviewsPerSecond,
     burst: controlLimits.reviewsPerSecond,
   });
-  /** Least recently used first: one that is forgotten has most likely all its turns again. */
+  /** An LRU cache. A bucket that is evicted has most likely refilled anyway. */
   readonly #addresses = new RecentMap<string, TokenBucket>(controlLimits.maxReviewedAddresses);
 
-  /** @param ofAddress of one address, at most that of all. */
+  /** @param perAddress The rate for one address, at most the total rate. */
   constructor(ofAddress: Rate) {
     this.#ofAddress = ofAddress;
   }
 
   /**
-   * Takes a turn after a wait of at most `maxReviewWaitMs`, or says when to try again.
-   * @param isOfPod the pod that the token names has this address.
+   * Reserves a review within `maxReviewWaitMs`, or says when to try again.
+   * @param isFromOwnPod Whether the pod that the token names has this address.
    */
   take(address: string, nowMs: number, isOfPod = false): Reservation {
     const { maxReviewWaitMs, reviewHeadStartMs, reviewsOfPod } = controlLimits;

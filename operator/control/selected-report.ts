@@ -1,4 +1,4 @@
-/** Takes out of what a sidecar tells whatever does not select its pod, or is not used. */
+/** Filters a sidecar's messages down to the fields in use and the resources that select its pod. */
 import { create } from "@bufbuild/protobuf";
 import {
   type AcknowledgedResource,
@@ -14,7 +14,7 @@ import {
 import type { Desired } from "./desired-resource.ts";
 import type { BoundedAssignment } from "./pod-assignment.ts";
 
-/** What is kept, and the uids of what is not. */
+/** The accepted part of a message, and the uids that were left out. */
 export interface Selected<T> {
   readonly kept: T;
   readonly refusedUids: readonly string[];
@@ -26,11 +26,11 @@ interface Reported {
   readonly resource?: ResourceVersion | undefined;
 }
 
-/** What the operator uses of a report: it keeps one of each sidecar. */
+/** Drops the fields that the operator does not use, because it stores one report per sidecar. */
 export function usedReport(report: Report): Report {
   const { multicast, peerAddress, draining, tiers, lostNodes, missingNodes } = report;
   const known = new Map<string, string>();
-  // Queues of one node have providers in common: one copy of each id.
+  // The queues of one node share providers, so each id is interned.
   const shared = (nodeIds: readonly string[]): string[] =>
     nodeIds.map((it) => {
       const first = known.get(it) ?? it;
@@ -63,7 +63,7 @@ export function usedReport(report: Report): Report {
   });
 }
 
-/** A demand may report a Demand's uid only, and so on. */
+/** Accepts an entry only if its uid selects the pod and is a resource of the entry's kind. */
 export function selectReport(report: Report, resources: Resources): Selected<Report> {
   const refusedUids: string[] = [];
   const only = <T extends Reported>(kind: Desired["kind"], all: readonly T[]): T[] =>
@@ -82,7 +82,7 @@ export function selectReport(report: Report, resources: Resources): Selected<Rep
   return { kept: refusedUids.length === 0 ? report : kept, refusedUids };
 }
 
-/** By uid; of two entries for one resource the later counts. */
+/** Indexes the accepted entries by uid. If a resource appears twice, the later entry wins. */
 export function selectAcknowledged(
   { resources: acknowledged }: Acknowledgement,
   resources: Resources,
@@ -97,7 +97,7 @@ export function selectAcknowledged(
   return { kept, refusedUids };
 }
 
-/** By uid: only what was asked to be quiet. */
+/** Indexes the confirmations by uid, leaving out capabilities that were not in the order. */
 export function selectQuiesced(
   { capabilities }: QuiesceConfirmation,
   asked: ReadonlySet<string>,

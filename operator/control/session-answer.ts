@@ -1,4 +1,4 @@
-/** What a session is told next. */
+/** Builds the next message that a sidecar is sent. */
 import { create } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import {
@@ -20,17 +20,17 @@ import type { PodRecord } from "./pod-record.ts";
 import type { Answer, Session } from "./session.ts";
 import type { SnapshotHistory } from "./snapshot.ts";
 
-/** What a session is told from. */
+/** The state from which responses are built. */
 export interface Sources {
-  /** Undefined while the pod is not known: nothing but answers is told. */
+  /** Undefined while the pod is not assigned. Only queued responses are sent then. */
   readonly record: PodRecord | undefined;
   readonly peers: SnapshotHistory<Peer> | undefined;
-  /** Whether the operator has led for long enough to know all peers. */
+  /** Whether the operator has been the leader for long enough to know all peers. */
   readonly isSettled: boolean;
   readonly nowMs: number;
 }
 
-/** The first message. */
+/** The first message of a stream. */
 export function welcome(
   { identity }: Session,
   options: ResolvedHubOptions,
@@ -50,8 +50,9 @@ export function welcome(
 }
 
 /**
- * The next message, which counts as sent: answers first, then descriptor sets before the delta that
- * names them, peers, what is to be quiet. Undefined when there is nothing to tell.
+ * Returns the next message and counts it as sent, or undefined if there is none. The order is:
+ * queued responses, descriptor sets, the configuration delta that names them, peers, and the
+ * quiesce order.
  */
 export function nextAnswer(session: Session, sources: Sources): Answer | undefined {
   const answer = session.shift();
@@ -91,7 +92,10 @@ function nextConfigDelta(session: Session, record: PodRecord): Answer | undefine
   return { case: "configDelta", value: configDelta(step) };
 }
 
-/** The sidecar drops with this delta what nothing names any more: named again, it is sent again. */
+/**
+ * With this delta the sidecar drops the sets that no resource names. If one is named again later,
+ * it must be sent again.
+ */
 function dropUnnamedSets({ descriptorSets }: Session, { config }: PodRecord): void {
   const named = new Set<string | undefined>();
   for (const { value } of config.latest.parts.values()) named.add(descriptorSetOf(value));
@@ -112,7 +116,7 @@ function configDelta({ base, version, changed, removed }: Step<ConfigPart>) {
 
 function nextPeersDelta(session: Session, { peers, isSettled }: Sources): Answer | undefined {
   if (peers === undefined) return undefined;
-  // What a new leader does not know yet is not gone: whoever holds peers keeps them for a while.
+  // A new leader does not know all peers yet, so the sidecar keeps its cached ones for now.
   if (!isSettled && session.peers.holdsUnknown(peers)) return undefined;
   const step = session.peers.next(peers);
   if (step === undefined) return undefined;

@@ -4,18 +4,18 @@ import { tooSlow } from "./message-refusals.ts";
 import type { Answer, Session } from "./session.ts";
 
 /**
- * The sessions that are open, at most one for a pod, and what is to be done with them: the effects
- * of the input at hand.
+ * The attached streams, at most one per pod. It also collects the effects of the input that the hub
+ * is handling.
  */
 export class SessionBook {
   readonly #sessions = new Map<StreamId, Session>();
   readonly #ofPod = new Map<string, Session>();
   readonly #onGone: (session: Session, nowMs: number) => void;
-  /** Lower bound of all sessions' deadlines: exact after `due`, early at most. */
+  /** A lower bound on the next deadline of any stream. It is exact after `due`, and never late. */
   #nextDeadlineMs = Infinity;
   #effects: HubEffect[] = [];
 
-  /** @param onGone called once for each session, when it is not listed any more. */
+  /** @param onRemoved Called once for each attachment, after it has been removed. */
   constructor(onGone: (session: Session, nowMs: number) => void) {
     this.#onGone = onGone;
   }
@@ -24,7 +24,7 @@ export class SessionBook {
     return this.#sessions.size;
   }
 
-  /** @returns undefined for a stream that is over: what comes of it is late. */
+  /** @returns undefined if the stream has ended. Late inputs for it are ignored. */
   get(stream: StreamId): Session | undefined {
     return this.#sessions.get(stream);
   }
@@ -34,66 +34,65 @@ export class SessionBook {
     return this.#ofPod.get(podUid);
   }
 
-  /** All of them, also while some end. */
+  /** Returns a copy, so the caller may end streams while it iterates. */
   all(): readonly Session[] {
     return [...this.#sessions.values()];
   }
 
-  /** The pod must have none: end it first. */
+  /** The pod must not have an attachment yet: end the old one first. */
   add(session: Session): void {
     this.#sessions.set(session.stream, session);
     this.#ofPod.set(session.identity.podUid, session);
     this.bound(session);
   }
 
-  /** There is something to take. */
+  /** Signals that the stream has a message to send. */
   wake(session: Session): void {
     this.push({ type: "wake", stream: session.stream });
   }
 
-  /** Gives a session an answer, or ends it when it does not read. */
+  /** Queues a response, or ends the stream if the sidecar does not read. */
   answer(session: Session, answer: Answer, nowMs: number): void {
     if (session.push(answer)) this.wake(session);
     else this.end(session, tooSlow(), nowMs);
   }
 
-  /** Ends a session with a refusal; extra calls are harmless. */
+  /** Ends a stream with a refusal. Idempotent. */
   end(session: Session | undefined, refusal: Refusal, nowMs: number): void {
     if (session === undefined || !this.#sessions.has(session.stream)) return;
     this.push({ type: "end", stream: session.stream, refusal });
     this.forget(session, nowMs);
   }
 
-  /** The stream is over; extra calls are harmless. */
+  /** Removes a stream that has ended. Idempotent. */
   forget(session: Session | undefined, nowMs: number): void {
     if (session === undefined || !this.#sessions.delete(session.stream)) return;
     this.#ofPod.delete(session.identity.podUid);
     this.#onGone(session, nowMs);
   }
 
-  /** Something else is to be done. */
   push(effect: HubEffect): void {
     this.#effects.push(effect);
   }
 
-  /** What is to be done since the last call. */
+  /** Returns the effects collected since the last call. */
   takeEffects(): HubEffect[] {
     const effects = this.#effects;
     this.#effects = [];
     return effects;
   }
 
-  /** To be called when a deadline of the session may have come nearer. */
+  /** Must be called whenever a deadline of the attachment may have moved earlier. */
   bound(session: Session): void {
     this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, session.nextDeadlineMs());
   }
 
-  /** When a session may be due; Infinity when none is open. */
+  /** When an attachment may be due. Infinity if there is none. */
   nextDeadlineMs(): number {
     return this.#nextDeadlineMs;
   }
 
-  /** The sessions that are due. Cost: a walk over all when one may be. */
+  /** The attachments with a deadline that has passed. Walks all of them if one may be due. */
   due(nowMs: number): readonly Session[] {
     if (nowMs < this.#nextDeadlineMs) return [];
     this.#nextDeadlineMs = Infinity;

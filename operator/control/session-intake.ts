@@ -21,19 +21,18 @@ import { usedReport } from "./selected-report.ts";
 import type { SessionBook } from "./session-book.ts";
 import type { Session } from "./session.ts";
 
-/** What the intake works with. */
 export interface SessionIntakeComponents {
   readonly book: SessionBook;
   readonly desk: CertificateDesk;
-  /** Undefined while the pod is not known. */
+  /** Returns undefined while the pod is not assigned. */
   readonly recordOf: (podUid: string) => PodRecord | undefined;
-  /** The sidecar said something of its pod that was taken over. */
+  /** Called after a message from the sidecar has updated the pod's record. */
   readonly onSaid: (record: PodRecord, nowMs: number) => void;
 }
 
 /**
- * What sidecars say after their first message: held against its rate, its bounds and what selects
- * the pod.
+ * Handles the messages that a sidecar sends after Hello. Each is rate-limited, validated, and
+ * filtered to the resources that select the pod.
  */
 export class SessionIntake {
   readonly #components: SessionIntakeComponents;
@@ -42,7 +41,6 @@ export class SessionIntake {
     this.#components = components;
   }
 
-  /** One message. */
   take(stream: StreamId, { kind }: AttachRequest, nowMs: number): void {
     const { book, desk, recordOf } = this.#components;
     const session = book.get(stream);
@@ -66,12 +64,12 @@ export class SessionIntake {
       case "quiesceConfirmation":
         return this.#confirmed(session, kind.value, nowMs);
       default:
-        // A kind of a newer sidecar: what it does not know of us, it can't depend on.
+        // An unknown message from a newer sidecar, which cannot rely on us to handle it.
         return undefined;
     }
   }
 
-  /** The answer to a review that `take` asked for. */
+  /** Handles a successful review of a fresh token. */
   authenticated(input: Extract<HubInput, { type: "authenticated" }>, nowMs: number): void {
     const { book } = this.#components;
     const session = book.get(input.stream);
@@ -86,8 +84,8 @@ export class SessionIntake {
   }
 
   /**
-   * The other answer. A token that nobody could review says nothing against the one of the stream:
-   * that one holds until it expires, and the fresh one may be shown again.
+   * Handles a failed review of a fresh token. If the token could not be reviewed at all, the stream
+   * continues until its current token expires, and the sidecar may send the fresh one again.
    */
   notAuthenticated(input: Extract<HubInput, { type: "notAuthenticated" }>, nowMs: number): void {
     const { book } = this.#components;
@@ -140,7 +138,7 @@ export class SessionIntake {
   #said(session: Session, nowMs: number): void {
     const { book, onSaid, recordOf } = this.#components;
     const record = recordOf(session.identity.podUid);
-    // Kept in the session until the pod is known.
+    // The message stays in the attachment until the pod is assigned.
     if (record === undefined) return;
     const { unreadUids = [] } = record.assignment;
     const refusedUids = record.listen(session, nowMs).filter((uid) => !unreadUids.includes(uid));

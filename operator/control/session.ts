@@ -13,25 +13,27 @@ import type { StreamId } from "./hub-messages.ts";
 import type { PodIdentity } from "./pod-identity.ts";
 import { TokenBucket } from "../../runtime/pure/token-bucket.ts";
 
-/** One message down. */
+/** A message from the operator to a sidecar. */
 export type Answer = AttachResponse["kind"];
 
-/** What a session is made of. */
 export interface SessionOptions {
   readonly stream: StreamId;
-  /** Of the reviewed token. */
+  /** The identity from the reviewed token. */
   readonly identity: PodIdentity;
-  /** Within its bounds: `checkHello` found nothing. */
+  /** Must have passed `checkHello`. */
   readonly hello: Hello;
-  /** Monotonic, ms: when it begins. */
+  /** The monotonic time at which the stream attaches. */
   readonly nowMs: number;
-  /** Until when its token holds, from now, ms. Above 0. */
+  /** The remaining lifetime of the token. Greater than 0. */
   readonly expiresInMs: number;
-  /** Silence that ends it, ms. */
+  /** The stream times out after this long without a message. */
   readonly silentMs: number;
 }
 
-/** One stream: what its sidecar holds, what waits for it, what it said last. */
+/**
+ * The state of one attached control stream: what the sidecar has cached, the responses queued for
+ * it, and its latest messages.
+ */
 export class Session {
   readonly stream: StreamId;
   readonly identity: PodIdentity;
@@ -39,29 +41,32 @@ export class Session {
   readonly incarnation: bigint;
   readonly config: Follower<ConfigPart>;
   readonly peers: Follower<Peer>;
-  /** Hashes of the descriptor sets that it holds: named by Hello or sent, and not dropped since. */
+  /**
+   * The hashes of the descriptor sets that the sidecar has: named in Hello or sent, and not dropped
+   * since.
+   */
   readonly descriptorSets: Set<string>;
   readonly messages = new TokenBucket({
     perSecond: controlLimits.messagesPerSecond,
     burst: controlLimits.messageBurst,
   });
-  /** Answers, first first; `push` keeps them bounded. */
+  /** A FIFO queue, limited by `push`. */
   readonly #answers: Answer[] = [];
   readonly #silentMs: number;
   #heardAtMs: number;
   tokenEndsAtMs: number;
-  /** While the operator does not know the pod; Infinity once it does. */
+  /** The deadline for the pod to be assigned. Infinity once it is. */
   assignmentDueAtMs: number;
-  /** When it is told to ask for a certificate; Infinity: not. */
+  /** When to ask the sidecar to renew its certificate. Infinity if that is not scheduled. */
   certificateWantedAtMs = Infinity;
-  /** A request that waits for the pod to be known, or is being answered. */
+  /** A certificate request that waits for the pod to be assigned. */
   certificateRequest: Uint8Array | undefined;
   isIssuing = false;
   isReviewing = false;
-  /** Of the Quiesce that it was told last. */
+  /** The sequence number of the last quiesce order that was sent. */
   quiesceSequence = 0n;
   peerAddress: PeerAddress | undefined;
-  /** Of all that it named: what selects the pod may change after it. */
+  /** Not yet filtered by the pod's resources, because those may change later. */
   report: Report | undefined;
   reportedAtMs = 0;
   acknowledgement: Acknowledgement | undefined;
@@ -81,17 +86,16 @@ export class Session {
     this.assignmentDueAtMs = nowMs + controlLimits.assignmentTimeoutMs;
   }
 
-  /** Something came. */
+  /** Records that a message has arrived. */
   heard(nowMs: number): void {
     this.#heardAtMs = nowMs;
   }
 
-  /** When nothing will have come for too long. */
+  /** When the stream times out unless a message arrives. */
   get silentAtMs(): number {
     return this.#heardAtMs + this.#silentMs;
   }
 
-  /** The earliest moment at which anything may be due. */
   nextDeadlineMs(): number {
     return Math.min(
       this.tokenEndsAtMs,
@@ -101,14 +105,17 @@ export class Session {
     );
   }
 
-  /** @returns false when too many wait: its reader does not read. */
+  /**
+   * Queues a response.
+   * @returns false if the queue is full, because the sidecar does not read.
+   */
   push(answer: Answer): boolean {
     if (this.#answers.length >= controlLimits.maxAnswers) return false;
     this.#answers.push(answer);
     return true;
   }
 
-  /** The next answer; undefined when none waits. */
+  /** Removes and returns the oldest queued response. */
   shift(): Answer | undefined {
     return this.#answers.shift();
   }

@@ -5,33 +5,36 @@ import type {
   Report,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 
-/** A start of a sidecar that another one has followed. */
+/** The incarnation of a sidecar before its last restart. */
 export interface PreviousStart {
   readonly incarnation: bigint;
   /** Its queues as last reported, without their providers. */
   readonly demands: readonly DemandReport[];
-  /** When the next start attached, on the hub's clock. */
+  /** When the next incarnation attached, on the hub's clock. */
   readonly replacedAtMs: number;
 }
 
-/** What is known of one pod's sidecar; a value that never changes. Only what selects the pod. */
+/** An immutable view of one pod's sidecar. It only includes resources that select the pod. */
 export interface SidecarState {
   readonly podUid: string;
   readonly attached: boolean;
-  /** When `attached` became what it is, on the hub's clock. */
+  /** When `attached` last changed, on the hub's clock. */
   readonly sinceMs: number;
-  /** Start of the sidecar that attached last. Absent: none has. */
+  /** The incarnation that attached last. Absent if none has attached. */
   readonly incarnation?: bigint;
-  /** What its start before that one reported last. Absent: it was not restarted. */
+  /** The last report of the incarnation before that. Absent if the sidecar has not restarted. */
   readonly previous?: PreviousStart;
-  /** As the sidecar says; empty until it attached. */
+  /** The version that the sidecar reported. Empty until it has attached. */
   readonly sidecarVersion: string;
-  /** The last report; kept when the sidecar goes. Undefined: none since this operator leads. */
+  /** The last report, retained after a disconnect. Undefined if this leader has received none. */
   readonly report: Report | undefined;
-  /** When it came, on the hub's clock. */
+  /** When the last report arrived, on the hub's clock. */
   readonly reportedAtMs: number;
-  /** By uid; what is not there is not in force. Undefined: none since this operator leads. */
+  /**
+   * Acknowledgements by uid. A resource without an entry is not applied. Undefined if this leader
+   * has received no acknowledgement.
+   */
   readonly acknowledged: ReadonlyMap<string, AcknowledgedResource> | undefined;
-  /** By uid of what `quiesce` asked for: what the sidecar confirmed since. */
+  /** The sidecar's confirmations of the current quiesce order, by capability uid. */
   readonly quiesced: ReadonlyMap<string, QuiescedCapability>;
 }

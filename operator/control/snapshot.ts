@@ -1,30 +1,29 @@
 /**
- * A versioned set: what one sidecar is to hold, as named parts. Two snapshots with one digest are
- * the same set, whoever made them: this is what lets a stream resume at another operator.
+ * Content-addressed snapshots of a set of keyed parts. Two snapshots with the same digest are
+ * equal, whichever process built them. This lets a stream resume at another operator.
  */
 import { createHash } from "node:crypto";
 
-/** One member of a set. A value that never changes, and is shared by all sets that hold it. */
+/** One member of a set. It is immutable, and shared by all snapshots that contain it. */
 export interface Part<T> {
   /** Unique in its set. */
   readonly key: string;
-  /** SHA-256 of all that matters of `value`, hex. */
+  /** The SHA-256 of everything relevant in `value`, in hex. */
   readonly digest: string;
   readonly value: T;
 }
 
-/** A set at one moment. */
 export interface Snapshot<T> {
-  /** SHA-256 over the parts' keys and digests, hex; of the order of parts it does not depend. */
+  /** The SHA-256 of the parts' keys and digests, in hex. It does not depend on their order. */
   readonly digest: string;
   readonly parts: ReadonlyMap<string, Part<T>>;
 }
 
-/** What makes one snapshot of another. */
+/** The changes that turn one snapshot into another. */
 export interface Difference<T> {
-  /** New and changed. */
+  /** The values of added and changed parts. */
   readonly changed: readonly T[];
-  /** Keys. */
+  /** The keys of removed parts. */
   readonly removed: readonly string[];
 }
 
@@ -33,18 +32,18 @@ export function digestOf(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
 }
 
-/** Makes a snapshot. Of two parts with one key the later counts. Cost: sorts the keys. */
+/** Builds a snapshot, which sorts the keys. If two parts have the same key, the later wins. */
 export function snapshotOf<T>(parts: readonly Part<T>[]): Snapshot<T> {
   const byKey = new Map(parts.map((part) => [part.key, part]));
   const hash = createHash("sha256");
   for (const key of [...byKey.keys()].sort()) {
-    // Neither a key nor a digest holds a zero byte, so no two sets run together.
+    // Keys and digests contain no zero byte, so the encoding is unambiguous.
     hash.update(`${key}\0${byKey.get(key)?.digest ?? ""}\0`);
   }
   return { digest: hash.digest("hex"), parts: byKey };
 }
 
-/** @param from undefined: nothing, so that everything is new. */
+/** @param from Undefined stands for the empty set. */
 export function difference<T>(from: Snapshot<T> | undefined, to: Snapshot<T>): Difference<T> {
   const changed: T[] = [];
   for (const part of to.parts.values()) {
@@ -54,17 +53,17 @@ export function difference<T>(from: Snapshot<T> | undefined, to: Snapshot<T>): D
   return { changed, removed };
 }
 
-/** Snapshots that are remembered: sidecars are mostly one or two behind. */
+/** The number of snapshots in a history. Sidecars are usually only one or two behind. */
 const maxRemembered = 4;
 
 /**
- * The latest snapshots of one set, so that a sidecar that is a little behind gets a difference.
- * With many followers of one set the same difference is asked for again and again: it is made once.
+ * The latest snapshots of one set, so that a sidecar that is slightly behind can get a delta.
+ * Differences are cached, because many sidecars need the same one.
  */
 export class SnapshotHistory<T> {
   #latest: Snapshot<T>;
   readonly #remembered = new Map<string, Snapshot<T>>();
-  /** Differences to the latest, by the digest they begin at. */
+  /** Differences to the latest snapshot, keyed by the digest that they start from. */
   readonly #differences = new Map<string, Difference<T>>();
 
   constructor(first: Snapshot<T>) {
@@ -72,12 +71,11 @@ export class SnapshotHistory<T> {
     this.#remembered.set(first.digest, first);
   }
 
-  /** What followers are to hold. */
   get latest(): Snapshot<T> {
     return this.#latest;
   }
 
-  /** @returns whether it differs from the one before. */
+  /** @returns whether the snapshot differs from the previous one. */
   push(next: Snapshot<T>): boolean {
     if (next.digest === this.#latest.digest) return false;
     this.#latest = next;
@@ -91,18 +89,18 @@ export class SnapshotHistory<T> {
     return true;
   }
 
-  /** @returns undefined when it is not remembered. */
+  /** @returns undefined if the snapshot is not in the history. */
   find(digest: string): Snapshot<T> | undefined {
     return this.#remembered.get(digest);
   }
 
-  /** @param from one that a follower holds; undefined: nothing. */
+  /** @param from The snapshot that a sidecar has, or undefined if it has none. */
   toLatest(from: Snapshot<T> | undefined): Difference<T> {
     const key = from?.digest ?? "";
     const known = this.#differences.get(key);
     if (known !== undefined) return known;
     const made = difference(from, this.#latest);
-    // A reader that is further behind than is remembered holds its own snapshot: made for it alone.
+    // A snapshot that has left the history belongs to one slow reader: do not cache for it.
     if (key === "" || this.#remembered.has(key)) this.#differences.set(key, made);
     return made;
   }

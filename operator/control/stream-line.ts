@@ -7,8 +7,8 @@ import {
 import type { Answer } from "./session.ts";
 
 /**
- * The writing end of one stream: asks for the next message when the last one is written, and sleeps
- * when there is none. It decides nothing and holds no message.
+ * The writing side of one stream. It pulls the next message once the previous one is written, and
+ * sleeps while there is none. It buffers nothing.
  */
 export class StreamLine {
   readonly #onEnd: () => void;
@@ -16,12 +16,12 @@ export class StreamLine {
   #ended: Refusal | "closed" | undefined;
   #resume: (() => void) | undefined;
 
-  /** @param onEnd called once, also when the other side does not read that it is over. */
+  /** @param onEnd Called once when the stream ends, even if the sidecar has stopped reading. */
   constructor(onEnd: () => void) {
     this.#onEnd = onEnd;
   }
 
-  /** There may be something to take. */
+  /** Signals that there may be a message to send. */
   wake(): void {
     this.#isAwake = true;
     this.#resume?.();
@@ -32,15 +32,15 @@ export class StreamLine {
     this.#finish(refusal);
   }
 
-  /** Ends the stream: the other side is gone. */
+  /** Ends the stream without an error, because the sidecar has disconnected. */
   close(): void {
     this.#finish("closed");
   }
 
   /**
-   * What is to be written, in order.
-   * @param take the next message; undefined: none now.
-   * @returns what ended it; undefined: the other side is gone.
+   * Yields the messages to write, in order.
+   * @param take Returns the next message, or undefined if there is none now.
+   * @returns the refusal that ended the stream, or undefined if the sidecar disconnected.
    */
   async *messages(
     take: () => Answer | undefined,

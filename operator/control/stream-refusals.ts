@@ -1,8 +1,7 @@
-/** Why one stream ends, or is not taken. */
+/** Refusals that reject or end a single stream. */
 import { type Refusal, RefusalCode } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { refusal } from "./refusal.ts";
 
-/** The token is not the pod's that it should be. */
 export function otherPod(): Refusal {
   const message =
     "The token belongs to another pod than the one that connected. Send this pod's own " +
@@ -10,7 +9,6 @@ export function otherPod(): Refusal {
   return refusal(RefusalCode.TOKEN_REFUSED, message);
 }
 
-/** @param maxStreams the bound that is reached. */
 export function tooManyStreams(maxStreams: number): Refusal {
   const message =
     `This operator already has ${maxStreams.toString()} connected sidecars, the most it ` +
@@ -18,14 +16,12 @@ export function tooManyStreams(maxStreams: number): Refusal {
   return refusal(RefusalCode.STREAM_LIMIT, message, { retryAfterMs: 10_000 });
 }
 
-/** The pod begins one stream after the other. */
 export function tooManyAttaches(retryAfterMs: number): Refusal {
   const message =
     "This pod connects too often. Read the log of its sidecar to see why it disconnects.";
   return refusal(RefusalCode.STREAM_LIMIT, message, { retryAfterMs });
 }
 
-/** A newer stream of the same pod is there. */
 export function replaced(): Refusal {
   return refusal(
     RefusalCode.REPLACED,
@@ -33,13 +29,12 @@ export function replaced(): Refusal {
   );
 }
 
-/** The pod is deleted. */
 export function podDeleted(): Refusal {
   const message = "The pod of this stream was deleted.";
   return refusal(RefusalCode.POD_DELETED, message);
 }
 
-/** The pod is not known after a while. */
+/** The pod was not assigned within `assignmentTimeoutMs`. */
 export function podUnknown(): Refusal {
   const message =
     "The operator does not know this pod. It watches pods with the label " +
@@ -47,13 +42,11 @@ export function podUnknown(): Refusal {
   return refusal(RefusalCode.POD_UNKNOWN, message, { retryAfterMs: 1_000 });
 }
 
-/** The token ended while the stream was open. */
 export function tokenExpired(): Refusal {
   const message = "The token of this stream has expired. Connect again with the current token.";
   return refusal(RefusalCode.TOKEN_EXPIRED, message);
 }
 
-/** @param silentMs the silence that was too long. */
 export function silent(silentMs: number): Refusal {
   const message = `The sidecar sent nothing for ${silentMs.toString()} ms. Connect again.`;
   return refusal(RefusalCode.SILENT, message);

@@ -1,26 +1,25 @@
 /**
- * What a token says of itself, before the API server is asked. Nothing is verified here, and no
- * identity comes from here: what the API server could only refuse is refused without a question.
- * Source: RFC 7519; Kubernetes, "Managing Service Accounts", bound tokens.
+ * Parses a token's claims before the API server reviews it. Nothing is verified here, and no
+ * identity is taken from here. The purpose is to reject locally what the API server would certainly
+ * reject. Source: RFC 7519; Kubernetes, "Managing Service Accounts", bound tokens.
  */
 import { controlLimits } from "./control-limits.ts";
 import { tokenAudience } from "./pod-identity.ts";
 
-/** What a token says of itself, or why it need not be asked about: one clause. */
+/** The unverified claims of a token, or one clause that says why it is rejected. */
 export type ReadToken =
   | {
       readonly ok: true;
-      /** ms since 1970. */
+      /** The expiry time in ms since 1970. */
       readonly endMs: number;
-      /** Of the pod that it names. */
+      /** The pod that the token claims to be bound to. */
       readonly podUid: string;
     }
   | { readonly ok: false; readonly reason: string };
 
 /**
- * Reads a token.
- * @param token anything, of a length that is bounded already.
- * @param nowEpochMs ms since 1970; this clock may differ from the API server's by
+ * @param token Untrusted input whose length has already been checked.
+ * @param nowEpochMs The time in ms since 1970. It may differ from the API server's clock by
  *   `tokenClockToleranceMs`.
  */
 export function readToken(token: string, nowEpochMs: number): ReadToken {
@@ -38,7 +37,7 @@ export function readToken(token: string, nowEpochMs: number): ReadToken {
   return { ok: true, endMs, podUid: uid };
 }
 
-/** The second of three parts, none of them empty. */
+/** Decodes the payload of a JWT: the second of three non-empty parts. */
 function claimsOf(token: string): Readonly<Record<string, unknown>> | undefined {
   const parts = token.split(".", 4);
   if (parts.length !== 3 || parts.includes("")) return undefined;

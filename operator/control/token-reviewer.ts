@@ -1,8 +1,9 @@
 /**
- * Says whose a token is, with as few questions to the API server as possible: the answer is
- * remembered by the token's hash until the token ends; a refusal for a few seconds; several who ask
- * at once share one question; what the API server could only refuse it is not asked; and no more
- * than 50 questions are asked a second, of which no address has more than its part.
+ * Authenticates tokens with as few requests to the API server as possible:
+ * - An accepted token is cached by its hash until it expires, and a refused one for a few seconds.
+ * - Concurrent calls for the same token share one request.
+ * - Malformed and expired tokens are rejected locally.
+ * - Requests are limited to 50 a second, and each source address gets only a share of them.
  */
 import { createHash } from "node:crypto";
 import { type Refusal, RefusalCode } from "../../proto/gen/spillway/control/v1/control_pb.ts";
@@ -18,37 +19,35 @@ import { refusal } from "./refusal.ts";
 import { ReviewTurns } from "./review-turns.ts";
 import { readToken } from "./token-claims.ts";
 
-/** Whose a token is, or why that is not said. */
+/** The identity behind a token, or the refusal to send. */
 export type Reviewed =
   | {
       readonly ok: true;
       readonly identity: PodIdentity;
-      /** Above 0. */
+      /** Greater than 0. */
       readonly expiresInMs: number;
     }
   | { readonly ok: false; readonly refusal: Refusal };
 
-/** What a reviewer works with. */
 export interface TokenReviewerComponents {
   readonly reviews: TokenReviews;
   /** Monotonic. */
   readonly clock: Clock;
-  /** A token's end is a wall-clock time. */
+  /** Needed because a token's expiry is a wall-clock time. */
   readonly wallClock: WallClock;
   readonly timers: Timers;
   readonly log: Logger;
-  /** A token was judged; `remembered`: without a question of its own. */
+  /** Called for each token. `remembered` means that it needed no request of its own. */
   readonly onReviewed: (result: ReviewResult) => void;
-  /** Addresses of a pod with a sidecar, as the API server shows them; none if it is not known. */
+  /** Returns a pod's addresses according to the API server, or none if the pod is not known. */
   readonly addressesOf: (podUid: string) => readonly string[];
-  /** Reviews of tokens from one address. @default controlLimits.reviewsOfAddress */
+  /** The rate limit on reviews per address. @default controlLimits.reviewsOfAddress */
   readonly reviewsOfAddress?: Rate | undefined;
 }
 
-/** A token that was shown, and from where. */
 export interface ShownToken {
   readonly token: string;
-  /** Of the other end of the connection. */
+  /** The address that the token was sent from. */
   readonly address: string;
 }
 
@@ -56,11 +55,10 @@ type Remembered =
   | { readonly ok: true; readonly identity: PodIdentity; readonly untilMs: number }
   | { readonly ok: false; readonly refusal: Refusal; readonly untilMs: number };
 
-/** Reviews tokens. */
 export class TokenReviewer {
   readonly #components: TokenReviewerComponents;
   readonly #turns: ReviewTurns;
-  /** By SHA-256 of the token: no token is kept. Oldest use first. */
+  /** An LRU cache keyed by the token's SHA-256, so that no token is stored. */
   readonly #known = new RecentMap<string, Remembered & { ok: true }>(controlLimits.maxKnownTokens);
   readonly #refused = new RecentMap<string, Remembered & { ok: false }>(
     controlLimits.maxRefusedTokens,
@@ -72,7 +70,7 @@ export class TokenReviewer {
     this.#turns = new ReviewTurns(components.reviewsOfAddress ?? controlLimits.reviewsOfAddress);
   }
 
-  /** Never rejects; waits at most 5 s for its turn, then for the API server. */
+  /** Never rejects. Waits at most 5 s for the rate limiter, and then for the API server. */
   async review(shown: ShownToken): Promise<Reviewed> {
     const { onReviewed } = this.#components;
     const { token } = shown;
@@ -100,7 +98,7 @@ export class TokenReviewer {
     return reviewed;
   }
 
-  /** Forgets the tokens of a pod: it was deleted, and its tokens with it. Cost: one walk. */
+  /** Evicts the tokens of a deleted pod, which are no longer valid. Walks the whole cache. */
   forget(podUid: string): void {
     for (const [hash, { identity }] of this.#known) {
       if (identity.podUid === podUid) this.#known.delete(hash);
@@ -115,7 +113,7 @@ export class TokenReviewer {
       this.#refused.delete(hash);
     }
     const known = this.#known.get(hash);
-    // An ended token is asked about once more: the API server's word, not this clock's, refuses it.
+    // An expired token is reviewed again, so that the API server's clock decides and not ours.
     if (known === undefined || known.untilMs <= nowMs) return undefined;
     this.#known.set(hash, known);
     return { ok: true, identity: known.identity, expiresInMs: known.untilMs - nowMs };
@@ -151,7 +149,7 @@ export class TokenReviewer {
       this.#refused.set(hash, { ...answer, untilMs });
       return answer;
     }
-    // The API server has just accepted it: a second is left, whatever our clock says.
+    // The API server has just accepted it, so allow at least a second whatever our clock says.
     const expiresInMs = Math.max(1_000, endMs - wallClock.nowEpochMs());
     const { identity } = read;
     const untilMs = nowMs + expiresInMs;

@@ -1,4 +1,3 @@
-/** One authority vouches for another: whoever trusts the first believes what the second signs. */
 import {
   withFinalNewline,
   type IssuedCertificate,
@@ -11,11 +10,12 @@ import {
 } from "../../runtime/x509.ts";
 
 /**
- * The certificate of `present` over again, signed by `former`: goes after a leaf of `present`.
+ * Cross-signs the CA certificate `present` with the CA `former`, so that clients that trust only
+ * `former` accept leaves of `present`. The result follows the leaf in the certificate chain.
  *
- * Both have to speak for one cluster: an authority may sign leaves only, and the way to a leaf over
- * another authority *of the same name* does not count (RFC 5280, 4.2.1.9).
- * Source: "new with old" of RFC 4210, 4.4.
+ * Both CAs must belong to the same cluster. A CA may only sign leaves (path length 0), but an
+ * intermediate with the same name as its issuer does not count toward the path length (RFC 5280,
+ * 4.2.1.9). Source: "new with old" in RFC 4210, 4.4.
  * @throws {RuntimeError} `CERTIFICATE_MALFORMED`, `CERTIFICATE_VALIDITY_INVALID`.
  */
 export async function vouchFor(

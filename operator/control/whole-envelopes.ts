@@ -1,7 +1,8 @@
 /**
- * Messages of a stream as whole pieces. The library's decoder looks at all pieces of an unfinished
- * message for each new one: who sends a message byte by byte would take seconds of the process.
- * Source: Connect protocol, "Streaming RPCs": a byte of flags, four of length, and the message.
+ * Reassembles the chunks of a stream into complete messages. For each new chunk, Connect's decoder
+ * walks all chunks of the unfinished message, so a client that sends one byte at a time could block
+ * the process for seconds. Source: Connect protocol, "Streaming RPCs": an envelope is one byte of
+ * flags, four bytes of length, and the message.
  */
 import { Http2ServerRequest } from "node:http2";
 import type { Readable } from "node:stream";
@@ -9,7 +10,7 @@ import { ByteBuffer } from "../../runtime/pure/byte-buffer.ts";
 
 const headBytes = 5;
 
-/** @param maxBytes of a message; a larger one is handed on as it comes, to be refused. */
+/** @param maxBytes The limit on a message. A larger one is passed on at once, to be rejected. */
 export async function* wholeEnvelopes(
   pieces: AsyncIterable<Uint8Array>,
   maxBytes: number,
@@ -33,14 +34,14 @@ export async function* wholeEnvelopes(
   if (joined.length > 0) yield joined.bytes;
 }
 
-/** Makes a request's body iterate as whole messages, for a library that reads it so. */
+/** Patches a request so that iterating over its body yields complete messages. */
 export function joinEnvelopes(request: AsyncIterable<Uint8Array>, maxBytes: number): void {
   const pieces = request[Symbol.asyncIterator].bind(request);
   const value = () => wholeEnvelopes({ [Symbol.asyncIterator]: pieces }, maxBytes);
   Object.defineProperty(request, Symbol.asyncIterator, { value });
 }
 
-/** A request that pauses its stream at the first unread piece: `joinUnread` gets the rest. */
+/** A request that pauses its stream at the first unread chunk. `joinUnread` buffers the rest. */
 export class UnbufferedRequest extends Http2ServerRequest {
   constructor(...[stream, headers, , raw]: ConstructorParameters<typeof Http2ServerRequest>) {
     super(stream, headers, { highWaterMark: 1 }, raw);
@@ -48,9 +49,11 @@ export class UnbufferedRequest extends Http2ServerRequest {
 }
 
 /**
- * Joins what comes while nobody reads, as while a token or a message waits. Node would keep each
- * piece: one of a byte takes a hundred, and keeps all that was read together with it.
- * @param stream of HTTP/2, not read yet. Its window bounds the bytes.
+ * Joins the chunks that arrive while nobody reads, for example during a token review. Node would
+ * store each chunk separately: a chunk of one byte takes a hundred, and pins the whole buffer that
+ * it was read into.
+ * @param stream An HTTP/2 stream that has not been read yet. Its flow-control window limits the
+ *   bytes.
  */
 export function joinUnread(stream: Readable): void {
   const push = stream.push.bind(stream);

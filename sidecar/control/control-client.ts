@@ -1,7 +1,3 @@
-/**
- * The sidecar's end of the control stream with real parts: socket, token file, keys, state folder.
- * What to do and when is decided by `ControlSession`; here it is carried out.
- */
 import { createHash, X509Certificate } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import type { AttachResponse } from "../../proto/gen/spillway/control/v1/control_pb.ts";
@@ -32,23 +28,21 @@ import { StoredStates } from "./stored-state.ts";
 import { readToken } from "./token-file.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** Where the operator is and what this sidecar shows it. */
 export interface ControlClientOptions {
   /** "HOST:PORT" of the operator's control listener. */
   readonly address: string;
   /** The pod's projected ServiceAccount token. */
   readonly tokenFile: string;
-  /** PEM of the authorities that came with the pod; those that the operator told count too. */
+  /** The PEM of the CAs that were injected into the pod. CAs from the operator are trusted too. */
   readonly trustBundlePem: string;
-  /** Where the last configuration and the certificate are kept. */
+  /** The folder that stores the last configuration and the certificate. */
   readonly stateFolder: string;
-  /** Version of the program. */
+  /** The version of the sidecar program. */
   readonly sidecarVersion: string;
-  /** This start, as peers are told. */
+  /** Identifies this start of the sidecar to its peers. */
   readonly incarnation: number;
 }
 
-/** What the client works with. */
 export interface ControlClientComponents {
   readonly node: ControlledNode;
   readonly clock: Clock;
@@ -59,10 +53,12 @@ export interface ControlClientComponents {
   readonly metrics: Handles<(typeof controlMetrics)["declarations"]>;
 }
 
-/** Renewed certificate and bundle: one use at a time, in the order they came. */
 type UseCertificate = Extract<ControlEffect, { readonly type: "useCertificate" }>;
 
-/** The control stream of one sidecar. */
+/**
+ * The sidecar's side of the control stream, with real IO: the socket, the token file, keys and the
+ * state folder. `ControlEngine` makes the decisions, and this class performs its effects.
+ */
 export class ControlClient {
   readonly #options: ControlClientOptions;
   readonly #components: ControlClientComponents;
@@ -71,12 +67,12 @@ export class ControlClient {
   readonly #pump: EnginePump<ControlInput, ControlEffect>;
   readonly #authoritiesOfPod: readonly string[];
   #identity: StoredIdentity | undefined;
-  /** The key of the request that is open. */
+  /** The private key of the certificate request in flight. */
   #newKeyPem: string | undefined;
   #stream: ControlStream | undefined;
-  /** Counts openings, so that one that was given up while it read its files opens nothing. */
+  /** Counts attempts to connect, so that one that was abandoned while reading the token stops. */
   #opening = 0;
-  /** What the node is asked to do, one after the other. */
+  /** The tail of the queue of tasks, which run one at a time. */
   #work: Promise<void> = Promise.resolve();
   #stopped = false;
 
@@ -106,8 +102,8 @@ export class ControlClient {
   }
 
   /**
-   * Takes over what an earlier start kept, then looks for the operator; the node is told as things
-   * come.
+   * Restores the state of an earlier start, and then starts connecting to the operator. The node is
+   * updated as messages arrive.
    * @throws {ControlError} `STATE_UNWRITABLE`, `BUNDLE_UNREADABLE`.
    */
   static async start(
@@ -136,12 +132,12 @@ export class ControlClient {
     return client;
   }
 
-  /** True while the operator is at the other end. */
+  /** Whether the sidecar is connected to the operator. */
   get attached(): boolean {
     return this.#session.attached;
   }
 
-  /** Ends the stream; resolves when the node has done what it was asked and all is kept. */
+  /** Ends the stream. Resolves when all queued tasks have finished and the state is stored. */
   async stop(): Promise<void> {
     const lastReport = this.#sendLastReport();
     this.#pump.handle({ type: "stop" });
@@ -150,7 +146,7 @@ export class ControlClient {
     await Promise.all([this.#work, lastReport]);
   }
 
-  /** Without it the operator would report items as lost that were finished in the last seconds. */
+  /** Without a last report, the operator would count items as lost that have just finished. */
   async #sendLastReport(): Promise<void> {
     const { node, timers } = this.#components;
     const stream = this.#stream;
@@ -247,7 +243,10 @@ export class ControlClient {
     this.#showAttached();
   }
 
-  /** Both count: the pod's own is as old as the pod, the operator's may not have come yet. */
+  /**
+   * Trusts both bundles: the injected one may be outdated, and the operator's may not have arrived
+   * yet.
+   */
   #authorities(): string[] {
     const told = splitCertificates(this.#session.held.trustBundle);
     return [...new Set([...this.#authoritiesOfPod, ...told])];
@@ -341,7 +340,7 @@ export class ControlClient {
     return what === "config" ? this.#states.writeConfig(held) : this.#states.writePeers(held);
   }
 
-  /** One after the other; what fails is a bug or a broken machine, and is told. */
+  /** Queues a task. A failure means a bug or a broken host, and is logged. */
   #then(work: () => Promise<void>): void {
     this.#work = this.#work.then(work).catch((error: unknown) => {
       this.#components.logger.error({ err: error }, "an action for the operator failed");

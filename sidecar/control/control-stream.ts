@@ -1,7 +1,3 @@
-/**
- * One control stream: Connect over HTTP/2 and TLS, from the opening to its end. Carries messages,
- * decides nothing. A connection that died without a word is noticed by HTTP/2 pings.
- */
 import { connect, type TLSSocket } from "node:tls";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createConnectTransport, Http2SessionManager } from "@connectrpc/connect-node";
@@ -16,45 +12,46 @@ import { controlServerName, streamLimits } from "./limits.ts";
 import { Outbox } from "./outbox.ts";
 import { destroyOnError } from "../../runtime/destroy-on-error.ts";
 
-/** How a dead connection is noticed. */
+/** The HTTP/2 pings that detect a dead connection. */
 export interface StreamPings {
-  /** A stream in silence for this long is asked whether it lives. */
+  /** A ping is sent after this long without traffic. */
   readonly pingIntervalMs: number;
-  /** It is over when there is no answer within this. */
+  /** The stream ends if a ping is not answered within this time. */
   readonly pingTimeoutMs: number;
 }
 
-/** What an opening needs. */
 export interface ControlStreamOptions {
   /** "HOST:PORT". */
   readonly address: string;
-  /** PEMs of the authorities that the operator is checked against, one certificate each. */
+  /** The CAs that the operator is verified against, one PEM certificate each. */
   readonly authorities: readonly string[];
-  /** A ServiceAccount token; a secret. */
+  /** A ServiceAccount token. Never log it. */
   readonly token: string;
   /** The first message. */
   readonly hello: AttachRequest;
-  /** How a dead connection is noticed. @default streamLimits */
+  /** The timing of pings. @default streamLimits */
   readonly pings?: StreamPings;
 }
 
-/** What a stream tells. Nothing more comes after `ended`, and nothing after `close`. */
+/** The callbacks of a stream. None is called after `ended` or after `close`. */
 export interface ControlStreamEvents {
   readonly received: (message: AttachResponse) => void;
   readonly ended: (end: StreamEnd) => void;
 }
 
-/** How a stream ended. */
 export interface StreamEnd {
-  /** What the operator said, if it said anything. */
+  /** The operator's refusal, if it sent one. */
   readonly refusal: Refusal | undefined;
   /** One sentence. */
   readonly reason: string;
 }
 
-/** An open stream, or one at its opening. */
+/**
+ * One control stream: Connect over HTTP/2 and TLS. It carries messages and makes no decisions.
+ * HTTP/2 pings detect a connection that has died silently.
+ */
 export class ControlStream {
-  /** The token that the stream was opened with; a secret, kept to tell a fresh one. */
+  /** The token that was last sent on this stream, to recognize a fresh one. Never log it. */
   token: string;
   readonly #events: ControlStreamEvents;
   readonly #outbox = new Outbox<AttachRequest>(streamLimits.waitingMessages);
@@ -65,7 +62,7 @@ export class ControlStream {
   #closed = false;
   #isFinishing = false;
 
-  /** Begins the opening; how it went is told by the events. */
+  /** Starts connecting. The result is reported through `events`. */
   constructor(options: ControlStreamOptions, events: ControlStreamEvents) {
     this.#events = events;
     this.token = options.token;
@@ -81,7 +78,7 @@ export class ControlStream {
     this.#running = this.#run(baseUrl);
   }
 
-  /** Sends a message; the stream ends when too many wait for an operator that does not read. */
+  /** Sends a message. Ends the stream if too many are queued because the operator does not read. */
   send(message: AttachRequest): void {
     if (this.#closed || this.#outbox.push(message)) return;
     const bound = String(streamLimits.waitingMessages);
@@ -89,8 +86,9 @@ export class ControlStream {
   }
 
   /**
-   * Sends a last message and closes the sending side. No event comes after it.
-   * @returns resolves when the operator has read everything and ended the stream, or at `close`.
+   * Sends a last message and closes the sending side. No event follows.
+   * @returns a promise that resolves when the operator has read everything and ended the stream, or
+   *   when `close` is called.
    */
   finish(last: AttachRequest): Promise<void> {
     this.#isFinishing = true;
@@ -99,14 +97,14 @@ export class ControlStream {
     return this.#running;
   }
 
-  /** Ends the stream; no event comes after it. */
+  /** Ends the stream. No event follows. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
     this.#outbox.close();
     this.#abort.abort();
-    // The manager's own `abort` takes its listener of errors away first: the error of a connection
-    // whose ping was not answered would then end the process.
+    // The session manager's `abort` removes its error listener first. The error of a connection
+    // with an unanswered ping would then crash the process.
     this.#socket?.destroy();
   }
 
@@ -116,7 +114,7 @@ export class ControlStream {
       host: address.slice(0, colon).replace(/^\[|\]$/g, ""),
       port: Number(address.slice(colon + 1)),
       ca: authorities.slice(),
-      // Whatever address is dialled: other sidecars' certificates come from the same authority.
+      // Verify the name whatever the address, because the same CA signs sidecars' certificates.
       servername: controlServerName,
       minVersion: "TLSv1.3",
       ALPNProtocols: ["h2"],
@@ -135,7 +133,7 @@ export class ControlStream {
       readMaxBytes: messageBytes,
       writeMaxBytes: messageBytes,
       binaryOptions: { readUnknownFields: false },
-      // Compressed on the way down, a message within the bound could be one far beyond it.
+      // A compressed message within the size limit could expand far beyond it.
       acceptCompression: [],
     });
     const headers = { authorization: `Bearer ${this.token}` };
@@ -159,7 +157,7 @@ export class ControlStream {
   }
 }
 
-/** Errors of Connect, translated where they enter. */
+/** Converts a Connect error, so that its type does not leave this file. */
 function endOf(error: unknown): StreamEnd {
   const failure = ConnectError.from(error);
   const [refusal] = failure.findDetails(RefusalSchema);

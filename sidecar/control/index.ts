@@ -1,7 +1,8 @@
 /**
- * The sidecar's end of the control stream: token file, keys, state folder, the stream itself.
- * Entry: `ControlClient`. Invariant: what to do is decided in `sidecar/control/protocol`; the
- * private key leaves this process only for the state folder.
+ * The sidecar's side of the control stream: the token file, keys, the state folder and the stream
+ * itself. Start at `ControlClient`. All decisions are made in `sidecar/control/protocol`.
+ *
+ * Invariant: the private key leaves this process only to be written to the state folder.
  */
 export {
   ControlClient,

@@ -1,14 +1,14 @@
-/** Bounds of a control stream; each is in docs/limits.md. */
+/** The limits of a control stream. docs/limits.md lists them. */
 export const streamLimits = {
-  /** Greatest message in either direction, by the contract of `control.proto`. */
+  /** The largest message in either direction, as `control.proto` specifies. */
   messageBytes: 1024 * 1024,
-  /** Messages that wait for an operator that does not read. */
+  /** Messages that may be queued while the operator does not read. */
   waitingMessages: 256,
-  /** A stream in silence is asked this often whether it lives … */
+  /** A ping is sent after this long without traffic. */
   pingIntervalMs: 10_000,
-  /** … and is over when there is no answer within this. */
+  /** The stream ends if a ping is not answered within this time. */
   pingTimeoutMs: 5_000,
 } as const;
 
-/** The DNS name in the operator's certificate, by the contract of `control.proto`. */
+/** The DNS name in the operator's certificate, as `control.proto` specifies. */
 export const controlServerName = "control.spillway.dev";

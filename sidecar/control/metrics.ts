@@ -1,6 +1,5 @@
 import { declareMetrics } from "../../runtime/index.ts";
 
-/** Metrics of the sidecar's end of the control stream. */
 export const controlMetrics = declareMetrics("sidecar/control", {
   attached: {
     kind: "gauge",

@@ -1,4 +1,4 @@
-/** Messages on their way out: pushed by one side, taken one by one by the other. Bounded. */
+/** A bounded queue of outgoing messages, which is read as an async iterable. */
 export class Outbox<T> implements AsyncIterable<T> {
   readonly #bound: number;
   readonly #waiting: T[] = [];
@@ -6,12 +6,11 @@ export class Outbox<T> implements AsyncIterable<T> {
   #closed = false;
   #isFinishing = false;
 
-  /** @param bound messages that may wait. */
   constructor(bound: number) {
     this.#bound = bound;
   }
 
-  /** @returns false when as many wait as may; the message is not taken then. */
+  /** @returns false, without queuing the message, if the outbox is full or closed. */
   push(message: T): boolean {
     if (this.#closed || this.#waiting.length >= this.#bound) return false;
     this.#waiting.push(message);
@@ -19,20 +18,20 @@ export class Outbox<T> implements AsyncIterable<T> {
     return true;
   }
 
-  /** Ends the iteration when all that waits has been taken. */
+  /** Ends the iteration once all queued messages have been read. */
   finish(): void {
     this.#isFinishing = true;
     this.#wake?.();
   }
 
-  /** Ends the iteration at once; what waits is dropped. */
+  /** Ends the iteration immediately and drops the queued messages. */
   close(): void {
     this.#closed = true;
     this.#waiting.length = 0;
     this.#wake?.();
   }
 
-  /** For one reader. */
+  /** Supports only one reader. */
   async *[Symbol.asyncIterator](): AsyncGenerator<T> {
     while (!this.#closed) {
       const next = this.#waiting.shift();

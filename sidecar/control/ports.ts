@@ -1,41 +1,40 @@
-/** What the control stream needs of the sidecar that it tells what to be. */
+/** What the control client needs from the node that it configures. */
 import type { Peer } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { ConfigOutcome, ControlIdentity, WholeConfig } from "./protocol/index.ts";
 import type { NodeStatus } from "../node/ports.ts";
 
-/** With what the sidecar proves itself to peers, and whom it believes. */
+/** The sidecar's own certificate and key, and the CAs that it verifies peers against. */
 export interface ControlCredentials {
   readonly identity: ControlIdentity;
   readonly certificatePem: string;
-  /** PKCS #8; a secret. */
+  /** PKCS #8. Never log it. */
   readonly privateKeyPem: string;
-  /** PEM of one authority or more. */
+  /** The PEM of one or more CAs. */
   readonly trustBundlePem: string;
 }
 
-/** The sidecar. */
 export interface ControlledNode {
   /**
-   * Proves and checks by these from the next handshake on; open sessions stay.
-   * @throws when they cannot be used; then everything stays as it was.
+   * Uses these credentials from the next handshake on. Open connections are not affected.
+   * @throws if they cannot be used. The old ones then stay in use.
    */
   useCredentials(credentials: ControlCredentials): Promise<void>;
   /**
-   * Takes a whole configuration over, each resource for itself. Called again only after it has
-   * resolved, and only once there are credentials.
+   * Applies a complete configuration. Each resource succeeds or fails on its own. Calls never
+   * overlap, and the first one comes after `useCredentials`.
    */
   configure(config: WholeConfig): Promise<ConfigOutcome>;
-  /** Takes over the peers that the operator names, all of them. */
+  /** Replaces the list of peers from the operator. */
   usePeers(peers: readonly Peer[]): void;
   /**
-   * These nodes have certainly ended: what there are copies of goes on here.
-   * @param terminated those of `NodeStatus.missingNodes` that can never run again.
+   * Reports nodes that have certainly ended, so that this node takes over the queues of theirs that
+   * it has replicas of.
+   * @param terminated Those of `NodeStatus.missingNodes` that can never run again.
    */
   nodesEnded(nodeIds: readonly string[], terminated: readonly string[]): void;
-  /** The machine that it runs on; empty when it is not known. */
+  /** Sets the Kubernetes node that the pod runs on, or "" if that is not known. */
   useMachine(kubeNode: string): void;
-  /** These capabilities take nothing new from now on; all others do. */
+  /** Stops these capabilities from taking new items, and resumes all others. */
   quiesce(capabilities: ReadonlySet<string>): void;
-  /** How it is doing now. */
   status(): NodeStatus;
 }

@@ -1,8 +1,8 @@
 /**
- * What outlives a restart of the sidecar, in a folder that nobody else reads (0700, files 0600).
- * Each file is written beside and renamed, so that a kill leaves the old one, and carries its
- * format and its SHA-256, so that a damaged one is not read. No fsync: what a machine loses when it
- * dies comes again over the stream.
+ * A private folder (mode 0700, files 0600) for state that outlives a restart of the sidecar. Each
+ * file is written under a temporary name and then renamed, so a kill leaves the old version. A
+ * header with the format and a SHA-256 checksum detects corruption. There is no fsync, because the
+ * operator sends again whatever a host crash loses.
  */
 import { createHash } from "node:crypto";
 import { mkdirSync } from "node:fs";
@@ -11,22 +11,19 @@ import { join } from "node:path";
 import { ControlError } from "./control-error.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** Layout that is written and understood; another one is ignored. */
+/** The file format. Files in any other format are ignored. */
 const format = "spillway-control 1";
 
-/** Greatest file that is read. */
 const maxFileBytes = 8 * 1024 * 1024;
 
-/** What reading a file gave. */
 export type StoredFile =
   | { readonly found: true; readonly content: Uint8Array }
-  /** `damage` says why a file that is there is not read; undefined when there is none. */
+  /** `damage` says why an existing file cannot be used. It is undefined if there is no file. */
   | { readonly found: false; readonly damage: string | undefined };
 
-/** One folder. */
 export class StateFolder {
   readonly path: string;
-  /** Writes run one after the other, so that the last word about a file stays. */
+  /** Writes are serialized, so that the last write to a file wins. */
   #last: Promise<void> = Promise.resolve();
 
   private constructor(path: string) {
@@ -34,13 +31,13 @@ export class StateFolder {
   }
 
   /**
-   * Opens the folder, made when missing.
+   * Opens the folder, and creates it if it is missing.
    * @throws {ControlError} `STATE_UNWRITABLE`.
    */
   static async open(path: string): Promise<StateFolder> {
     try {
       mkdirSync(path, { recursive: true, mode: 0o700 });
-      // One that was there may have been made by somebody less careful.
+      // An existing folder may have looser permissions.
       await chmod(path, 0o700);
     } catch (cause) {
       const reason = errorMessage(cause);
@@ -49,13 +46,13 @@ export class StateFolder {
     return new StateFolder(path);
   }
 
-  /** Names of the files that are there. */
+  /** The names of the files, without temporary ones. */
   async names(): Promise<string[]> {
     const names = await readdir(this.path);
     return names.filter((name) => !name.endsWith(".new"));
   }
 
-  /** Reads a file; never throws: what cannot be read is not there. */
+  /** Never throws: a file that cannot be read counts as not found. */
   async read(name: string): Promise<StoredFile> {
     let bytes: Buffer;
     try {
@@ -77,7 +74,7 @@ export class StateFolder {
     });
   }
 
-  /** Removes a file; one that is not there is no error. */
+  /** Removes a file, if it exists. */
   remove(name: string): Promise<void> {
     return this.#then(() => rm(join(this.path, name), { force: true }));
   }

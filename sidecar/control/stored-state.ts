@@ -1,6 +1,7 @@
 /**
- * What is kept between two starts, as messages: who this sidecar is, the configuration, the peers,
- * and each descriptor set in a file of its own, since they are large and rarely change.
+ * The state that is stored between two starts, as protobuf messages: the sidecar's identity, the
+ * configuration and the peers. Each descriptor set has its own file, because the sets are large and
+ * rarely change.
  */
 import { toBinary } from "@bufbuild/protobuf";
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
@@ -30,13 +31,11 @@ const configFile = "configuration";
 const peersFile = "peers";
 const setPrefix = "descriptors-";
 
-/** What an earlier start left. */
 export interface StoredState {
   readonly identity: StoredIdentity | undefined;
   readonly config: StoredConfig;
 }
 
-/** Reads and writes what is kept in a folder. */
 export class StoredStates {
   readonly #folder: StateFolder;
   readonly #logger: Logger;
@@ -47,7 +46,7 @@ export class StoredStates {
     this.#logger = logger;
   }
 
-  /** Reads everything; what is damaged is left out, with a line in the log. */
+  /** Reads everything. Corrupt files are logged and skipped. */
   async read(): Promise<StoredState> {
     const identity = await this.#read(identityFile, StoredIdentitySchema);
     const config = await this.#read(configFile, ConfigDeltaSchema);
@@ -63,18 +62,16 @@ export class StoredStates {
     return { identity, config: { config, peers, descriptorSets } };
   }
 
-  /** Keeps who this sidecar is. */
   writeIdentity(identity: StoredIdentity): Promise<void> {
     return this.#write(identityFile, StoredIdentitySchema, identity);
   }
 
-  /** Keeps the peers. */
   async writePeers(held: HeldConfig): Promise<void> {
     const peers: PeersDelta | undefined = held.wholePeers();
     if (peers !== undefined) await this.#write(peersFile, PeersDeltaSchema, peers);
   }
 
-  /** Keeps the configuration, after the descriptor sets that it names; others go. */
+  /** Writes the descriptor sets first, then the configuration, and then removes unused sets. */
   async writeConfig(held: HeldConfig): Promise<void> {
     const config: ConfigDelta | undefined = held.wholeConfig();
     if (config === undefined) return;
@@ -115,7 +112,7 @@ export class StoredStates {
     try {
       await this.#folder.write(name, toBinary(schema, message));
     } catch (error) {
-      // Without it a restart has to wait for the operator; the running sidecar lacks nothing.
+      // Not fatal: the only consequence is that a restart has to wait for the operator.
       this.#logger.error({ file: name, err: error }, "cannot save the state for a restart");
     }
   }

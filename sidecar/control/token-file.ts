@@ -1,18 +1,15 @@
 /**
  * The pod's projected ServiceAccount token. The kubelet replaces the file while the pod runs, so it
- * is read anew for each use and never kept longer than its stream.
+ * is read again for each use and never cached beyond its stream.
  */
 import { readFile } from "node:fs/promises";
 import { ControlError } from "./control-error.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** Longest token that is shown: the bound of `Authenticate.token`. */
+/** The limit on `Authenticate.token`. */
 export const maxTokenBytes = 16 * 1024;
 
-/**
- * Reads the token.
- * @throws {ControlError} `TOKEN_UNREADABLE` naming the file, never its content.
- */
+/** @throws {ControlError} `TOKEN_UNREADABLE`. The message names the file, never its content. */
 export async function readToken(file: string): Promise<string> {
   let text: string;
   try {

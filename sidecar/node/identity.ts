@@ -1,4 +1,4 @@
-/** Who this node is: certificate and keys from files, or self-signed in development. */
+/** Loads a node's certificate and keys from files, or self-signs them for development. */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
@@ -13,7 +13,7 @@ const dayMs = 24 * 60 * 60 * 1_000;
 const clusterKeyBytes = 32;
 
 /**
- * What the transport proves itself with.
+ * The TLS credentials of the transport.
  * @throws {NodeError} `IDENTITY_INVALID`.
  */
 export async function credentialsOf(
@@ -53,14 +53,14 @@ export async function credentialsOf(
 }
 
 /**
- * The key that announcements are marked with.
+ * The key for the MAC of announcements.
  * @throws {NodeError} `IDENTITY_INVALID`.
  */
 export function announcementKeyOf(config: NodeConfig): AnnouncementKey {
   const { clusterId, namespace, identity } = config;
   const file = identity?.clusterKeyFile ?? "";
   if (file === "" && identity?.noCa === true) {
-    // Known to everybody, as the whole mode is: it keeps clusters apart, not strangers out.
+    // Anybody can derive this key. It separates clusters, but does not keep attackers out.
     const known = createHash("sha256").update(`spillway no-ca ${clusterId}`).digest();
     return announcementKey(known, clusterId, namespace);
   }

@@ -1,7 +1,8 @@
 /**
- * One event loop: inputs → engines → effects → IO. Entry: `startNode`.
- * Invariant: nothing is decided here that an engine of runtime/pure could decide, and the HTTP API
- * is not imported, only its port: an embedded node carries no server.
+ * One running node with its connections, work and sessions. Start at `startNode`.
+ *
+ * This module wires engines to IO and makes no decisions that a pure engine could make. It does not
+ * import the HTTP API, so a node that is embedded in the SDK loads no server.
  */
 export type { Incompatible } from "../work/host-components.ts";
 export type { NodeResources } from "./ports.ts";

@@ -1,4 +1,4 @@
-/** One node, as the listeners of a sidecar and the embedded SDK ask it. */
+/** The interface of a node, as the sidecar's listeners and the embedded SDK use it. */
 import type { PeerView } from "../peers/peer-view.ts";
 import type { SessionService } from "../sessions/session-service.ts";
 import type { WorkService } from "../work/work-service.ts";
@@ -9,29 +9,27 @@ import type { CapabilityStatus, DemandStatus } from "../work/work-status.ts";
 
 /** Everything behind the API of one sidecar. */
 export interface NodeService {
-  /**
-   * False until the first configuration: every call of the application API answers
-   * NOT_CONFIGURED.
-   */
+  /** False until the first configuration. Until then the application API returns NOT_CONFIGURED. */
   readonly configured: boolean;
   readonly work: WorkService;
   readonly sessions: SessionService;
   peers(): readonly PeerView[];
-  /** Not ready: each reason a sentence. */
+  /** Whether the node is ready. If not, each reason is a sentence. */
   readiness(): { readonly ready: boolean; readonly reasons: readonly string[] };
   /**
-   * The pod is ending: takes no more work from anybody and says so; resolves when nothing is held
-   * or the grace is over. Its own application may go on adding items until it has ended.
+   * Called when the pod is terminating. The node stops taking work and notifies its peers. Resolves
+   * when it holds no more items or the grace period is over. The pod's own application may keep
+   * adding items until it exits.
    */
   drain(): Promise<void>;
 }
 
-/** Everything that a node is to do. */
+/** The resources that a node is configured with. */
 export interface NodeResources extends WorkResources {
   readonly tiers: readonly TierResource[];
 }
 
-/** Latencies measured since the node was looked at last. */
+/** Percentiles of the current round-trip times to peers. */
 export interface LatencyStatus {
   readonly count: number;
   readonly p50Us: number;
@@ -45,11 +43,10 @@ export interface BoundPeerAddress {
   readonly port: number;
 }
 
-/** The node as a whole. */
 export interface NodeStatus {
   readonly demands: readonly DemandStatus[];
   readonly capabilities: readonly CapabilityStatus[];
-  /** One whose table is being made is not among them. */
+  /** Leaves out tiers whose table is still being created. */
   readonly tiers: readonly TierState[];
   readonly multicast: MulticastStatus;
   /** Absent while the listener is not open. */
@@ -57,10 +54,10 @@ export interface NodeStatus {
   readonly openSessions: number;
   readonly roundTrip: LatencyStatus;
   readonly draining: boolean;
-  /** Nodes that cannot be reached, and of whose queues there are copies here. */
+  /** Unreachable nodes whose queues have replicas on this node. */
   readonly lostNodes?: readonly string[];
-  /** Nodes that may have items of its Demands, and are not known to have terminated. */
+  /** Nodes that may have items of this node's Demands, and are not known to have terminated. */
   readonly missingNodes?: readonly string[];
-  /** End of the certificate in use, ms since 1970; 0 without one. */
+  /** When the current certificate expires, in ms since 1970. 0 if there is none. */
   readonly certificateNotAfterMs: number;
 }

@@ -1,4 +1,4 @@
-/** The announcements of a configuration, started: by multicast, by the machine's agent, by both. */
+/** Starts a node's announcements: by multicast, through the host's discovery agent, or both. */
 import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import {
   AgentConnection,
@@ -23,39 +23,35 @@ import type { Node } from "../work/node.ts";
 import { durationToMs } from "../../runtime/pure/duration-message.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** The node that is to be announced. */
 export interface AnnouncedNode {
   readonly node: Node;
   readonly incarnation: number;
-  /** Port of the peer listener as it is bound. */
+  /** The port that the peer listener is bound to. */
   readonly sessionPort: number;
   /** SHA-256 of the leaf certificate, hex. */
   readonly fingerprint: string;
 }
 
-/** What they are started with. */
 export interface AnnouncementsStart {
   readonly logger: RootLogger;
   readonly metrics: Metrics;
   readonly health: Health;
   readonly key: AnnouncementKey;
-  /** The discovery agent of the machine; undefined: there is none. */
+  /** The host's discovery agent, if there is one. */
   readonly agent: { readonly place: AgentPlace; readonly security: AgentSecurity } | undefined;
 }
 
-/** Announcements as they are. */
 export interface StartedAnnouncements {
-  /** Says what there is to say of this node. */
   readonly announcements: Announcements;
-  /** The membership of the group; undefined when the configuration does not ask for one. */
+  /** The multicast group membership, or undefined if multicast is not configured. */
   readonly member: MulticastGroupMember | undefined;
-  /** Why multicast does not run, one sentence; undefined when it does. */
+  /** One sentence that says why multicast failed to start, if it did. */
   readonly multicastOff: string | undefined;
-  /** The way to the agent; undefined without one. */
+  /** The connection to the discovery agent, if there is one. */
   readonly agent: AgentConnection | undefined;
 }
 
-/** The way of multicast, not started. */
+/** A multicast group member that has not been started yet. */
 interface MulticastWay {
   readonly member: MulticastGroupMember;
   readonly logger: Logger;
@@ -64,9 +60,9 @@ interface MulticastWay {
 const defaultPeriodMs = 5_000;
 
 /**
- * Starts what the configuration asks for. A node whose group can't be bound still works by its
- * other sources, and says so.
- * @throws {MulticastError} for settings outside their bounds.
+ * Starts the configured announcements. If the multicast group cannot be joined, the node reports
+ * that in its health and continues with its other sources of peers.
+ * @throws {MulticastError} if a setting is out of range.
  */
 export async function startAnnouncements(
   config: NodeConfig,
@@ -150,7 +146,7 @@ function multicastWay(
   return { member, logger };
 }
 
-/** @returns why multicast does not run; undefined when it does, or nobody asks for it. */
+/** @returns why multicast failed to start, or undefined if it runs or is not configured. */
 async function join(
   way: MulticastWay | undefined,
   announcements: Announcements,

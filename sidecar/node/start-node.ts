@@ -1,4 +1,4 @@
-/** Starts a node with real parts: WebTransport, multicast, the machine's clock. */
+/** Starts a node with real IO: WebTransport, multicast and the system clock. */
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { isFromSameUser } from "../../runtime/own-client.ts";
 import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
@@ -38,80 +38,80 @@ import type { Tiers } from "../sessions/tiers.ts";
 import { startAnnouncements, type StartedAnnouncements } from "./start-announcements.ts";
 import { durationToMs } from "../../runtime/pure/duration-message.ts";
 
-/** What a started node is given. */
 export interface StartNodeComponents {
   readonly logger: RootLogger;
   readonly metrics: Metrics;
   readonly health: Health;
-  /** Without it, memory is never short. */
+  /** Without it, the node never considers memory to be short. */
   readonly memory?: MemoryAlarm;
-  /** Instead of the files that the configuration names: the SDK has its certificates in memory. */
+  /** Replaces the files named in the configuration. The SDK has its certificates in memory. */
   readonly credentials?: CredentialOptions;
-  /** Instead of the file `identity.clusterKeyFile`: 32 bytes. */
+  /** Replaces the file `identity.clusterKeyFile`. 32 bytes. */
   readonly clusterKey?: Uint8Array;
-  /** Instead of a key derived from the cluster's: a pod is given its namespace's only. */
+  /** Replaces the key derived from the cluster key. A pod only gets the key of its namespace. */
   readonly announcementKey?: AnnouncementKey;
-  /** The discovery agent of the machine, with which announcements go too. Default none. */
+  /** The host's discovery agent, through which announcements are also sent. @default none */
   readonly agent?: AgentPlace;
-  /** Peers that the operator names, before it names others. Absent: there is no operator. */
+  /** The initial peers from the operator. Absent if there is no operator. */
   readonly controlPeers?: readonly NamedPeer[];
-  /** A demand that `configure` leaves out was closed by its program, so it ends at once. */
+  /** Ends a demand at once when `configure` leaves it out, because its program has closed it. */
   readonly endsRemoved?: boolean;
-  /** Instead of the next one of the state folder. */
+  /** Replaces the next incarnation from the state folder. */
   readonly incarnation?: number;
-  /** Told once for each peer and reason, beside the log. */
+  /** Called once for each peer and reason, in addition to the log entry. */
   readonly onIncompatible?: (incompatible: Incompatible) => void;
 }
 
-/** A running node. */
 export interface RunningNode {
   readonly service: NodeService;
-  /** Where peers dial. */
+  /** The address that peers dial. */
   readonly peerAddress: { readonly host: string; readonly port: number };
   readonly incarnation: number;
-  /** What came of the session tiers of the configuration. */
+  /** The state of the configured session tiers. */
   readonly tiers: Pick<Tiers, "states">;
   /**
-   * Takes over what the node is to do, and of its configuration the static peers. Tables of session
-   * tiers are made in the background.
-   * @throws {NodeError} `CONTRACT_UNRESOLVED`; then everything stays as it was.
+   * Applies the resources, and the static peers of `config`. Session tables are created in the
+   * background.
+   * @throws {NodeError} `CONTRACT_UNRESOLVED`. Nothing changes in that case.
    */
   configure(resources: NodeResources, config: NodeConfig): void;
-  /** Takes over the peers that the operator names, all of them each time. */
+  /** Replaces the list of peers from the operator. */
   configureControlPeers(peers: readonly NamedPeer[]): void;
   /**
-   * These nodes have certainly ended: what there are copies of goes on here.
-   * @param terminated those of `NodeStatus.missingNodes` that can never run again.
+   * Reports nodes that have certainly ended, so that this node takes over the queues of theirs that
+   * it has replicas of.
+   * @param terminated Those of `NodeStatus.missingNodes` that can never run again.
    */
   nodesEnded(nodeIds: readonly string[], terminated: readonly string[]): void;
-  /** These capabilities take nothing new from now on; all others do. */
+  /** Stops these capabilities from taking new items, and resumes all others. */
   quiesce(capabilities: ReadonlySet<string>): void;
   /**
-   * Proves and checks by these from the next handshake on; open sessions stay.
-   * @throws {NodeError} `IDENTITY_INVALID` when they name another node.
-   * @throws {TransportError} `BAD_CREDENTIALS`. Either way everything stays as it was.
+   * Uses these credentials from the next handshake on. Open connections are not affected, and
+   * nothing changes if this throws.
+   * @throws {NodeError} `IDENTITY_INVALID` if they name another node.
+   * @throws {TransportError} `BAD_CREDENTIALS`.
    */
   updateCredentials(credentials: CredentialOptions): Promise<void>;
   /**
-   * How it is doing.
-   * @param addresses where peers can dial it, most preferred first.
-   * @param machines where nodes run.
+   * Samples the node's status.
+   * @param addresses Where peers can dial this node, most preferred first.
+   * @param machines The Kubernetes nodes that this node and its peers run on.
    */
   status(addresses: readonly string[], machines: Machines): NodeStatus;
-  /** By Demand, the unfinished items that are on no disk and in no replica, if there are any. */
+  /** The number of unfinished items that are neither on disk nor replicated, by Demand. */
   unsavedItems(): ReadonlyMap<string, number>;
-  /** Takes nothing new; resolves when nothing is held or pending, at the latest after the grace. */
+  /** Stops taking work. Resolves when nothing is held or pending, or after the grace period. */
   drain(): Promise<void>;
-  /** Releases what is held, says goodbye to every peer, ends. */
+  /** Releases held items, says goodbye to every peer, and closes the transport. */
   close(reason: string): Promise<void>;
 }
 
 const defaultDrainGraceMs = 25_000;
 
 /**
- * Starts a node and gives it its first configuration: who it is, where it listens, what it does, in
- * this order.
- * @param config checked by `wire/node-config`.
+ * Starts a node in three steps: loads its identity, opens its listener, and applies its first
+ * configuration.
+ * @param config Must have been validated, for example by `checkNodeConfig`.
  * @throws {NodeError} `IDENTITY_INVALID`, `CONTRACT_UNRESOLVED`.
  * @throws {TransportError} `BAD_CREDENTIALS`, `LISTEN_FAILED`, `PACKAGE_CHANGED`.
  */
@@ -125,7 +125,7 @@ export async function startNode(
   return begin(config, resources, components, { ...identity, ...listening });
 }
 
-/** Who the node is: its incarnation and its certificate. */
+/** Loads the node's incarnation and certificate. */
 async function openIdentity(config: NodeConfig, components: StartNodeComponents) {
   const { clusterId, namespace, nodeId } = config;
   const nowMs = realWallClock.nowEpochMs();
@@ -147,7 +147,6 @@ async function openIdentity(config: NodeConfig, components: StartNodeComponents)
 
 type OpenIdentity = Awaited<ReturnType<typeof openIdentity>>;
 
-/** Where it listens. */
 async function openListener(
   config: NodeConfig,
   components: StartNodeComponents,
@@ -163,7 +162,7 @@ async function openListener(
 
 type OpenNode = OpenIdentity & Awaited<ReturnType<typeof openListener>>;
 
-/** What it does: its first configuration, its neighbours. */
+/** Applies the first configuration, and starts announcements and session tiers. */
 async function begin(
   config: NodeConfig,
   resources: NodeResources,
@@ -224,7 +223,7 @@ async function begin(
     unsavedItems: () => unsavedItemsOf(node),
     drain: drainOf(bothOf(node, tiers)),
     close: async (reason) => {
-      // First, because the fronts say goodbye on their links.
+      // Close the tiers first, because the fronts say goodbye on their channels.
       const tiersClosed = tiers.close();
       node.close(reason);
       await Promise.all([queueFile.close(), tiersClosed]);
@@ -234,7 +233,6 @@ async function begin(
   };
 }
 
-/** What its listeners offer. */
 function serviceOf(
   node: Node,
   sessions: RunningNode["service"]["sessions"],
@@ -285,7 +283,7 @@ function makeNode(
   return node;
 }
 
-/** Demands that change before the announcements run are told once they do. */
+/** Buffers the list of demands until the announcements have started. */
 class LateDemands {
   #demands: readonly DemandSummary[] = [];
   #announcements: Announcements | undefined;
@@ -301,7 +299,7 @@ class LateDemands {
   }
 }
 
-/** Announcements, when anything is to carry them. */
+/** Starts announcements if multicast or a discovery agent is configured. */
 async function announce(
   config: NodeConfig,
   components: StartNodeComponents,
@@ -320,7 +318,7 @@ async function announce(
   return startAnnouncements(config, announced, { ...components, key, agent });
 }
 
-/** With what a node proves itself to the agent: the same as to its peers. */
+/** A node authenticates to the agent with the same credentials as to its peers. */
 async function securityOf(credentials: CredentialOptions): Promise<AgentSecurity> {
   const { identity, secureContext } = await readCredentials(credentials);
   return { clusterId: identity.clusterId, secureContext };
@@ -364,7 +362,7 @@ async function within(timeoutMs: number, work: Promise<void>): Promise<void> {
   cancel();
 }
 
-/** Ends its work, and sends pods whose sessions it keeps to others. */
+/** Drains the work, and sends the fronts of this relief node to other relief nodes. */
 function bothOf(node: Pick<Node, "drain">, tiers: Pick<Tiers, "leave">): Pick<Node, "drain"> {
   return {
     drain: async () => {

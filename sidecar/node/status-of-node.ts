@@ -1,4 +1,4 @@
-/** What the node says of itself to whoever reports it: a look at its queues, pools and sessions. */
+/** Samples the status of a node's queues, capabilities and connections, for reports. */
 import type { TierState } from "../sessions/tier-state.ts";
 import type { CapabilityStatus, DemandStatus } from "../work/work-status.ts";
 import type { BoundPeerAddress, LatencyStatus, NodeStatus } from "./ports.ts";
@@ -7,7 +7,7 @@ import type { DemandHost } from "../work/demand-host.ts";
 import type { Machines, MulticastProbe } from "../peers/multicast-probe.ts";
 import type { Node } from "../work/node.ts";
 
-/** What a look needs beside the node. */
+/** The parts of the status that do not come from the `Node` itself. */
 export interface StatusFacts {
   readonly peerAddress: BoundPeerAddress;
   readonly multicast: MulticastProbe;
@@ -18,7 +18,7 @@ export interface StatusFacts {
   readonly nowMs: number;
 }
 
-/** Looks at a node. Cost: a walk of its providers, links and neighbours. */
+/** Walks the node's providers, channels and neighbours. */
 export function nodeStatus(node: Node, facts: StatusFacts): NodeStatus {
   const sessions = node.neighbourhood.sessions();
   return {
@@ -36,7 +36,7 @@ export function nodeStatus(node: Node, facts: StatusFacts): NodeStatus {
   };
 }
 
-/** By Demand, the unfinished items that are on no disk and in no replica, if there are any. */
+/** The number of unfinished items that are neither on disk nor replicated, by Demand. */
 export function unsavedItemsOf(node: Node): ReadonlyMap<string, number> {
   const unsaved = new Map<string, number>();
   for (const { name, exposure, copy } of node.demands.hosts.values()) {

@@ -1,27 +1,26 @@
-/** The arguments of the discovery agent's process; `discovery-agent.ts` lists them. */
+/** The command-line arguments of the discovery agent. `discovery-agent.ts` documents them. */
 import { isIP } from "node:net";
 import { parseArgs } from "node:util";
 import type { MulticastSettings } from "../peers/multicast/index.ts";
 import type { LogLevel } from "../../runtime/index.ts";
 
-/** How an agent is started. */
 export interface AgentArguments {
   readonly logLevel: LogLevel;
   /** "HOST:PORT" of the operator's control listener. */
   readonly control: string;
   /** The pod's projected ServiceAccount token. */
   readonly tokenFile: string;
-  /** PEM of the authorities that came with the pod. */
+  /** The PEM of the CAs that were injected into the pod. */
   readonly trustBundlePem: string;
-  /** Where the certificate outlives a restart. */
+  /** The folder that stores the certificate across restarts. */
   readonly stateFolder: string;
-  /** Address of the machine that both listeners are bound to. */
+  /** The host's address, to which both listeners are bound. */
   readonly hostIp: string;
-  /** Port for sidecars; 0 takes a free one. */
+  /** The port for sidecars. 0 picks a free one. */
   readonly port: number;
-  /** Port for probes and metrics; 0 takes a free one. */
+  /** The port for probes and metrics. 0 picks a free one. */
   readonly adminPort: number;
-  /** The group, and on which interfaces. */
+  /** The multicast group and the interfaces on which to join it. */
   readonly multicast: MulticastSettings;
 }
 
@@ -44,10 +43,7 @@ const options = {
 
 type Values = ReturnType<typeof parse>["values"];
 
-/**
- * Reads the agent's arguments.
- * @throws {TypeError} naming the argument, what it is and what it may be.
- */
+/** @throws {TypeError} naming the invalid argument, its value and what is allowed. */
 export function readAgentArguments(
   args: readonly string[] = process.argv.slice(2),
 ): AgentArguments {

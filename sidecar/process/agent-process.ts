@@ -1,7 +1,7 @@
 /**
- * The process of a discovery agent: its parts, and the order in which they start and end. To the
- * operator it is a sidecar with nothing to do, which asks for a certificate; the listener for
- * sidecars opens once there is one.
+ * The components of the discovery agent, and the order in which they start and stop. To the
+ * operator, the agent is a sidecar without resources that requests a certificate. Its listener for
+ * sidecars opens once it has that certificate.
  */
 import { X509Certificate } from "node:crypto";
 import {
@@ -37,13 +37,11 @@ import {
 import { packageVersion } from "../../runtime/package-version.ts";
 import { splitCertificates } from "../../runtime/pem.ts";
 
-/** What an agent is started with. */
 export interface DiscoveryAgentOptions extends AgentArguments {
-  /** Ends the process: what the machine gives does not do. */
+  /** Called when the listener for sidecars cannot be opened. Must end the process. */
   readonly failed: (error: unknown) => void;
 }
 
-/** Where an agent can be reached. */
 export interface AgentAddresses {
   readonly admin?: SocketPlace;
   /** Absent until there is a certificate. */
@@ -52,7 +50,6 @@ export interface AgentAddresses {
 
 const noCertificate = "the operator has not issued a certificate yet";
 
-/** One discovery agent. */
 export class DiscoveryAgent implements ControlledNode {
   readonly #options: DiscoveryAgentOptions;
   readonly #logger: Logger;
@@ -70,7 +67,7 @@ export class DiscoveryAgent implements ControlledNode {
     this.#shutdown = new Shutdown({ timers: realTimers, logger: this.#logger });
     this.#health.set("certificate", noCertificate);
     this.#group = new MulticastGroupMember(
-      // Sidecars of this machine get packets by their connection; an echo would only come twice.
+      // Local sidecars get packets over their connections, so loopback would duplicate them.
       { ...options.multicast, loopback: false },
       {
         clock: realClock,
@@ -85,16 +82,16 @@ export class DiscoveryAgent implements ControlledNode {
     );
   }
 
-  /** Where it can be reached, as far as it listens. */
+  /** The addresses of the listeners that are open. */
   get addresses(): AgentAddresses {
     return this.#addresses;
   }
 
   /**
-   * Joins the group, opens the admin listener and looks for the operator.
-   * @throws {MulticastError} when the group can't be bound.
-   * @throws {ApiError} when the admin listener can't be opened.
-   * @throws {ControlError} when token, bundle or state folder can't be used.
+   * Joins the multicast group, opens the admin listener and starts connecting to the operator.
+   * @throws {MulticastError} if the group cannot be joined.
+   * @throws {ApiError} if the admin listener cannot be opened.
+   * @throws {ControlError} if the trust bundle or the state folder cannot be used.
    */
   static async start(options: DiscoveryAgentOptions, logger: RootLogger): Promise<DiscoveryAgent> {
     const agent = new DiscoveryAgent(options, logger);
@@ -102,7 +99,10 @@ export class DiscoveryAgent implements ControlledNode {
     return agent;
   }
 
-  /** Ends in order. @returns true when every step ended well and in time. */
+  /**
+   * Shuts down gracefully.
+   * @returns whether every step succeeded in time.
+   */
   end(reason: string): Promise<boolean> {
     this.#logger.info({ reason }, "ending");
     return this.#shutdown.run();
@@ -116,28 +116,28 @@ export class DiscoveryAgent implements ControlledNode {
     this.#certificateNotAfterMs = validToDate.getTime();
   }
 
-  /** Nothing is to be done: whatever selects this pod by mistake is not acknowledged. */
+  /** Applies nothing. A resource that selects this pod by mistake is not acknowledged. */
   configure({ version }: WholeConfig): Promise<ConfigOutcome> {
     return Promise.resolve({ version, acknowledged: [], inForce: [], tiers: [] });
   }
 
   usePeers(): void {
-    // It dials nobody.
+    // The agent dials no peers.
   }
 
   useMachine(): void {
-    // Where it runs makes no difference to it.
+    // The agent does not need to know its Kubernetes node.
   }
 
   nodesEnded(): void {
-    // It keeps nothing of others.
+    // The agent has no replicas.
   }
 
   quiesce(): void {
-    // It takes no items.
+    // The agent takes no items.
   }
 
-  /** What it reports: that it lives. */
+  /** An empty status, which only shows that the agent is alive. */
   status(): NodeStatus {
     return {
       demands: [],

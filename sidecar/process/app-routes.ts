@@ -1,4 +1,4 @@
-/** Every route of the application interface. */
+/** All HTTP routes of the application API. */
 import type { AppRoutes } from "../http/app-server.ts";
 import { batchRoute } from "../work/http/batch-route.ts";
 import { takeBytes, takeJson, takePayloads } from "../http/body-parsers.ts";
@@ -17,7 +17,7 @@ import type { SessionContext } from "../sessions/session-service.ts";
 import { tierRoutes } from "../sessions/http/tier-routes.ts";
 import type { WorkContext } from "../work/http/work-context.ts";
 
-/** @returns the routes, in one scope for each way of parsing a body. */
+/** Registers the routes in one Fastify scope for each way of parsing a body. */
 export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
   return async (app, streams) => {
     const context = { ...components, streams };
@@ -42,7 +42,7 @@ export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
       writeSessionRoute(sessions, context);
     });
     await app.register(async (sessions) => {
-      // They have no body. Clients name a type all the same, and a sign-out must not fail by that.
+      // These have no body, but clients still send a content type. That must not fail a sign-out.
       takeBytes(sessions, context);
       sessionRoutes(sessions, context);
     });

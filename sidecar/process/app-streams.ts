@@ -1,4 +1,4 @@
-/** Every gRPC method of the application interface. */
+/** All gRPC methods of the application API. */
 import type { Logger, Timers } from "../../runtime/index.ts";
 import { type StreamRoute, streamRoute } from "../http/grpc/server-call.ts";
 import type { NodeService } from "../node/ports.ts";
@@ -8,7 +8,6 @@ import { produceMethod, workMethod } from "../work/streams/methods.ts";
 import { produceHandler, type ProducerNames } from "../work/streams/produce-stream.ts";
 import { workHandler } from "../work/streams/work-stream.ts";
 
-/** What the streams work with. */
 export interface AppStreamComponents {
   /** Its services are read when a stream opens, which is after the first configuration. */
   readonly node: Pick<NodeService, "work" | "sessions">;

@@ -1,4 +1,4 @@
-/** The arguments of the sidecar's process. Nothing else of the sidecar reads any. */
+/** The command-line arguments of the sidecar. No other file of the sidecar reads them. */
 import { isIP } from "node:net";
 import { parseArgs } from "node:util";
 import type { ControlledSidecarOptions } from "./controlled-sidecar.ts";
@@ -7,12 +7,12 @@ import { quantityBytes } from "../../resources/settings/index.ts";
 import type { LogLevel } from "../../runtime/index.ts";
 
 interface SharedArguments {
-  /** Descriptor whose end means that the parent is gone. */
+  /** A file descriptor that reaches end-of-file when the parent process has ended. */
   readonly parentPipe: number | undefined;
   readonly logLevel: LogLevel;
 }
 
-/** How the sidecar is to be started: by a configuration file, or told by an operator. */
+/** The sidecar is configured either by a file or by the operator. */
 export type Arguments = SharedArguments &
   (
     | { readonly way: "file"; readonly configFile: string }
@@ -46,10 +46,7 @@ const options = {
 
 type Values = ReturnType<typeof parse>["values"];
 
-/**
- * Reads the process's arguments.
- * @throws {TypeError} naming the argument, what it is and what it may be.
- */
+/** @throws {TypeError} naming the invalid argument, its value and what is allowed. */
 export function readArguments(args: readonly string[] = process.argv.slice(2)): Arguments {
   const { values } = parse(args);
   const shared = { parentPipe: pipeOf(values), logLevel: logLevelOf(values) };
@@ -94,7 +91,7 @@ function controlOptions(values: Values): Omit<ControlledSidecarOptions, "failed"
     multicast: !values["no-multicast"],
     ...discoveryAgentOf(values),
     appSocket: values["app-socket"],
-    // Probes and scrapers come from outside of the pod; operations only from inside of it.
+    // Probes and scrapers connect from outside the pod, but operations only from inside.
     admin: { host: podIps[0] ?? "::", port: portOf(values, "admin-port") },
     ops: { host: "127.0.0.1", port: portOf(values, "ops-port") },
     ...appPortOf(values),
@@ -119,7 +116,7 @@ function required(
   throw new TypeError(`--${name} is needed beside --control`);
 }
 
-/** The form of the downward API's `status.podIPs`. */
+/** Parses the format of the downward API's `status.podIPs`. */
 function podIpsOf(values: Values): string[] {
   const text = required(values, "pod-ip");
   const podIps = text.split(",");
@@ -133,7 +130,7 @@ function addressOf(name: "control" | "discovery-agent", text: string): string {
   throw new TypeError(`--${name} is HOST:PORT; it is ${text}`);
 }
 
-/** The kubelet expands status.hostIP into it: an IPv6 address stands there without brackets. */
+/** The kubelet substitutes status.hostIP, so an IPv6 address may come without brackets. */
 function discoveryAgentOf(values: Values): Pick<ControlledSidecarOptions, "discoveryAgent"> {
   const text = values["discovery-agent"];
   if (text === undefined) return {};

@@ -14,10 +14,10 @@ import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 /** A change of `bytes` in external memory between two samples raises the limit for `forMs`. */
 const busy = { bytes: 4 * 1_048_576, forMs: 10_000 } as const;
 
-/** Above this share of the memory V8 sets the limit by itself. */
+/** Above this share of the memory limit, V8 chooses the heap limit itself. */
 const maxShare = 0.5;
 
-/** To be called once. */
+/** Call this only once. */
 export function keepBufferHeadroom(alarm: MemoryAlarm): void {
   let lastBytes = getHeapStatistics().external_memory;
   let busyUntilMs = -Infinity;

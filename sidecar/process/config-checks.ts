@@ -1,20 +1,20 @@
-/** What the checks of a configuration are made of: each answers the first thing that is wrong. */
+/** Building blocks for validating a configuration. Each returns the first problem that it finds. */
 
 /** What is wrong with a configuration. */
 export interface ConfigFailure {
-  /** Path in JSON names; empty for the whole. */
+  /** The path of the field in JSON names. Empty for the whole configuration. */
   readonly fieldPath: string;
-  /** Value as found, shortened. */
+  /** The value that was found, truncated. */
   readonly value?: string;
-  /** The bound or pattern it breaks. */
+  /** The limit or pattern that the value violates. */
   readonly bound?: string;
   /** One clause without a full stop. */
   readonly rule: string;
-  /** Line in the YAML text, from 1. */
+  /** The line in the YAML text, counted from 1. */
   readonly line?: number;
 }
 
-/** Checks one thing at a path; undefined: nothing is wrong. */
+/** Validates the item at a path. Returns undefined if it is valid. */
 export type Check<T> = (item: T, path: string) => ConfigFailure | undefined;
 
 /** Checks how many entries a list has. */
@@ -28,7 +28,7 @@ export function checkCount(
     : undefined;
 }
 
-/** Checks a list whose entries have each a name of its own. */
+/** Checks the length of a list, each of its entries, and that their names are unique. */
 export function checkUnique<T>(
   path: string,
   list: readonly T[],
@@ -53,7 +53,7 @@ export function checkUnique<T>(
   return undefined;
 }
 
-/** Checks a text that must be there and of a pattern. */
+/** Checks that a string is present and matches a pattern. */
 export function checkName(path: string, value: string, pattern: RegExp): ConfigFailure | undefined {
   if (value === "") {
     return failureOf(path, "is missing", undefined, pattern.source);
@@ -63,7 +63,6 @@ export function checkName(path: string, value: string, pattern: RegExp): ConfigF
     : failureOf(path, "does not match", value.slice(0, 100), pattern.source);
 }
 
-/** A failure of a field; the value as it is told. */
 export function failureOf(
   fieldPath: string,
   rule: string,

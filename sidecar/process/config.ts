@@ -1,4 +1,4 @@
-/** Reads a sidecar's configuration file, and again when it changes. */
+/** Reads and watches a sidecar's configuration file. */
 import { readFileSync, watch } from "node:fs";
 import { basename, dirname } from "node:path";
 import { CodedError } from "../../runtime/pure/coded-error.ts";
@@ -9,7 +9,7 @@ import { errorMessage } from "../../runtime/error-message.ts";
 /** `CONFIG_UNREADABLE`: the file could not be read. `CONFIG_INVALID`: its content is refused. */
 export type ConfigErrorCode = "CONFIG_UNREADABLE" | "CONFIG_INVALID";
 
-/** Names file, line, field, value and bound in one sentence. */
+/** The message names the file, line, field, value and limit. */
 export class ConfigError extends CodedError<ConfigErrorCode> {}
 
 /**
@@ -41,12 +41,12 @@ function sentenceOf(file: string, failure: ConfigFailure): string {
   return `${at}: ${field} ${failure.rule}${value}${bound}`;
 }
 
-/** Editors and `rename` make several events of one change: they are read as one. */
+/** Editors and `rename` cause several events for one change, so events are debounced. */
 const settleMs = 20;
 
 /**
- * Calls `onChange` after each change of the file, also when it is replaced by a rename.
- * @returns ends the watch.
+ * Calls `onChange` after each change of the file, including its replacement by a rename.
+ * @returns a function that stops watching.
  */
 export function watchNodeConfig(file: string, onChange: () => void): () => void {
   let timer: NodeJS.Timeout | undefined;
@@ -56,7 +56,7 @@ export function watchNodeConfig(file: string, onChange: () => void): () => void 
       timer = setTimeout(onChange, settleMs);
     }
   });
-  // The folder goes away at the end of `spillway up`: nothing more to watch.
+  // The folder is deleted when `spillway up` ends, so there is nothing left to watch.
   watcher.on("error", () => watcher.close());
   return () => {
     clearTimeout(timer);

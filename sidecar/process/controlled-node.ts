@@ -1,7 +1,3 @@
-/**
- * The node of a sidecar that the operator tells what to be: there is none until the first
- * configuration and a certificate have come, then it is kept as both change.
- */
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { isIP } from "node:net";
 import { create } from "@bufbuild/protobuf";
@@ -25,46 +21,47 @@ import type { Health, Metrics, RootLogger } from "../../runtime/index.ts";
 import { type OwnPorts, Resources } from "./resources.ts";
 import type { CredentialOptions } from "../peers/transport/webtransport/index.ts";
 
-/** What the pod gives, before any configuration. */
+/** The settings that come from the pod, before the operator has sent any. */
 export interface PodPlace {
-  /** Folder for what outlives the process. */
+  /** The folder for state that outlives the process. */
   readonly stateFolder: string;
-  /** What may lie there. */
+  /** The quota of `stateFolder`. */
   readonly stateBytes: number;
-  /** On a volume that outlives the pod, for its queues. @default they lie in `stateFolder` */
+  /** A folder for queues on a volume that outlives the pod. @default they are in `stateFolder` */
   readonly queueFolder?: string | undefined;
-  /** IP addresses of the pod, most preferred first, 1 to 4. */
+  /** The pod's 1 to 4 IP addresses, most preferred first. */
   readonly podIps: readonly string[];
-  /** Port of the peer listener; 0 takes a free one. */
+  /** The port of the peer listener. 0 picks a free one. */
   readonly peerPort: number;
-  /** Announce and listen by multicast too. */
+  /** Whether to send and receive announcements by multicast. */
   readonly multicast: boolean;
-  /** The discovery agent of the machine: announce and listen by it too. @default there is none */
+  /** The host's discovery agent, which also carries announcements. @default none */
   readonly discoveryAgent?: AgentPlace;
-  /** Folder of the shared memory, made for the pod's group. @default there are no session tiers */
+  /** The shared-memory folder, writable by the pod's group. @default no session tiers */
   readonly shmFolder?: string;
 }
 
-/** What it works with. */
 export interface ControlledNodeComponents {
   readonly logger: RootLogger;
   readonly metrics: Metrics;
   readonly health: Health;
-  /** Push deliveries of the sidecar. */
   readonly deliveries: Deliveries;
   readonly incarnation: number;
   readonly ownPorts: OwnPorts;
-  /** Without it, memory is never short. */
+  /** Without it, the node never considers memory to be short. */
   readonly memory?: MemoryAlarm;
-  /** The node is there. */
+  /** Called once the node has started. */
   readonly started: (node: RunningNode) => void;
-  /** It cannot be started with what the machine gives: a port in use, for example. */
+  /** Called if the node cannot start, for example because its port is in use. */
   readonly failed: (error: unknown) => void;
 }
 
 const noLatency = { count: 0, p50Us: 0, p99Us: 0 };
 
-/** Keeps the node as the operator says. */
+/**
+ * The node of a sidecar that the operator configures. The node starts when a certificate and the
+ * first configuration have arrived, and is updated whenever either changes.
+ */
 export class LateControlledNode implements ControlledNode {
   readonly #place: PodPlace;
   readonly #components: ControlledNodeComponents;
@@ -83,7 +80,7 @@ export class LateControlledNode implements ControlledNode {
     this.#components = components;
   }
 
-  /** The API of the node; undefined before there is one. */
+  /** The node's API, or undefined before the node has started. */
   get service(): NodeService | undefined {
     return this.#node?.service;
   }
@@ -165,7 +162,7 @@ export class LateControlledNode implements ControlledNode {
         credentials,
         controlPeers: this.#namedPeers(),
         ...(key.length === 0 ? {} : { announcementKey: { clusterId, namespace, key } }),
-        // Announcements without a key would be anybody's.
+        // Without a key, anybody could forge announcements.
         ...(key.length === 0 || agent === undefined ? {} : { agent }),
       });
       this.#node = node;
@@ -179,7 +176,7 @@ export class LateControlledNode implements ControlledNode {
     }
   }
 
-  /** What a running node does not change. Announcements without a key would be anybody's. */
+  /** The settings that cannot change while the node runs. Multicast needs an announcement key. */
   #fixedPart({ identity, announcementKey }: WholeConfig) {
     const { podIps, peerPort, multicast, shmFolder = "" } = this.#place;
     const { queueFolder, stateFolder, stateBytes } = this.#place;
@@ -187,7 +184,7 @@ export class LateControlledNode implements ControlledNode {
     const host = only === undefined || others.length > 0 ? "::" : only;
     return {
       ...identity,
-      // A volume that outlives the pod was made as large as it is to be.
+      // A persistent volume needs no quota, because its own size is the limit.
       ...(queueFolder === undefined
         ? { stateFolder, stateBytes: BigInt(stateBytes) }
         : { stateFolder: queueFolder, stateBytes: 0n }),

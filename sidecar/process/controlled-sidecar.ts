@@ -1,7 +1,7 @@
 /**
- * A sidecar in a cluster: the operator tells it what to be. The application's listener is there
- * from the first moment and answers NOT_CONFIGURED; the start waits a little for a configuration
- * and then passes, so that a pod is not held by an operator that is away.
+ * A sidecar in a cluster, configured by the operator. The application's listener opens immediately
+ * and returns NOT_CONFIGURED. Startup waits a few seconds for a configuration and then completes
+ * anyway, so that an unavailable operator does not block the pod.
  */
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { writeFileSync } from "node:fs";
@@ -27,42 +27,40 @@ import {
 import type { OwnPorts } from "./resources.ts";
 import type { SidecarAddresses } from "./sidecar.ts";
 
-/** What a sidecar in a cluster is started with. */
 export interface ControlledSidecarOptions extends PodPlace {
   /** "HOST:PORT" of the operator's control listener. */
   readonly control: string;
   /** The pod's projected ServiceAccount token. */
   readonly tokenFile: string;
-  /** PEM of the authorities that came with the pod. */
+  /** The PEM of the CAs that were injected into the pod. */
   readonly trustBundlePem: string;
-  /** Where incarnation, certificate and last configuration are kept. */
+  /** The folder that stores the incarnation, the certificate and the last configuration. */
   readonly stateFolder: string;
-  /** Unix socket of the application API, at most 107 bytes. */
+  /** The unix socket of the application API, at most 107 bytes. */
   readonly appSocket: string;
-  /** The application API on a loopback port too. @default the socket alone */
+  /** A loopback port that also serves the application API. @default only the socket */
   readonly appPort?: SocketPlace & {
-    /** Where applications of the pod read the token that their calls must bear. */
+    /** The file from which applications read the bearer token for this port. */
     readonly tokenFile: string;
   };
-  /** Probes and metrics, on the pod's address; port 0 takes a free one. */
+  /** The listener for probes and metrics, on the pod's address. Port 0 picks a free one. */
   readonly admin: SocketPlace;
-  /** Operations, on loopback; port 0 takes a free one. */
+  /** The listener for operations, on loopback. Port 0 picks a free one. */
   readonly ops: SocketPlace;
-  /** File that receives the bound addresses, again when they change; empty: none. */
+  /** A file to which the bound addresses are written whenever they change, or "" for none. */
   readonly readyFile: string;
-  /** Version of the program. */
+  /** The version of the sidecar program. */
   readonly sidecarVersion: string;
-  /** Without it, memory is never short. */
+  /** Without it, the node never considers memory to be short. */
   readonly memory?: MemoryAlarm;
-  /** Ends the process: what the machine gives does not do for a node. */
+  /** Called if the node cannot start. Must end the process. */
   readonly failed: (error: unknown) => void;
 }
 
-/** The start passes after this without a configuration. */
+/** Startup completes after this time even without a configuration. */
 const configurationWaitMs = 5_000;
 const notConfigured = "no configuration has come from the operator yet";
 
-/** One sidecar process in a cluster. */
 export class ControlledSidecar {
   readonly #options: ControlledSidecarOptions;
   readonly #logger: RootLogger;
@@ -121,15 +119,15 @@ export class ControlledSidecar {
     this.#health.set("control", notConfigured);
   }
 
-  /** Where it can be reached, as far as it listens. */
+  /** The addresses of the listeners that are open. */
   get addresses(): SidecarAddresses {
     return this.#addresses;
   }
 
   /**
-   * Opens the listeners of the application and of operations, and looks for the operator.
-   * @throws {ApiError} when a listener can't be opened.
-   * @throws {ControlError} when token, bundle, state folder or folder of queues can't be used.
+   * Opens the application and operations listeners, and starts connecting to the operator.
+   * @throws {ApiError} if a listener cannot be opened.
+   * @throws {ControlError} if the trust bundle, the state folder or the queue folder is unusable.
    */
   static async start(
     options: ControlledSidecarOptions,
@@ -144,9 +142,9 @@ export class ControlledSidecar {
   }
 
   /**
-   * The start passes: with the first configuration, or after 5 s without one. Until then the probes
-   * of the start find nobody, since the admin listener is not open.
-   * @throws {ApiError} when it can't be opened.
+   * Completes startup when the first configuration has arrived, or after 5 s without one. The
+   * startup probe fails until then, because the admin listener is not open.
+   * @throws {ApiError} if the admin listener cannot be opened.
    */
   async ready(): Promise<void> {
     await this.#waitForConfiguration();
@@ -157,8 +155,8 @@ export class ControlledSidecar {
   }
 
   /**
-   * Ends in order: drain, listeners, stream, node. Later calls wait for the first.
-   * @returns true when every step ended well and in time.
+   * Shuts down gracefully: drains, and then closes the listeners, the control stream and the node.
+   * @returns whether every step succeeded in time.
    */
   async end(reason: string, options: { readonly drain: boolean }): Promise<boolean> {
     this.#logger.forComponent("sidecar:main").info({ reason }, "ending");
@@ -231,8 +229,9 @@ export class ControlledSidecar {
 }
 
 /**
- * Makes the folder of session tables. A program of the pod can be in its way for good: it runs as
- * root, and the volume lets nobody move what others own. Then there are no tables, but queues.
+ * Creates the folder for session tables. An application that runs as root can block its path for
+ * good, because the volume lets nobody move files that others own. The sidecar then runs without
+ * session tables, but its queues work.
  */
 function withSharedMemory(
   options: ControlledSidecarOptions,

@@ -1,12 +1,9 @@
-/**
- * The node behind listeners that open before there is one: every call goes to the node of the
- * moment, and before the first configuration to one that refuses.
- */
+/** Stand-ins for the node, for listeners that open before it has started. */
 import type { NodeService } from "../node/ports.ts";
 import { notConfigured, type Result } from "../http/refusal.ts";
 import type { Health } from "../../runtime/index.ts";
 
-/** @param current the node of the moment. */
+/** A proxy that forwards every call to whichever node `current` returns at that time. */
 export function lateNode(current: () => NodeService): NodeService {
   return {
     get configured() {
@@ -24,7 +21,7 @@ export function lateNode(current: () => NodeService): NodeService {
   };
 }
 
-/** A node that has no configuration yet: it holds nothing and refuses everything. */
+/** A node without a configuration, which refuses every call. */
 export function unconfiguredNode(health: Health): NodeService {
   const refuse = (): Result<never> => ({ ok: false, refusal: notConfigured });
   const refuseLater = (): Promise<Result<never>> => Promise.resolve(refuse());

@@ -1,4 +1,4 @@
-/** The HTTP listeners of a sidecar: what each serves, where it is bound, how it ends. */
+/** The HTTP listeners of a sidecar: what each serves, where it is bound, and how it is closed. */
 import { OpsServer } from "./ops-server.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
 import { AppServer } from "../http/app-server.ts";
@@ -17,27 +17,25 @@ import {
 } from "../../runtime/index.ts";
 import { packageVersion } from "../../runtime/package-version.ts";
 
-/** A host and a port, wanted or bound. */
 export interface SocketPlace {
   readonly host: string;
   readonly port: number;
 }
 
-/** What the listeners work with. */
 export interface ListenerComponents {
   readonly node: NodeService;
   readonly logger: Logger;
   readonly apiMetrics: ApiMetrics;
   readonly metrics: Metrics;
   readonly health: Health;
-  /** Ends them, those opened last first. */
+  /** Closes the listeners in the reverse order of opening. */
   readonly shutdown: Shutdown;
 }
 
-/** Time for each listener to end; with the drain before it this stays below 10 s on one machine. */
+/** The time for each listener to close. With the drain, a local shutdown stays below 10 s. */
 export const listenerEndMs = 1_500;
 
-/** Opens the listeners of one sidecar, each once. */
+/** Opens the listeners of one sidecar. Call each method at most once. */
 export class Listeners {
   readonly #components: ListenerComponents;
   readonly #server: Omit<ConstructorParameters<typeof OpsServer>[0], "version">;
@@ -76,7 +74,7 @@ export class Listeners {
     return { host, port };
   }
 
-  /** On a unix socket, for the owner of this process. @throws {ApiError} `LISTEN_FAILED`. */
+  /** Opens a socket for this process's user only. @throws {ApiError} `LISTEN_FAILED`. */
   async openOpsSocket(socketPath: string): Promise<void> {
     await this.#opsServer().listenOnSocket(socketPath);
   }
@@ -89,8 +87,9 @@ export class Listeners {
   }
 
   /**
-   * The application interface on a port as well.
-   * @param token that each call must bear. @returns the bound address.
+   * Serves the application API on a port too.
+   * @param token The bearer token that each call must send.
+   * @returns the bound address.
    * @throws {ApiError} `LISTEN_FAILED`.
    */
   async openAppPort(place: SocketPlace, token: string): Promise<SocketPlace> {

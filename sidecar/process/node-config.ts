@@ -1,6 +1,6 @@
 /**
- * NodeConfig as YAML (the protobuf JSON mapping): names, listeners, peers, counts. Its resources
- * are checked when they are taken over (`resources.ts`).
+ * Parses a NodeConfig from YAML (the protobuf JSON mapping) and validates its names, listeners,
+ * peers and counts. Its resources are validated when they are applied (`resources.ts`).
  */
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
@@ -20,25 +20,25 @@ import {
 } from "./config-checks.ts";
 import { decodeJson } from "../contract/decode-json.ts";
 
-/** Bounds of a NodeConfig; each is in docs/limits.md. */
+/** The limits of a NodeConfig. docs/limits.md lists them. */
 export const nodeConfigLimits = {
   resources: 3_000,
   descriptorSets: 1_000,
   descriptorSetBytes: 256 * 1024,
   staticPeers: 1_000,
-  /** `sun_path` of Linux holds 108 bytes with its end. */
+  /** Linux's `sun_path` holds 108 bytes, including the terminating zero. */
   socketPathBytes: 107,
   fileBytes: 16 * 1024 * 1024,
 } as const;
 
-/** A checked configuration, or the first thing wrong with it. */
+/** A valid configuration, or its first problem. */
 export type ConfigResult =
   | { readonly ok: true; readonly value: NodeConfig }
   | { readonly ok: false; readonly failure: ConfigFailure };
 
 export type { ConfigFailure };
 
-/** Reads YAML text (JSON is YAML) as a checked NodeConfig. */
+/** Parses and validates YAML, which includes JSON. */
 export function parseNodeConfig(text: string): ConfigResult {
   if (text.length > nodeConfigLimits.fileBytes) {
     return fail("", "is too long", `${text.length} bytes`, `${nodeConfigLimits.fileBytes} bytes`);
@@ -62,7 +62,7 @@ export function parseNodeConfig(text: string): ConfigResult {
   return line === undefined ? result : { ok: false, failure: { ...result.failure, line } };
 }
 
-/** Checks every bound of a NodeConfig that came as a message. */
+/** Validates a NodeConfig that is already decoded. */
 export function checkNodeConfig(config: NodeConfig): ConfigResult {
   const failure =
     checkName("clusterId", config.clusterId, /^[-a-z0-9.]{1,63}$/) ??
@@ -112,7 +112,7 @@ function checkStaticPeers(config: NodeConfig): ConfigFailure | undefined {
   });
 }
 
-/** Others do not look names up that anybody may announce. */
+/** Only IP addresses are allowed, because peers do not resolve host names from announcements. */
 function checkAdvertised({ discovery }: NodeConfig): ConfigFailure | undefined {
   const addresses = discovery?.advertiseAddresses ?? [];
   const index = addresses.findIndex((address) => isIP(address) === 0);
@@ -146,7 +146,7 @@ function fail(fieldPath: string, rule: string, value: string, bound: string): Co
   return { ok: false, failure: failureOf(fieldPath, rule, value, bound) };
 }
 
-/** Line of the deepest part of the path that the text has. */
+/** The line of the deepest part of the path that exists in the document. */
 function lineOf(
   document: ReturnType<typeof parseDocument>,
   lines: LineCounter,

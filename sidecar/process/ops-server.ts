@@ -1,11 +1,3 @@
-/**
- * The listener for people: peers, drain, and what `spillway` asks: add one item and wait for it,
- * why an item waits, redrive dead items, demands, capabilities, tiers, when sessions were used, and
- * their end.
- * In a pod it is on loopback, and whoever may forward the pod's ports may call it; under
- * `spillway up` it is a unix socket. Nothing here lists or reads the items of others, reads
- * sessions, cancels, discards or settles: that is for the application's listener.
- */
 import type { FastifyInstance } from "fastify";
 import { takeJson, takePayloads } from "../http/body-parsers.ts";
 import { listCapabilitiesRoute } from "../work/http/capability-routes.ts";
@@ -25,14 +17,21 @@ import { tierRoutes } from "../sessions/http/tier-routes.ts";
 import { listenOnSocket } from "../http/unix-socket.ts";
 import { refuseWebPages } from "../http/web-pages.ts";
 
-/** What the ops listener works with. */
 export interface OpsComponents extends ServerComponents, BudgetContext {
   readonly node: NodeService;
-  /** Of the program. */
+  /** The version of the sidecar program. */
   readonly version: string;
 }
 
-/** See the head of the file. */
+/**
+ * The operations listener, for administrators and the command `spillway`. It lists peers, demands,
+ * capabilities and tiers, drains the node, adds one item and waits for it, explains why an item
+ * waits, redrives dead items, and shows when sessions were used and when they expire.
+ *
+ * In a pod it listens on loopback, so anybody who may forward the pod's ports can call it. Under
+ * `spillway up` it is a unix socket. It therefore cannot list or read other clients' items, read
+ * sessions, or cancel, discard or settle items. Only the application's listener can.
+ */
 export class OpsServer {
   /** For tests that inject calls. */
   readonly app: FastifyInstance;
@@ -47,7 +46,7 @@ export class OpsServer {
     this.app.get("/v1/version", async () => ({ version: components.version }));
     this.app.post("/v1/drain", async (request, reply) => {
       const drained = components.node.drain();
-      // Source: RFC 7240 §4.1. A preStop hook must not outlive what it began.
+      // RFC 7240 §4.1. The preStop hook only starts the drain, and must not wait for it.
       if (request.headers.prefer === "respond-async")
         return reply.code(202).send({ drained: false });
       await drained;
@@ -83,14 +82,13 @@ export class OpsServer {
   }
 
   /**
-   * Listens on a unix socket, for its owner alone.
-   * @throws {ApiError} `LISTEN_FAILED` naming path and cause.
+   * Listens on a unix socket that only its owner can use.
+   * @throws {ApiError} `LISTEN_FAILED`, naming the path and the cause.
    */
   listenOnSocket(socketPath: string): Promise<void> {
     return listenOnSocket(this.app, socketPath, 0o600, this.#components.timers);
   }
 
-  /** Stops listening. */
   close(): Promise<void> {
     return closeServer(this.app, this.#components.timers, 0);
   }
@@ -108,7 +106,7 @@ export class OpsServer {
   }
 }
 
-/** Who guesses another's key and request would be answered with his outcome. */
+/** A client that guessed another client's key and request would receive that client's outcome. */
 function refuseIdempotencyKeys(app: FastifyInstance): void {
   app.addHook("onRequest", async ({ headers }, reply) => {
     if (headers["idempotency-key"] === undefined) return undefined;

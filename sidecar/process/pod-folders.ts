@@ -1,7 +1,7 @@
 /**
- * What a sidecar puts into the volumes that it shares with its pod's applications. These may have
- * put anything there while it did not run: links, pipes, folders of their own. No link is followed,
- * and what is in the way gets another name.
+ * Creates the sidecar's files in the volumes that it shares with the pod's applications. While the
+ * sidecar was not running, they may have put anything there: symlinks, pipes or their own folders.
+ * Symlinks are never followed, and whatever is in the way is renamed.
  */
 import {
   closeSync,
@@ -22,20 +22,20 @@ import { errorMessage } from "../../runtime/error-message.ts";
 import { ControlError } from "../control/index.ts";
 import { tryLockFile } from "../sessions/shm/index.ts";
 
-/** Of a token that this file makes: 256 bits. */
+/** The tokens that `openAppToken` generates: 256 bits in hex. */
 const tokenForm = /^[0-9a-f]{64}$/;
 const tokenLength = 64;
 const { O_CREAT, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = constants;
 
 /**
- * Makes the folder of shared memory: whoever is of the group may make files there, and these are
- * the group's (setgid).
- * @throws Node's errors of the file system.
+ * Creates the shared-memory folder. Members of the group may create files in it, and those files
+ * belong to the group (setgid).
+ * @throws Node's file system errors.
  */
 export function openSharedMemory(folder: string): void {
   inPlaceOfOthers(folder, () => {
     mkdirSync(folder, { recursive: true });
-    // Once more: mkdir's mode goes through the umask.
+    // Set the mode explicitly, because mkdir applies the umask.
     withFile(openSync(folder, O_DIRECTORY | O_NOFOLLOW), (descriptor) => {
       fchmodSync(descriptor, 0o2770);
     });
@@ -43,8 +43,9 @@ export function openSharedMemory(folder: string): void {
 }
 
 /**
- * Makes room for a socket. One that is there is of an earlier start, or of a program that wants to
- * be taken for the sidecar. @throws Node's errors of the file system.
+ * Frees the path for a socket. An existing socket is left over from an earlier start, or belongs to
+ * a program that impersonates the sidecar.
+ * @throws Node's file system errors.
  */
 export function openSocketPlace(file: string): void {
   const found = lstatSync(file, { throwIfNoEntry: false });
@@ -53,11 +54,11 @@ export function openSocketPlace(file: string): void {
 }
 
 /**
- * Takes the volume of queues that outlive their pod, until the process ends: with two sidecars in
- * one each would write over the other. The queues lie in a folder that only the sidecar may write:
- * a program of the pod could put links to the sidecar's keys in their place.
- * @returns a path that leads there, whatever is put in the folder's place.
- * @throws {ControlError} `STATE_UNWRITABLE`: also when another sidecar has it.
+ * Locks the persistent queue volume until the process ends, because two sidecars would overwrite
+ * each other's files. The queues are in a folder that only the sidecar may write. Otherwise an
+ * application could replace them with symlinks to the sidecar's keys.
+ * @returns a path that leads to this folder even if something else takes its name.
+ * @throws {ControlError} `STATE_UNWRITABLE`, also if another sidecar holds the lock.
  */
 export function takeQueueFolder(volume: string): string {
   let folder: string;
@@ -77,7 +78,7 @@ export function takeQueueFolder(volume: string): string {
   throw new ControlError("STATE_UNWRITABLE", text);
 }
 
-/** @returns a descriptor of a folder that an earlier start made, or this one. */
+/** @returns a descriptor of a folder that this start or an earlier one has created. */
 function openOwnFolder(path: string): number {
   const own = userOfNew(path);
   const folder = inPlaceOfOthers(path, () => {
@@ -87,12 +88,12 @@ function openOwnFolder(path: string): number {
     closeSync(descriptor);
     throw new Error(`${path} belongs to another user`);
   });
-  // With an fsGroup each new pod finds it open to the group.
+  // With an fsGroup, the folder is opened to the group for each new pod.
   fchmodSync(folder, 0o700);
   return folder;
 }
 
-/** Who owns what is made there: on some volumes it is always the same user. */
+/** The owner of files that we create next to `path`. Some volumes force a fixed owner. */
 function userOfNew(path: string): number {
   const file = otherNameOf(path);
   return withFile(openSync(file, "wx", 0o600), (descriptor) => {
@@ -102,15 +103,15 @@ function userOfNew(path: string): number {
 }
 
 /**
- * The token for calls over a port, in a file of mode 0640. One of an earlier start is kept: the
- * application read it once.
- * @throws Node's errors of the file system.
+ * Returns the bearer token for calls over a port, and stores it in a file of mode 0640. The token
+ * of an earlier start is reused, because the application reads it only once.
+ * @throws Node's file system errors.
  */
 export function openAppToken(file: string): string {
   const kept = readToken(file);
   if (kept !== undefined) return kept;
   const token = randomBytes(32).toString("hex");
-  // Whole or not there: an application may look at any moment.
+  // Write and rename, because an application may read the file at any moment.
   const unfinished = otherNameOf(file);
   withFile(openSync(unfinished, "wx", 0o640), (descriptor) => {
     fchmodSync(descriptor, 0o640);
@@ -122,7 +123,7 @@ export function openAppToken(file: string): string {
   return token;
 }
 
-/** @returns undefined: there is none that this file made. */
+/** @returns undefined unless the file holds a token in the format that we generate. */
 function readToken(file: string): string | undefined {
   try {
     return withFile(openSync(file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK), (descriptor) => {
@@ -143,7 +144,7 @@ function withFile<T>(descriptor: number, act: (descriptor: number) => T): T {
   }
 }
 
-/** Acts, and once more without what was there if that failed. */
+/** Runs `act`. If it fails and something exists at `path`, moves that away and tries once more. */
 function inPlaceOfOthers<T>(path: string, act: () => T): T {
   try {
     return act();
@@ -158,7 +159,7 @@ function setAside(path: string): void {
   renameSync(path, otherNameOf(path));
 }
 
-/** Nobody can know it before. */
+/** An unpredictable name next to `path`. */
 function otherNameOf(path: string): string {
   return `${path}.${randomBytes(8).toString("hex")}`;
 }

@@ -1,4 +1,4 @@
-/** A resource as a message → what the node works by. */
+/** Parses a `Resource` message into the settings that the node uses. */
 import type {
   Owner,
   Resource,
@@ -21,7 +21,7 @@ import {
   isJsonName,
 } from "../../runtime/pure/contract-names.ts";
 
-/** A resource that says nothing wrong. */
+/** A resource with valid settings. */
 export type ReadResource = {
   /** Fields of its spec that this version does not know. */
   readonly ignored: readonly string[];
@@ -31,7 +31,7 @@ export type ReadResource = {
   | { readonly kind: "SessionTier"; readonly resource: TierResource }
 );
 
-/** Why it cannot be taken over, one clause. */
+/** One clause that says why a resource cannot be applied. */
 interface Refused {
   readonly refused: string;
 }
@@ -39,10 +39,10 @@ interface Refused {
 const resourceName = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 const messageName = /^[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z_][A-Za-z0-9_]*)*$/;
 
-/** Characters of a spec: those of the largest that a manifest may say are some thousand. */
+/** In characters. The largest spec that a manifest can produce has a few thousand. */
 const maxSpecLength = 64 * 1024;
 
-/** Reads a resource; the contract's descriptors are not looked at. */
+/** Parses a resource. It does not inspect the contract's descriptors. */
 export function readResource(told: Resource): ReadResource | Refused {
   const { kind, name, spec } = told;
   if (!resourceName.test(name))

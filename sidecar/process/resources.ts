@@ -1,7 +1,7 @@
 /**
- * Demands, Capabilities and SessionTiers as a sidecar is told them, each taken over for itself: one
- * that cannot be is refused with its reason, and what it was before stays in force. So a mistake in
- * one resource costs neither the others nor the items that wait in its queue.
+ * Validates the Demands, Capabilities and SessionTiers of a sidecar, each on its own. An invalid
+ * resource is refused with a reason, and its previous version stays applied. A mistake in one
+ * resource therefore affects neither the others nor the items in its own queue.
  */
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
@@ -22,49 +22,49 @@ import type { ResourceInForce } from "../control/protocol/index.ts";
 import { checkWork, NodeError, type NodeResources } from "../node/index.ts";
 import { type ReadResource, readResource } from "./read-resource.ts";
 
-/** A resource that was found good, with the descriptors that its contract names. */
+/** A valid resource, with the descriptors that its contract names. */
 type GoodResource = ReadResource & {
   readonly told: Resource;
   readonly set: DescriptorSet | undefined;
-  /** Names that the descriptors declare. */
+  /** The number of names that the descriptors declare. */
   readonly names: number;
 };
 
 type Verdict = Pick<AcknowledgedResource, "applied" | "message">;
 
-/** What came of a list of resources. */
+/** The result of validating a list of resources. */
 export interface TakenResources {
-  /** What the node is to be configured with. */
+  /** The resources to configure the node with. */
   readonly resources: NodeResources;
-  /** Each of them, and whether it is in force; of tiers, but for their tables. */
+  /** Whether each resource was applied. For a tier, this does not cover creating its table. */
   readonly acknowledged: readonly AcknowledgedResource[];
   readonly inForce: readonly ResourceInForce[];
-  /** A sentence for each that is not in force. */
+  /** One sentence for each resource that was refused. */
   readonly refusals: readonly string[];
 }
 
-/** Ports that the sidecar listens on, and for what. */
+/** The ports that the sidecar listens on, each with its purpose. */
 export type OwnPorts = ReadonlyMap<number, string>;
 
-/** Names that the contracts of a sidecar declare at most, each some 600 bytes of its memory. */
+/** The limit on names declared by all contracts of a sidecar. Each takes about 600 bytes. */
 const maxNames = 131_072;
 
-/** Longest reason that is told. */
+/** The limit on the reason in an acknowledgement. */
 const maxMessageLength = 1_024;
 
-/** The resources of one sidecar. */
+/** Remembers the last valid version of each resource of one sidecar. */
 export class Resources {
   readonly #sharedMemoryFolder: string;
   readonly #ownPorts: OwnPorts;
   #good: ReadonlyMap<string, GoodResource> = new Map();
 
-  /** @param sharedMemoryFolder where tables of tiers are; empty: it can have none. */
+  /** @param sharedMemoryFolder The folder for session tables. If it is "", tiers are refused. */
   constructor(sharedMemoryFolder: string, ownPorts: OwnPorts = new Map()) {
     this.#sharedMemoryFolder = sharedMemoryFolder;
     this.#ownPorts = ownPorts;
   }
 
-  /** Takes over all resources of the sidecar. */
+  /** Validates the complete list of the sidecar's resources. */
   take({
     resources,
     descriptorSets,
@@ -78,7 +78,7 @@ export class Resources {
     const refusals: string[] = [];
     for (const told of resources) {
       const key = keyOf(told);
-      // In a file a name may stand twice; then the first one counts.
+      // A file may contain the same name twice. The first one wins.
       const before = good.has(key) ? undefined : this.#good.get(key);
       const found = this.#judge(told, { sets, before, taken: good });
       const kept = "refused" in found ? before : found;
@@ -110,7 +110,7 @@ export class Resources {
       const message = `its message descriptors ${hash.slice(0, 64)} have not arrived`;
       return { refused: { applied: Applied.CONTRACT_UNRESOLVED, message } };
     }
-    // An upgrade of the operator may make another generation of what says the same.
+    // An operator upgrade may produce a new generation with the same content.
     if (before !== undefined && sameContent(before.told, told)) return { ...before, told };
     if ([...taken.values()].some((it) => it.kind === kind && it.told.name === name)) {
       return refused(`there is another ${kind} with the name ${name}`);
@@ -132,7 +132,7 @@ export class Resources {
     );
   }
 
-  /** What does not fit this very sidecar. */
+  /** Finds settings that are valid in general, but cannot work in this sidecar. */
   #problemOfPlace(read: ReadResource): string | undefined {
     if (read.kind === "SessionTier" && !this.#sharedMemoryFolder.startsWith("/")) {
       return "this sidecar has no shared memory, so it cannot keep sessions. Its log says why.";
@@ -141,7 +141,7 @@ export class Resources {
     if (gateway !== undefined && !URL.canParse(gateway.url)) {
       return `relief.gateway.url is ${gateway.url}, which is not a valid URL. Correct it.`;
     }
-    // What a resource names is posted to: the sidecar would obey it.
+    // The sidecar posts to this port. If the port were its own, it would execute those requests.
     const target = postedTo(read);
     const use = this.#ownPorts.get(target?.port ?? 0);
     if (target === undefined || use === undefined) return undefined;
@@ -152,10 +152,10 @@ export class Resources {
   }
 }
 
-/** Names and addresses of the own loopback, as `URL` writes them. */
+/** The names and addresses of loopback, as `URL` normalizes them. */
 const isThisPod = /^(localhost|127\.[0-9.]+|0\.0\.0\.0)$/;
 
-/** Where a resource has something posted to in this pod. */
+/** The port in this pod that a resource makes the sidecar post to, if any. */
 function postedTo(
   read: ReadResource,
 ): { readonly field: string; readonly port: number; readonly listener: string } | undefined {
@@ -168,7 +168,7 @@ function postedTo(
   const gateway = read.kind === "SessionTier" ? read.resource.settings.relief?.gateway : undefined;
   if (gateway === undefined) return undefined;
   const { hostname, port } = new URL(gateway.url);
-  // Its listeners for this pod alone refuse calls by any other name.
+  // The sidecar's pod-local listeners reject requests for any other host name.
   if (!isThisPod.test(hostname)) return undefined;
   return {
     field: "the port of relief.gateway.url",
@@ -177,7 +177,7 @@ function postedTo(
   };
 }
 
-/** On one machine a resource is known by its name. */
+/** Resources from a file have no uid, so they are identified by kind and name. */
 function keyOf({ uid, kind, name }: Resource): string {
   return uid === "" ? `${kind}/${name}` : uid;
 }
@@ -203,7 +203,7 @@ function inForceWithout(ignored: readonly string[]): Verdict {
   return { applied: Applied.IN_FORCE, message: message.slice(0, maxMessageLength) };
 }
 
-/** Tried alone, as if it were all that the node is to do. */
+/** Checks a contract as if its resource were the node's only one. */
 function refusalOfContract(good: GoodResource): { readonly refused: Verdict } | undefined {
   if (good.set !== undefined && hashOf(good.set) !== good.set.hash) {
     return refused("its message descriptors do not have the SHA-256 that names them");

@@ -1,5 +1,5 @@
 /**
- * The parts of a sidecar process, the order in which they start and end, and changed configuration.
+ * A sidecar that is configured by a file: its components, their start and shutdown, and reloading.
  */
 import { writeFileSync } from "node:fs";
 import { clone, equals } from "@bufbuild/protobuf";
@@ -28,7 +28,7 @@ import {
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** Where a sidecar can be reached; the content of its ready file. Absent: not configured. */
+/** The addresses of a sidecar's open listeners. This is the content of its ready file. */
 export interface SidecarAddresses {
   readonly peer?: SocketPlace;
   readonly appSocket?: string;
@@ -48,7 +48,6 @@ interface SidecarParts {
   readonly addresses: SidecarAddresses;
 }
 
-/** One sidecar process. */
 export class Sidecar {
   readonly addresses: SidecarAddresses;
   readonly #readyFile: string;
@@ -63,10 +62,10 @@ export class Sidecar {
   }
 
   /**
-   * Reads the configuration and starts everything it names.
-   * @throws {ConfigError} when the file is refused.
-   * @throws {NodeError} when identity or contracts are.
-   * @throws {ApiError | TransportError} when a listener can't be opened.
+   * Reads the configuration and starts everything that it names.
+   * @throws {ConfigError} if the file is invalid.
+   * @throws {NodeError} if the identity or a contract is invalid.
+   * @throws {ApiError | TransportError} if a listener cannot be opened.
    */
   static async start(
     configFile: string,
@@ -130,7 +129,7 @@ export class Sidecar {
     });
   }
 
-  /** Takes changes of the configuration file from now on, and tells the bound addresses. */
+  /** Starts watching the configuration file, and writes the ready file. */
   async ready(): Promise<void> {
     const stop = watchNodeConfig(this.#parts.configFile, () => {
       this.#reload();
@@ -139,7 +138,7 @@ export class Sidecar {
       this.#reload();
     });
     this.#parts.shutdown.add({ name: "configuration watch", timeoutMs: 100, end: stop });
-    // It was read before it was watched.
+    // The file may have changed between reading it and watching it.
     if (this.#isChanged()) this.#reload();
     this.#keepUnsavedFile();
     if (this.#readyFile === "") return;
@@ -147,8 +146,8 @@ export class Sidecar {
   }
 
   /**
-   * Ends in order: drain, listeners, node. Later calls wait for the first.
-   * @returns true when every step ended well and in time.
+   * Shuts down gracefully: drains, and then closes the listeners and the node.
+   * @returns whether every step succeeded in time.
    */
   async end(reason: string, options: { readonly drain: boolean }): Promise<boolean> {
     const { logger, node, deliveries, shutdown } = this.#parts;
@@ -168,7 +167,7 @@ export class Sidecar {
     shutdown.add({ name: "count of unsaved items", timeoutMs: 100, end });
   }
 
-  /** Whether the file says something else than was taken, or nothing that can be. */
+  /** Whether the file differs from the applied configuration, or has become invalid. */
   #isChanged(): boolean {
     try {
       return !equals(NodeConfigSchema, readNodeConfig(this.#parts.configFile), this.#config);
@@ -177,7 +176,7 @@ export class Sidecar {
     }
   }
 
-  /** A configuration that is refused changes nothing; readiness says so until it is mended. */
+  /** An invalid configuration changes nothing, and is reported by readiness until it is fixed. */
   #reload(): void {
     const { configFile, logger, node, resources, health, deliveries } = this.#parts;
     try {
@@ -206,7 +205,7 @@ function tellRefusals(health: Health, refusals: readonly string[]): void {
   health.set("resources", reason);
 }
 
-/** What a running sidecar does not take over. */
+/** The settings that only take effect after a restart. */
 function fixedPart(config: NodeConfig): NodeConfig {
   const fixed = clone(NodeConfigSchema, config);
   fixed.resources = [];

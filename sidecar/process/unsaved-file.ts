@@ -1,15 +1,15 @@
 /**
- * Without an operator, nobody would know how many items a crash has lost. So the sidecar keeps the
- * numbers in a file, which `spillway up` reads when the process has ended.
+ * Without an operator, nobody would know how many items a crash has lost. So the sidecar writes the
+ * counts to a file, which `spillway up` reads after the process has ended.
  */
 import { renameSync, writeFileSync } from "node:fs";
 import type { Logger, Timers } from "../../runtime/index.ts";
 import type { RunningNode } from "../node/index.ts";
 
-/** The file is this old at most. It is written only when a number has changed. */
+/** The file is at most this far out of date. It is only written when a count has changed. */
 const periodMs = 250;
 
-/** @returns what writes the file for the last time, and stops. */
+/** @returns a function that writes the file one last time and stops updating it. */
 export function keepUnsavedFile(
   path: string,
   node: Pick<RunningNode, "unsavedItems">,

@@ -1,4 +1,4 @@
-/** Makes a sidecar refuse new items, and not be killed, when its memory is short. */
+/** Makes a sidecar refuse new items when memory is short, so that it is not killed. */
 import { type GarbageCollector, garbageCollector } from "../../runtime/garbage-collector.ts";
 import { type Logger, realClock, realTimers } from "../../runtime/index.ts";
 import { type MemoryAlarm, MemoryMonitor, readMemoryUse } from "../../runtime/memory-alarm.ts";
@@ -7,7 +7,7 @@ import { keepBufferHeadroom } from "./buffer-headroom.ts";
 
 const warnEveryMs = 60_000;
 
-/** To be called once, before the node starts. */
+/** Call this once, before the node starts. */
 export function watchMemory(logger: Logger): MemoryAlarm {
   let collect: GarbageCollector | undefined;
   let trim: (() => void) | undefined;
@@ -28,7 +28,7 @@ export function watchMemory(logger: Logger): MemoryAlarm {
   let warnAtMs = -Infinity;
   let isLoading = false;
   alarm.listen(({ share, limitBytes, excessBytes }) => {
-    // Most sidecars never come this far, and need not load a native library.
+    // Most sidecars never use this much memory, and need not load a native library.
     if (share > 0.5 && !isLoading) {
       isLoading = true;
       void mallocTrim().then((loaded) => (trim = loaded));
@@ -45,7 +45,7 @@ export function watchMemory(logger: Logger): MemoryAlarm {
 }
 
 /**
- * glibc keeps freed memory until it is told to return it. Memory would then seem short for ever.
+ * glibc retains freed memory until it is told to return it, so memory would seem short forever.
  * @returns undefined with other C libraries, which return it by themselves.
  */
 async function mallocTrim(): Promise<(() => void) | undefined> {

@@ -1,26 +1,26 @@
 /**
- * When to ask for a certificate: at once without one, again when a third of its life is over (the
- * operator says when), and when the operator wants it. One request is open at a time; one that is
- * refused or not answered is made again after a while, since each costs the operator a signature.
+ * Decides when to request a certificate: immediately if there is none, at the time that the
+ * operator set (a third of its lifetime), and whenever the operator asks. Only one request is in
+ * flight. A refused or unanswered request is retried only after a delay, because each one costs the
+ * operator a signature.
  */
 import { controlLimits } from "./control-limits.ts";
 
 type Renewal =
   /** Nothing to do before `dueMs`. */
   | { readonly type: "resting"; readonly dueMs: number }
-  /** A request was made; without an answer by `untilMs` it is made again. */
+  /** A request is in flight. It is repeated if there is no response by `untilMs`. */
   | { readonly type: "asked"; readonly untilMs: number };
 
-/** The certificate of one process. */
 export class CertificateRenewal {
   #state: Renewal;
 
-  /** @param dueMs when the certificate held is to be renewed; -Infinity without one. */
+  /** @param dueMs When to renew the current certificate, or -Infinity if there is none. */
   constructor(dueMs: number) {
     this.#state = { type: "resting", dueMs };
   }
 
-  /** When a request is due; only a stream that is open can carry it. */
+  /** When the next request is due. It can only be sent while a stream is attached. */
   nextDeadlineMs(): number {
     return this.#state.type === "resting" ? this.#state.dueMs : this.#state.untilMs;
   }
@@ -32,7 +32,7 @@ export class CertificateRenewal {
     return true;
   }
 
-  /** A certificate is in use. @param renewAfterMs from now. */
+  /** Records that a new certificate is in use. */
   renewed(renewAfterMs: number, nowMs: number): void {
     this.#state = { type: "resting", dueMs: nowMs + renewAfterMs };
   }
@@ -43,12 +43,12 @@ export class CertificateRenewal {
     this.#state = { type: "resting", dueMs: nowMs + waitMs };
   }
 
-  /** The operator wants a new one, or the stream that carried the request is gone. */
+  /** Makes a request due immediately. */
   wanted(nowMs: number): void {
     this.#state = { type: "resting", dueMs: nowMs };
   }
 
-  /** The stream is gone, and an open request with it. */
+  /** A request in flight is lost with its stream, so it becomes due again. */
   streamLost(nowMs: number): void {
     if (this.#state.type === "asked") this.wanted(nowMs);
   }

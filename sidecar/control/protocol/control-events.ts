@@ -1,4 +1,4 @@
-/** Everything a ControlSession may be told and everything it asks the outside to do. */
+/** The inputs and effects of `ControlEngine`. */
 import type {
   AcknowledgedResource,
   AttachRequest,
@@ -15,88 +15,87 @@ import type {
 import type { TierState } from "../../sessions/tier-state.ts";
 import type { NodeStatus } from "../../node/ports.ts";
 
-/** Who the operator says this sidecar is. */
+/** The identity that the operator has confirmed for this sidecar. */
 export interface ControlIdentity {
   readonly clusterId: string;
   readonly namespace: string;
   readonly nodeId: string;
 }
 
-/** A token that the stream has not shown yet. */
+/** A token that has not been sent on the stream yet. */
 export interface FreshToken {
   readonly token: string;
-  /** Time that it has left, ms; undefined when it does not say. */
+  /** The remaining lifetime, or undefined if the token does not state one. */
   readonly expiresInMs: number | undefined;
 }
 
-/** Kinds that this version knows. */
+/** The resource kinds that this version knows. */
 export type ResourceKind = "Demand" | "Capability" | "SessionTier";
 
-/** A resource that the node works by. */
+/** A resource that the node has applied. */
 export interface ResourceInForce {
   readonly kind: ResourceKind;
   readonly name: string;
-  /** The object and the generation that is in force: an older one when the newest was refused. */
+  /** The uid and the applied generation, which is an older one if the latest was refused. */
   readonly resource: ResourceVersion;
 }
 
-/** What came of a configuration. */
+/** The result of applying a configuration. */
 export interface ConfigOutcome {
   readonly version: Version;
-  /** Each resource of that version, and whether it was taken over; of tiers, but for tables. */
+  /** Whether each resource was applied. For a tier, this does not cover creating its table. */
   readonly acknowledged: readonly AcknowledgedResource[];
   readonly inForce: readonly ResourceInForce[];
-  /** What is known of tables by now; the next looks at the node tell the rest. */
+  /** The state of the session tables so far. Later samples report the rest. */
   readonly tiers: readonly TierState[];
 }
 
-/** The only way into a ControlSession. */
 export type ControlInput =
-  /** Once, first: what was kept is taken over, then the stream is opened. */
+  /** The first input. Restores the stored state, and then connects. */
   | { readonly type: "start" }
-  /** A message of the open stream. */
+  /** A message has arrived on the stream. */
   | { readonly type: "received"; readonly message: AttachResponse }
-  /** The stream ended or could not be opened; `refusal` when the operator said why. */
+  /** The stream ended or could not be opened. `refusal` is set if the operator sent one. */
   | {
       readonly type: "ended";
       readonly refusal?: Refusal | undefined;
       /** One sentence for the log. */
       readonly reason: string;
     }
-  /** Answers `readToken`; undefined when the file holds nothing to show. */
+  /** The result of `readToken`. `fresh` is undefined if there is no token to send. */
   | { readonly type: "token"; readonly fresh: FreshToken | undefined }
-  /** Answers `makeRequest`: DER of a CertificationRequest over a new key. */
+  /** The result of `createRequest`: the DER of a CertificationRequest for a new key. */
   | { readonly type: "requestMade"; readonly request: Uint8Array }
-  /** Answers `useCertificate`: handshakes use it from now on, or it cannot be used. */
+  /** The result of `useCertificate`. */
   | {
       readonly type: "certificateUsed";
-      /** Why it cannot be used; undefined when it is. */
+      /** Why the certificate cannot be used, or undefined if it is in use. */
       readonly refused: string | undefined;
-      /** As in the effect. */
+      /** Copied from the effect. */
       readonly renewAfterMs: number | undefined;
     }
-  /** Answers `configure`. */
+  /** The result of `configure`. */
   | { readonly type: "configured"; readonly outcome: ConfigOutcome }
-  /** Answers `sample`. */
+  /** The result of `sample`. */
   | { readonly type: "sampled"; readonly status: NodeStatus }
-  /** The process ends: the stream is closed and nothing is opened any more. */
+  /** The process is stopping. Closes the stream for good. */
   | { readonly type: "stop" };
 
-/** What is to be taken over, whole. */
+/** A complete configuration to apply. */
 export interface WholeConfig {
   readonly version: Version;
   readonly identity: ControlIdentity;
   readonly resources: readonly Resource[];
   readonly descriptorSets: readonly DescriptorSet[];
-  /** 32 bytes, a secret; empty when announcements are not marked, so not sent. */
+  /** 32 secret bytes. If it is empty, announcements cannot be authenticated and are not sent. */
   readonly announcementKey: Uint8Array;
 }
 
-/** The only way out of a ControlSession; to be carried out in the order given. */
+/** Effects must be performed in order. */
 export type ControlEffect =
   /**
-   * Open a stream with a token read anew and send `hello` first. Answered by `received` or `ended`.
-   * @param address "HOST:PORT" of the leader; undefined: the address of the configuration.
+   * Read the token, open a stream and send `hello`. Respond with `received` or `ended`. `address`
+   * is the leader's "HOST:PORT", or undefined for the configured address.
    */
   | {
       readonly type: "connect";
@@ -104,31 +103,33 @@ export type ControlEffect =
       readonly hello: AttachRequest;
     }
   | { readonly type: "send"; readonly message: AttachRequest }
-  /** Close the stream; `ended` is not expected (one is harmless). */
+  /** Close the stream. An `ended` input is not needed, but is harmless. */
   | { readonly type: "disconnect"; readonly reason: string }
   /**
-   * Read the token file again. Answered by `token`; a token that was shown already counts as fresh
-   * only when `again` says so.
+   * Read the token file and respond with `token`. A token that has already been sent counts as
+   * fresh only if `resend` is set.
    */
   | { readonly type: "readToken"; readonly again: boolean }
-  /** Make a key and a request over it. Answered by `requestMade`. */
+  /** Generate a key and a certificate request for it. Respond with `requestCreated`. */
   | { readonly type: "makeRequest" }
   /**
-   * Prove by this certificate and check by this bundle from the next handshake on. Answered by
+   * Use this certificate and trust bundle from the next handshake on. Respond with
    * `certificateUsed`.
    */
   | {
       readonly type: "useCertificate";
       readonly identity: ControlIdentity;
-      /** For the key of the last `makeRequest`; undefined: the one that is in use or was kept. */
+      /**
+       * The certificate for the last `createRequest`. Undefined means the current or stored one.
+       */
       readonly certificatePem: string | undefined;
       readonly trustBundlePem: string;
-      /** When to ask for the next one, ms from now; undefined: that does not change. */
+      /** When to renew it. Undefined leaves the schedule unchanged. */
       readonly renewAfterMs: number | undefined;
     }
-  /** Take this over. Answered by `configured`; only once a certificate is in use. */
+  /** Apply this and respond with `configured`. Only emitted once a certificate is in use. */
   | { readonly type: "configure"; readonly config: WholeConfig }
-  /** These are the peers now, all of them; only once a configuration was given. */
+  /** The complete list of peers. Only emitted after the first `configure`. */
   | { readonly type: "peers"; readonly peers: readonly Peer[] }
   /** These nodes have certainly ended. */
   | {
@@ -136,15 +137,14 @@ export type ControlEffect =
       readonly nodeIds: readonly string[];
       readonly terminated: readonly string[];
     }
-  /** The machine that this node runs on, as each Welcome names it; empty when it is not known. */
+  /** The Kubernetes node that each Welcome names, or "" if it is not known. */
   | { readonly type: "machine"; readonly kubeNode: string }
-  /** These capabilities, by name, are to take nothing new; all others are. */
+  /** Stop the capabilities with these names from taking new items, and resume all others. */
   | { readonly type: "quiesce"; readonly capabilities: ReadonlySet<string> }
-  /** Look at the node. Answered by `sampled`. */
+  /** Read the node's status and respond with `sampled`. */
   | { readonly type: "sample" }
-  /** Keep what is held, for a restart. */
+  /** Write the cached configuration or peers to disk, for a restart. */
   | { readonly type: "store"; readonly what: "config" | "peers" }
-  /** For the log. */
   | {
       readonly type: "note";
       readonly level: "info" | "warn";
@@ -153,7 +153,7 @@ export type ControlEffect =
       readonly detail: string;
     };
 
-/** What is worth a line in the log. */
+/** The values of the log field `event`. */
 export type ControlNote =
   | "attached"
   | "lost"

@@ -1,41 +1,41 @@
-/** Bounds and times of the sidecar's end of the control stream; each is in docs/limits.md. */
+/** The limits and timeouts of the sidecar's side of the protocol. docs/limits.md lists them. */
 export const controlLimits = {
-  /** Descriptor sets held at once; beyond it the stream is begun anew with nothing held. */
+  /** Cached descriptor sets. One more forces a reconnect and a full snapshot. */
   descriptorSets: 512,
-  /** Peers held at once; those beyond it are left out. */
+  /** Cached peers. Any more are ignored. */
   peers: 2_048,
-  /** Lost nodes that are asked about at once. */
+  /** Lost nodes in one report. */
   lostNodes: 64,
-  /** Queues that were taken over and are named in a report, for each Demand. */
+  /** Taken-over queues in one report, for each Demand. */
   takenOver: 16,
-  /** A sidecar that ends waits this long for the operator to read its last report. */
+  /** How long a stopping sidecar waits for the operator to read its last report. */
   lastReportMs: 1_000,
-  /** Leaders followed in a row before the first address is asked again. */
+  /** Consecutive redirects that are followed before the configured address is tried again. */
   leaderHops: 3,
-  /** An opening without Welcome has failed. */
+  /** An attempt to connect fails if no Welcome arrives within this time. */
   welcomeTimeoutMs: 10_000,
-  /** Lost streams are opened again at random within this: a new operator is not met by all. */
+  /** The jitter after a lost stream, so that sidecars do not all reach a new operator at once. */
   reconnectJitterMs: 5_000,
-  /** After an operator that ended in order the next one is looked for at most this far apart … */
+  /** The interval between attempts after an operator has shut down gracefully. */
   handOverStepMs: 500,
-  /** … for as long as the waits together take this: then as after any loss. */
+  /** The total wait in such short intervals. After that, the normal backoff applies. */
   handOverMs: 10_000,
-  /** Failed openings wait at random within a bound that doubles from here … */
+  /** The initial upper bound of the random wait after a failed attempt. It doubles each time. */
   backoffInitialMs: 500,
-  /** … to here. */
+  /** The largest upper bound of that wait. */
   backoffMaxMs: 30_000,
-  /** A stream that held for this long was good: its loss begins at the first backoff again. */
+  /** A stream that lasted this long resets the backoff. */
   steadyAfterMs: 10_000,
-  /** A certificate that was asked for and has not come is asked for again. */
+  /** A certificate request without a response is repeated after this time. */
   certificateAnswerMs: 30_000,
-  /** The least wait after a refused certificate request; the operator may ask for more. */
+  /** The minimum wait after a refused certificate request. The operator may ask for more. */
   certificateRetryMs: 5_000,
-  /** A fresh token is looked for when this part of the old one's time is left. */
+  /** The sidecar looks for a fresh token when this fraction of the old one's lifetime is left. */
   tokenPartLeft: 0.2,
-  /** The token file is read again this often at most while it holds nothing new. */
+  /** The interval at which the token file is polled until it holds a fresh token. */
   tokenRetryMs: 5_000,
-  /** An application that stops taking items is reported after this; pulls have gaps. */
+  /** An application is reported as not taking items only after this time, since pulls have gaps. */
   pullPauseMs: 10_000,
-  /** The node is looked at this often at most. */
+  /** The minimum interval between samples of the node's status. */
   sampleMs: 250,
 } as const;

@@ -1,15 +1,20 @@
 /**
- * The sidecar's end of the control stream. It keeps a copy of its configuration, so that it can
- * start without the operator. It says which copy it has, gets the changes, and sends reports.
+ * The sidecar's side of the control stream protocol, without IO. The protocol is explained in
+ * `operator/control/control-hub.ts`. The sidecar caches its configuration on disk, so that it can
+ * restart without the operator. It names its cached versions in Hello, receives the changes, and
+ * sends reports.
  *
- * States, and what leaves them:
- * - `stopped`: before `start` and after `stop`. → `connecting`.
- * - `waiting` until a time. → `connecting` when it has come.
- * - `connecting` until a time. → `attached` by Welcome; → `waiting` when the opening failed or took
- *   too long, or at once `connecting` to the leader that was named.
- * - `attached`. → `waiting` when the stream ends.
+ * States:
+ * - `stopped`: before `start` and after `stop`. Left by `start` (`connecting`).
+ * - `connecting`: Hello is sent. Left by Welcome (`attached`), or by a failure or a timeout
+ *   (`waiting`).
+ * - `attached`: left when either side ends the stream (`waiting`). The sidecar ends it if a delta
+ *   does not fit its cache, and then asks for a full snapshot.
+ * - `waiting`: left when the delay from `reconnect.ts` is over (`connecting`). A redirect to the
+ *   leader has no delay.
  *
- * What is held outlives all of them: a lost stream changes nothing that is in force.
+ * Invariant: losing the stream changes nothing that is applied. Only a quiesce order ends, when its
+ * TTL expires.
  */
 import { create } from "@bufbuild/protobuf";
 import {
@@ -42,15 +47,14 @@ import { Reconnect } from "./reconnect.ts";
 import { Reporting, reportOf, type ResourceOf } from "./reporting.ts";
 import { TokenRenewal } from "./token-renewal.ts";
 
-/** What a sidecar begins with. */
 export interface ControlSessionOptions {
-  /** Version of the program, at most 64 characters. */
+  /** The version of the sidecar program, at most 64 characters. */
   readonly sidecarVersion: string;
-  /** This start, as peers are told. */
+  /** Identifies this start of the sidecar to its peers. */
   readonly incarnation: Incarnation;
-  /** What was kept of an earlier start. */
+  /** The configuration that an earlier start stored. */
   readonly stored: StoredConfig;
-  /** Whose certificate was kept, and when it is to be renewed, ms from now; undefined: none was. */
+  /** The identity in the stored certificate and the time until its renewal, if one is stored. */
   readonly storedIdentity: (ControlIdentity & { readonly renewInMs: number }) | undefined;
 }
 
@@ -65,10 +69,10 @@ type State =
       readonly token: TokenRenewal;
     };
 
-/** For an operator that says none. */
+/** Used if Welcome does not set the report intervals. */
 const defaultPace = { intervalMs: 10_000, minIntervalMs: 1_000 };
 
-/** One sidecar and its operator. Feed inputs in the order of time; carry out effects in order. */
+/** Pass inputs in chronological order, and perform the effects in the order returned. */
 export class ControlSession {
   readonly #options: ControlSessionOptions;
   readonly #provision: Provision;
@@ -85,29 +89,29 @@ export class ControlSession {
     this.#reconnect = new Reconnect(random);
   }
 
-  /** What the operator told so far; for keeping it. */
+  /** Everything received from the operator so far, for storing it on disk. */
   get held(): HeldConfig {
     return this.#provision.held;
   }
 
-  /** True while the operator is at the other end. */
+  /** Whether the sidecar is connected to the operator. */
   get attached(): boolean {
     return this.#state.type === "attached";
   }
 
-  /** The report of a sidecar that is about to end. It does not wait until one is due. */
+  /** Builds the report of a sidecar that is about to stop, whether or not one is due. */
   lastReport(status: NodeStatus): AttachRequest {
     const resourceOf: ResourceOf = (...named) => this.#provision.inForce(...named);
     return toOperator({ case: "report", value: reportOf(status, resourceOf, this.#quiet()) });
   }
 
-  /** Takes one input. @param nowMs monotonic, never less than before. */
+  /** @param nowMs Monotonic time, which must never decrease. */
   handle(input: ControlInput, nowMs: number): ControlEffect[] {
     this.#take(input, nowMs);
     return this.advance(nowMs);
   }
 
-  /** When `advance` is due; Infinity when idle. */
+  /** When to call `advance`. Infinity if nothing is scheduled. */
   nextDeadlineMs(): number {
     const state = this.#state;
     const quietUntilMs = this.#quiescence.nextDeadlineMs();
@@ -129,7 +133,7 @@ export class ControlSession {
     }
   }
 
-  /** Does what is due; extra calls are harmless. */
+  /** Handles the deadlines that have passed. Extra calls are harmless. */
   advance(nowMs: number): ControlEffect[] {
     this.#openWhenDue(nowMs);
     if (this.#quiescence.expire(nowMs)) this.#tellQuiet(nowMs);
@@ -188,7 +192,7 @@ export class ControlSession {
     }
   }
 
-  /** What was kept comes into force before anybody is asked. */
+  /** Applies the stored state without waiting for the operator. */
   #start(nowMs: number): void {
     if (this.#state.type !== "stopped") return;
     const { storedIdentity } = this.#options;
@@ -223,7 +227,7 @@ export class ControlSession {
     if (this.#state.type !== "attached") return;
     switch (kind.case) {
       case undefined:
-        return; // a message of a later version
+        return; // a message from a newer operator
       case "welcome":
         this.#breakOff("the operator said Welcome twice", nowMs);
         return;
@@ -265,7 +269,7 @@ export class ControlSession {
   #welcomed(welcome: Welcome, nowMs: number): void {
     const { namespace, nodeId } = welcome;
     if (!this.#provision.identify(welcome)) {
-      // Another pod's token: whatever came over this stream would be another pod's too.
+      // The token is another pod's, so everything on this stream would be meant for that pod.
       const known = this.#provision.identity?.nodeId ?? "";
       this.#note("warn", "identity", `this node is ${known}, but the operator says ${nodeId}`);
       this.#breakOff("the operator took this node for another", nowMs);
@@ -297,19 +301,22 @@ export class ControlSession {
     this.#state = { type: "waiting", untilMs: nowMs + delayMs, address };
   }
 
-  /** What ends with a stream, whoever ended it. */
+  /** Resets the state that belongs to a stream, whichever side ended it. */
   #leave(nowMs: number): void {
     this.#quiescence.streamLost();
     this.#renewal.streamLost(nowMs);
   }
 
-  /** This side ends the stream. */
+  /** Ends the stream from this side. */
   #breakOff(reason: string, nowMs: number): void {
     this.#emit({ type: "disconnect", reason });
     this.#ended(undefined, reason, nowMs);
   }
 
-  /** What comes does not fit what is held: everything anew. What is in force stays meanwhile. */
+  /**
+   * Reconnects and asks for a full snapshot, because a message does not fit the cache. The applied
+   * configuration stays in use meanwhile.
+   */
   #resync(reason: string, nowMs: number): void {
     this.held.forgetVersions();
     this.#note("warn", "resync", `${reason}. Asking for the whole configuration`);
@@ -365,7 +372,7 @@ export class ControlSession {
         this.#state.token.notReviewed(durationToMs(refusal.retryAfter) ?? 0, nowMs);
         return;
       default:
-        return; // of no consequence here, or of a later version
+        return; // needs no action, or is from a newer operator
     }
   }
 

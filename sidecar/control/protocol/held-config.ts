@@ -1,8 +1,3 @@
-/**
- * What the operator has told so far: resources by uid, descriptor sets by hash,
- * peers by node id, whom to trust. Deltas are put together here, and nothing is judged: whether a
- * resource can be taken over is found out when it is.
- */
 import { create } from "@bufbuild/protobuf";
 import {
   type ConfigDelta,
@@ -19,22 +14,26 @@ import type {
 import { controlLimits } from "./control-limits.ts";
 
 /**
- * What became of a delta.
- * - `taken`: it is in what is held.
- * - `old`: its number is not above the one held; nothing changed.
- * - `gap`: it changes a version that is not held, or says none; nothing changed.
+ * The result of applying a delta to the cache.
+ * - `applied`: the cache now includes it.
+ * - `stale`: its version number is not above the cached one. Nothing has changed.
+ * - `gap`: its base is not the cached version, or it has no version. Nothing has changed.
  */
 export type Taken = "taken" | "old" | "gap";
 
-/** What a sidecar begins with after a restart. */
+/** The cache as it is restored after a restart. */
 export interface StoredConfig {
-  /** Everything, without `base`; undefined when nothing is stored. */
+  /** A full snapshot (no `base`), or undefined if nothing is stored. */
   readonly config?: ConfigDelta | undefined;
   readonly peers?: PeersDelta | undefined;
   readonly descriptorSets?: readonly DescriptorSet[];
 }
 
-/** Everything that the operator told, put together. */
+/**
+ * Everything received from the operator: resources by uid, descriptor sets by hash, peers by node
+ * id, and the trust bundle. Deltas are merged here. Resources are not validated until the node
+ * applies them.
+ */
 export class HeldConfig {
   /** By uid. */
   readonly #resources = new Map<string, Resource>();
@@ -61,12 +60,12 @@ export class HeldConfig {
     return this.#peersVersion;
   }
 
-  /** PEM of one authority or more; empty before the first delta. */
+  /** The PEM of one or more CAs. Empty before the first delta. */
   get trustBundle(): string {
     return this.#trustBundle;
   }
 
-  /** 32 bytes, a secret; empty before the first delta. */
+  /** 32 secret bytes. Empty before the first delta. */
   get announcementKey(): Uint8Array {
     return this.#announcementKey;
   }
@@ -83,14 +82,14 @@ export class HeldConfig {
     return [...this.#peers.values()];
   }
 
-  /** @returns false when there are too many; nothing changed then. */
+  /** @returns false, without adding the set, if the cache is full. */
   takeDescriptorSet(set: DescriptorSet): boolean {
     if (this.#sets.size >= controlLimits.descriptorSets && !this.#sets.has(set.hash)) return false;
     this.#sets.set(set.hash, set);
     return true;
   }
 
-  /** Puts a delta of the configuration in; descriptor sets that nothing names any more go. */
+  /** Applies a configuration delta, and drops the descriptor sets that no resource names. */
   takeConfig(delta: ConfigDelta): Taken {
     const taken = judge(delta, this.#configVersion);
     if (taken !== "taken") return taken;
@@ -111,7 +110,7 @@ export class HeldConfig {
     return "taken";
   }
 
-  /** Puts a delta of the peers in; those beyond the bound are left out. */
+  /** Applies a peers delta. Peers beyond the limit are ignored. */
   takePeers(delta: PeersDelta): Taken {
     const taken = judge(delta, this.#peersVersion);
     if (taken !== "taken") return taken;
@@ -126,13 +125,13 @@ export class HeldConfig {
     return "taken";
   }
 
-  /** Says that no version is held, so that everything comes anew; what is in force stays. */
+  /** Forgets the versions, so that the next stream gets full snapshots. The content is retained. */
   forgetVersions(): void {
     this.#configVersion = undefined;
     this.#peersVersion = undefined;
   }
 
-  /** The whole configuration as one delta; undefined before the first. */
+  /** The configuration as a full snapshot. Undefined before the first delta. */
   wholeConfig(): ConfigDelta | undefined {
     if (this.#configVersion === undefined) return undefined;
     return create(ConfigDeltaSchema, {
@@ -143,7 +142,7 @@ export class HeldConfig {
     });
   }
 
-  /** All peers as one delta; undefined before the first. */
+  /** The peers as a full snapshot. Undefined before the first delta. */
   wholePeers(): PeersDelta | undefined {
     if (this.#peersVersion === undefined) return undefined;
     return create(PeersDeltaSchema, { version: this.#peersVersion, peers: this.peers().slice() });
@@ -155,7 +154,7 @@ export class HeldConfig {
   }
 }
 
-/** @returns whether both are the same configuration, told by the same count. */
+/** Whether two versions have the same number and the same digest. */
 export function sameVersion(a: Version | undefined, b: Version | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return (

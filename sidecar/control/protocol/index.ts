@@ -1,7 +1,6 @@
 /**
- * The sidecar's end of the control stream: what is held of the operator's word, when to ask, to
- * report, to renew. Entry: `ControlSession`.
- * Invariant: no sockets, files or keys; a lost stream changes nothing that is in force.
+ * The decisions of the sidecar's side of the control stream: what to cache, and when to connect,
+ * report and renew. Start at `ControlEngine`. This module has no sockets, files or keys.
  */
 export type {
   ConfigOutcome,

@@ -1,4 +1,4 @@
-/** Messages of the sidecar, made. */
+/** Builds the messages that a sidecar sends. */
 import { create } from "@bufbuild/protobuf";
 import {
   type AttachRequest,
@@ -8,15 +8,14 @@ import {
 import type { HeldConfig } from "./held-config.ts";
 import type { BoundPeerAddress } from "../../node/ports.ts";
 
-/** What a sidecar says up. */
+/** A message from the sidecar to the operator. */
 export type RequestKind = Exclude<AttachRequest["kind"], { case: undefined }>;
 
-/** Wraps what is said. */
 export function toOperator(kind: RequestKind): AttachRequest {
   return create(AttachRequestSchema, { kind });
 }
 
-/** The first message: who comes, and what it holds. */
+/** Builds the first message of a stream, which names the cached versions. */
 export function helloOf(
   self: Pick<Hello, "sidecarVersion" | "incarnation">,
   held: HeldConfig,
@@ -33,7 +32,6 @@ export function helloOf(
   return create(AttachRequestSchema, { kind: { case: "hello", value } });
 }
 
-/** A bound address as a message. */
 export function peerAddressOf({ addresses, port }: BoundPeerAddress) {
   return { addresses: addresses.slice(0, 4), port };
 }

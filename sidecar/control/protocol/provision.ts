@@ -1,8 +1,3 @@
-/**
- * From the operator's words to what is in force. Three things must have come before a node can be
- * configured: who it is, a certificate, and the bundle that others are checked by; in which order
- * they come does not matter. What is handed out is remembered, so that nothing is twice.
- */
 import { create } from "@bufbuild/protobuf";
 import {
   type Acknowledgement,
@@ -26,21 +21,24 @@ import { durationToMs } from "../../../runtime/pure/duration-message.ts";
 import { HeldConfig, sameVersion, type StoredConfig, type Taken } from "./held-config.ts";
 import type { TierState, TierRefusal } from "../../sessions/tier-state.ts";
 
-/** What became of a delta, and what follows from it. */
 export interface TakenDelta {
   readonly taken: Taken;
   readonly effects: readonly ControlEffect[];
 }
 
-/** What one sidecar was told, handed out and took over. */
+/**
+ * Turns the operator's messages into effects on the node. The node can only be configured once it
+ * has an identity, a certificate and a trust bundle, which may arrive in any order. Each version of
+ * the configuration is passed to the node only once.
+ */
 export class Provision {
   readonly held: HeldConfig;
   #identity: ControlIdentity | undefined;
-  /** Came before the bundle that it needs beside it. */
+  /** A certificate that arrived before the trust bundle, and waits for it. */
   #certificate: Certificate | undefined;
-  /** Certificate and bundle are in use, so that a configuration can be. */
+  /** Whether a certificate and a bundle are in use, so that the node can be configured. */
   #proven = false;
-  /** The version handed out last, to be taken over. */
+  /** The last version that was passed to the node. */
   #given: Version | undefined;
   #outcome: ConfigOutcome | undefined;
   #tiers: readonly TierState[] = [];
@@ -50,12 +48,12 @@ export class Provision {
     this.#identity = identity;
   }
 
-  /** Undefined before the first Welcome, of this start or an earlier one. */
+  /** Undefined until this start or an earlier one has received a Welcome. */
   get identity(): ControlIdentity | undefined {
     return this.#identity;
   }
 
-  /** What the operator is told of the configuration that was taken over last. */
+  /** Builds the acknowledgement of the last configuration that was applied. */
   acknowledgement(): Acknowledgement | undefined {
     const outcome = this.#outcome;
     if (outcome === undefined) return undefined;
@@ -63,7 +61,7 @@ export class Provision {
     return create(AcknowledgementSchema, { configVersion: outcome.version, resources });
   }
 
-  /** @returns false when the operator takes this sidecar for another; nothing changed then. */
+  /** @returns false, without changing anything, if this differs from the known identity. */
   identify({ clusterId, namespace, nodeId }: ControlIdentity): boolean {
     const known = this.#identity;
     const same =
@@ -73,7 +71,7 @@ export class Provision {
     return same;
   }
 
-  /** Uses the certificate that was kept, if the bundle was too. */
+  /** Uses the stored certificate, provided that a trust bundle was stored too. */
   useKept(renewInMs: number): ControlEffect[] {
     return this.held.trustBundle === "" ? [] : this.#use(undefined, renewInMs);
   }
@@ -102,12 +100,12 @@ export class Provision {
     return this.#useCertificate();
   }
 
-  /** The last `useCertificate` was carried out. */
+  /** Records that the last `useCertificate` effect has succeeded. */
   certificateUsed(): void {
     this.#proven = true;
   }
 
-  /** The last `configure` was carried out. */
+  /** Records the result of the last `configure` effect. */
   configured(outcome: ConfigOutcome): void {
     this.#outcome = outcome;
     this.#tiers = outcome.tiers;
@@ -120,7 +118,7 @@ export class Provision {
     return this.#outcome !== undefined && verdictsOf(tiers) !== before;
   }
 
-  /** Hands out what is held and was not handed out yet. */
+  /** Passes the cached configuration to the node, unless it already has this version. */
   give(): ControlEffect[] {
     const version = this.held.configVersion;
     const identity = this.#identity;
@@ -142,13 +140,13 @@ export class Provision {
     return isFirst ? [configure, this.#peers()] : [configure];
   }
 
-  /** The object behind a name, and its generation that is in force. */
+  /** The uid and the applied generation of the resource with this name. */
   inForce(kind: ResourceKind, name: string): ResourceVersion | undefined {
     return this.#outcome?.inForce.find((each) => each.kind === kind && each.name === name)
       ?.resource;
   }
 
-  /** Name of the capability of a uid; undefined when none in force has it. */
+  /** The name of the applied capability with this uid, if there is one. */
   capabilityOf(uid: string): string | undefined {
     return this.#outcome?.inForce.find(
       ({ kind, resource }) => kind === "Capability" && resource.uid === uid,
@@ -159,7 +157,7 @@ export class Provision {
     return { type: "peers", peers: this.held.peers() };
   }
 
-  /** A certificate is of use only beside the bundle that others are checked by. */
+  /** A certificate can only be used together with the bundle that peers are verified against. */
   #useCertificate(): ControlEffect[] {
     const certificate = this.#certificate;
     if (certificate === undefined || this.held.trustBundle === "") return [];
@@ -175,7 +173,7 @@ export class Provision {
   }
 }
 
-/** Without the reason's words: numbers in them change with each try. */
+/** A string for detecting changes. It omits the messages, whose numbers change on each retry. */
 function verdictsOf(tiers: readonly TierState[]): string {
   return JSON.stringify(tiers.map(({ name, refused }) => [name, refused?.code]));
 }
@@ -186,12 +184,13 @@ const appliedOf: Readonly<Record<TierRefusal["code"], Applied>> = {
   REFUSED: Applied.REFUSED,
 };
 
-/** Longest reason that is told. */
+/** The limit on the reason in an acknowledgement. */
 const maxMessageLength = 1_024;
 
 /**
- * Each resource of a configuration, and whether it is in force.
- * @param tiers what is known of them now; a tier whose table is being made is told of later.
+ * Combines the result of a configuration with the state of the session tables.
+ * @param tiers The current states. A tier whose table is still being created is left out, and
+ *   acknowledged later.
  */
 export function acknowledgedWith(
   { acknowledged, inForce }: Pick<ConfigOutcome, "acknowledged" | "inForce">,
@@ -204,7 +203,7 @@ export function acknowledgedWith(
   );
   return acknowledged.flatMap((it) => {
     const name = names.get(it.resource?.uid ?? "");
-    // One that was refused as it stands asked for no table.
+    // A tier whose settings were refused has not requested a table.
     if (name === undefined || it.applied !== Applied.IN_FORCE) return [it];
     const state = tiers.find((tier) => tier.name === name);
     if (state === undefined) return [];

@@ -1,7 +1,3 @@
-/**
- * Which capabilities are to take nothing new, and what is confirmed of it: the operator lowers a
- * number of replicas only by pods that have said "nothing here, and nothing on its way".
- */
 import { create } from "@bufbuild/protobuf";
 import {
   type Quiesce,
@@ -13,27 +9,30 @@ import { durationToMs } from "../../../runtime/pure/duration-message.ts";
 import type { CapabilityStatus } from "../../work/work-status.ts";
 import type { NodeStatus } from "../../node/ports.ts";
 
-/** Finds a capability's name; undefined when none in force has the uid. */
+/** Returns the name of the applied capability with this uid, if there is one. */
 export type NameOf = (uid: string) => string | undefined;
 
-/** The Quiesce in force. */
+/**
+ * Tracks the current quiesce order and what has been confirmed. The operator only removes replicas
+ * whose sidecars have confirmed that they have no item running or on its way.
+ */
 export class Quiescence {
   #sequence = 0n;
   #uids: readonly string[] = [];
   #untilMs = Infinity;
   #confirmed = "";
 
-  /** When all take items again. */
+  /** When the order expires. */
   nextDeadlineMs(): number {
     return this.#untilMs;
   }
 
-  /** True while something is to be quiet, or was told to be and is not confirmed yet. */
+  /** Whether the current order names any capability. */
   get asked(): boolean {
     return this.#uids.length > 0;
   }
 
-  /** Takes a Quiesce over; it replaces the one before. */
+  /** Replaces the current order. */
   take(quiesce: Quiesce, nowMs: number): void {
     this.#sequence = quiesce.sequence;
     this.#uids = quiesce.capabilityUids;
@@ -42,7 +41,7 @@ export class Quiescence {
     this.#confirmed = "";
   }
 
-  /** @returns whether the time of the Quiesce is over; all take items again then. */
+  /** @returns whether the order has just expired, so that all capabilities resume. */
   expire(nowMs: number): boolean {
     if (nowMs < this.#untilMs) return false;
     this.#uids = [];
@@ -50,14 +49,14 @@ export class Quiescence {
     return true;
   }
 
-  /** Names of the capabilities that are to be quiet. */
+  /** The names of the capabilities that must not take new items. */
   names(nameOf: NameOf): ReadonlySet<string> {
     return new Set(this.#uids.map(nameOf).filter((name) => name !== undefined));
   }
 
   /**
-   * What a look at the node confirms.
-   * @returns undefined when nothing was asked, or the same was said already.
+   * Builds a confirmation from a sample of the node's status.
+   * @returns undefined if there is no order, or if the same confirmation was already sent.
    */
   confirm(status: NodeStatus, nameOf: NameOf): QuiesceConfirmation | undefined {
     if (!this.asked) return undefined;
@@ -69,13 +68,13 @@ export class Quiescence {
     return create(QuiesceConfirmationSchema, { sequence: this.#sequence, capabilities });
   }
 
-  /** A new stream has heard nothing yet. */
+  /** The next stream needs the confirmation again. */
   streamLost(): void {
     this.#confirmed = "";
   }
 }
 
-/** A capability that is not in force does nothing, so it is idle. */
+/** A capability that is not applied does no work, so it counts as idle. */
 function confirmed(
   uid: string,
   status: CapabilityStatus | undefined,

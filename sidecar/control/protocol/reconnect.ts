@@ -1,8 +1,8 @@
 /**
- * Where and when the stream is opened next. A named leader is called at once, a few times in a row
- * at most. While the leader changes, tries follow in short steps. When nobody answers, each wait is
- * longer, and random, so that not all sidecars come in the same second.
- * Full jitter: AWS Architecture Blog, Exponential Backoff And Jitter.
+ * Decides where and when to connect next. A redirect to the leader is followed immediately, but
+ * only a few times in a row. During a leader hand-over, attempts follow at short intervals.
+ * Otherwise the wait grows exponentially with full jitter, so that sidecars do not all connect in
+ * the same second. Source: AWS Architecture Blog, "Exponential Backoff And Jitter".
  */
 import { type Refusal, RefusalCode } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
@@ -10,27 +10,24 @@ import { controlLimits } from "./control-limits.ts";
 import { durationToMs } from "../../../runtime/pure/duration-message.ts";
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
-/** The next opening. */
 export interface NextOpening {
-  /** Wait before it, ms. */
   readonly delayMs: number;
-  /** "HOST:PORT" of a leader; undefined: the address of the configuration. */
+  /** The leader's "HOST:PORT", or undefined for the configured address. */
   readonly address: string | undefined;
 }
 
-/** Decides about openings. */
 export class Reconnect {
   readonly #random: Random;
   #failures = 0;
   #hops = 0;
-  /** What is left for looking around in short steps, ms. */
+  /** The remaining time for attempts at short intervals. */
   #handOverMs = 0;
 
   constructor(random: Random) {
     this.#random = random;
   }
 
-  /** A stream was open. @param heldMs for how long. */
+  /** Records that a stream was attached, and for how long. */
   held(heldMs: number): void {
     this.#hops = 0;
     this.#handOverMs = 0;
@@ -38,9 +35,9 @@ export class Reconnect {
   }
 
   /**
-   * The stream ended or did not open.
-   * @param wasOpen it had been welcomed.
-   * @param refusal what the operator said, if anything.
+   * Plans the next attempt after a stream has ended or failed to open.
+   * @param wasOpen Whether the stream had received Welcome.
+   * @param refusal The operator's refusal, if it sent one.
    */
   next(wasOpen: boolean, refusal: Refusal | undefined): NextOpening {
     const leader = this.#leaderOf(refusal);
@@ -57,9 +54,10 @@ export class Reconnect {
   }
 
   /**
-   * The operator ended in order and asked for no delay: the next one leads within seconds, while
-   * those that are asked know no leader, or still name the one that is gone.
-   * @returns undefined when this is no such time.
+   * The delay during a hand-over, which starts when an operator shuts down gracefully without
+   * asking for a delay. A new leader is elected within seconds. Until then, operators know no
+   * leader or still name the old one.
+   * @returns undefined if no hand-over is in progress.
    */
   #handOverStepMs(refusal: Refusal | undefined): number | undefined {
     const { handOverMs, handOverStepMs } = controlLimits;
@@ -86,7 +84,7 @@ export class Reconnect {
     const backoffMs = backoffCeilingMs({ initialMs, maxMs }, this.#failures + 1);
     const spread = wasOpen || refusal?.retryAfter !== undefined;
     const boundMs = spread ? Math.max(backoffMs, reconnectJitterMs) : backoffMs;
-    // Two sidecars that take one pod's place from each other would do so as fast as they can.
+    // Otherwise two sidecars with the same pod identity would replace each other in a tight loop.
     const replaced = refusal?.code === RefusalCode.REPLACED ? reconnectJitterMs : 0;
     return replaced + this.#random.next() * boundMs;
   }

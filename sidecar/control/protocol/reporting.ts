@@ -1,8 +1,8 @@
 /**
- * When to report and what. The node is looked at in short steps; most looks say nothing. Told at
- * once is what somebody waits for: a count that leaves or reaches zero, a provider that comes or
- * goes, an address, and a large change in what a crash would lose. All else goes with the next
- * report that is due anyway.
+ * Decides when to report, and builds the reports. The node's status is sampled at short intervals,
+ * and most samples are not sent. A change that somebody may be waiting for is reported immediately:
+ * a count that reaches or leaves zero, a provider that joins or leaves, a new address, or a large
+ * change in what a crash would lose. Everything else waits for the next periodic report.
  */
 import { create } from "@bufbuild/protobuf";
 import {
@@ -18,28 +18,27 @@ import type { TierState } from "../../sessions/tier-state.ts";
 import type { CapabilityStatus, DemandStatus } from "../../work/work-status.ts";
 import type { LatencyStatus, NodeStatus } from "../../node/ports.ts";
 
-/** Bounds of one stream. */
 export interface ReportPace {
-  /** A report is due at least this often, ms. */
+  /** The maximum time between reports. */
   readonly intervalMs: number;
-  /** Reports at most this often, ms. */
+  /** The minimum time between reports. */
   readonly minIntervalMs: number;
 }
 
-/** Finds the resource in force that a name stands for; undefined when none is. */
+/** Returns the applied resource with this name, if there is one. */
 export type ResourceOf = (kind: ResourceKind, name: string) => ResourceVersion | undefined;
 
-/** Times of the looks and the reports of one stream. */
+/** Schedules the samples and reports of one stream. */
 export class Reporting {
   readonly #pace: ReportPace;
   #sampleAtMs: number;
   #lastSentMs = -Infinity;
   #lastUrgent = "";
   #lastAtRisk: readonly number[] = [];
-  /** When each capability's application last took items, or could; by name. */
+  /** When each capability's application was last able to take items, by name. */
   #deliveringMs: ReadonlyMap<string, number> = new Map();
 
-  /** The first look is due at once. */
+  /** The first sample is due immediately. */
   constructor(pace: ReportPace, nowMs: number) {
     this.#pace = pace;
     this.#sampleAtMs = nowMs;
@@ -49,12 +48,12 @@ export class Reporting {
     return this.#sampleAtMs;
   }
 
-  /** Look as soon as possible: something happened that a report should tell. */
+  /** Makes a sample due now, because something has happened that should be reported. */
   hurry(nowMs: number): void {
     this.#sampleAtMs = Math.min(this.#sampleAtMs, nowMs);
   }
 
-  /** @returns whether the node is to be looked at now; then not again for a while. */
+  /** @returns whether to sample the node now. If so, the next sample is scheduled. */
   takeSample(nowMs: number): boolean {
     if (nowMs < this.#sampleAtMs) return false;
     this.#sampleAtMs = nowMs + Math.max(this.#pace.minIntervalMs, controlLimits.sampleMs);
@@ -62,8 +61,8 @@ export class Reporting {
   }
 
   /**
-   * Makes a report of a look, if one is due.
-   * @returns undefined when nothing is to be told yet.
+   * Builds a report from a sample.
+   * @returns undefined if no report is due and nothing urgent has changed.
    */
   report(seen: NodeStatus, resourceOf: ResourceOf, quiesced: ReadonlySet<string>, nowMs: number) {
     const status = this.#withoutPauses(seen, nowMs);
@@ -81,12 +80,14 @@ export class Reporting {
     return reportOf(status, resourceOf, quiesced);
   }
 
-  /** An application that pulls again within `pullPauseMs` never stopped taking items. */
+  /**
+   * Hides short gaps: an application that pulls again within `pullPauseMs` counts as delivering.
+   */
   #withoutPauses(status: NodeStatus, nowMs: number): NodeStatus {
     const before = this.#deliveringMs;
     const capabilities = status.capabilities.map((it) => {
-      // A stream may begin between two items of a busy application. 0: it never held one. An item
-      // that is only sent to find out whether the route exists does not count as work.
+      // A stream may start between two items of a busy application. An `idleMs` of 0 means that it
+      // has never had one. An item that only probes whether the route exists is not work.
       const idleMs = it.idleMs === 0 || it.hasObstacle ? Infinity : it.idleMs;
       const pauseMs = Math.min(idleMs, nowMs - (before.get(it.name) ?? -Infinity));
       return pauseMs < controlLimits.pullPauseMs ? { ...it, notDelivering: "" } : it;
@@ -101,7 +102,7 @@ export class Reporting {
   }
 }
 
-/** A report of everything that has a resource in force; what has none is left out. */
+/** Builds a report. Entries without an applied resource are left out. */
 export function reportOf(
   status: NodeStatus,
   resourceOf: ResourceOf,
@@ -198,7 +199,7 @@ function isFarFrom(reported: number, count: number): boolean {
   return Math.abs(count - reported) > Math.max(20, reported / 5);
 }
 
-/** What is told at once, as one text: equal texts, nothing to tell. */
+/** Serializes the values whose changes are reported immediately, for comparison. */
 function urgentOf(
   status: NodeStatus,
   resourceOf: ResourceOf,

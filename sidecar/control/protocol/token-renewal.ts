@@ -1,16 +1,15 @@
-/**
- * When to show a fresh token. The kubelet writes one when a fifth of the old one's life is left;
- * from then on the file is looked at in short steps until it holds another.
- */
 import { controlLimits } from "./control-limits.ts";
 
-/** The token of one stream. */
+/**
+ * Decides when to send a fresh token on a stream. The kubelet replaces the token when a fifth of
+ * its lifetime is left. From then on, the file is polled until it holds a new one.
+ */
 export class TokenRenewal {
   #leftMs: number;
   #dueMs: number;
   #again = false;
 
-  /** @param leftMs time that the token of the stream has left; Infinity when it has no end. */
+  /** @param remainingMs The token's remaining lifetime, or Infinity if it does not expire. */
   constructor(leftMs: number, nowMs: number) {
     this.#leftMs = leftMs;
     this.#dueMs = dueOf(leftMs, nowMs);
@@ -20,19 +19,22 @@ export class TokenRenewal {
     return this.#dueMs;
   }
 
-  /** Whether the token that was shown last is to be shown again: nobody could review it. */
+  /** Whether the last token must be sent again, because the operator could not review it. */
   get again(): boolean {
     return this.#again;
   }
 
-  /** @returns whether to look for a fresh one now; then not again for a while. */
+  /** @returns whether to read the token file now. If so, the next read is scheduled. */
   take(nowMs: number): boolean {
     if (nowMs < this.#dueMs) return false;
     this.#dueMs = nowMs + controlLimits.tokenRetryMs;
     return true;
   }
 
-  /** A fresh one was shown. @param leftMs undefined: as long as the one before. */
+  /**
+   * Records that a fresh token was sent.
+   * @param remainingMs If undefined, the lifetime of the previous token is assumed.
+   */
   shown(leftMs: number | undefined, nowMs: number): void {
     this.#leftMs = leftMs ?? this.#leftMs;
     this.#again = false;
@@ -40,8 +42,8 @@ export class TokenRenewal {
   }
 
   /**
-   * The one that was shown could not be reviewed.
-   * @param retryAfterMs at the earliest, from now.
+   * Records that the operator could not review the token.
+   * @param retryAfterMs The minimum wait before it is sent again.
    */
   notReviewed(retryAfterMs: number, nowMs: number): void {
     this.#again = true;
