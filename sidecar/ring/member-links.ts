@@ -1,14 +1,14 @@
-/**
- * Links to the members of a ring, by the names that they keep when they start anew on another node.
- */
 import type { NodeId } from "../../runtime/pure/ports.ts";
 import type { LinkId, LinkOwner, Links } from "../peers/links.ts";
 import type { KeptLinkComponents } from "../peers/named-links.ts";
 
-/** Where members run now: nodes by their names. */
+/** The node on which each member runs now, by the member's name. */
 export type MemberNodes = ReadonlyMap<string, NodeId>;
 
-/** See the head of the file. */
+/**
+ * Channels to the members of a ring, addressed by name. A member keeps its name when it restarts on
+ * another node.
+ */
 export class MemberLinks implements Pick<Links, keyof KeptLinkComponents["links"]> {
   readonly #links: KeptLinkComponents["links"];
   readonly #open = new Map<LinkId, { readonly nodeId: NodeId; readonly owner: LinkOwner }>();
@@ -19,7 +19,7 @@ export class MemberLinks implements Pick<Links, keyof KeptLinkComponents["links"
     this.#nodes = nodes;
   }
 
-  /** Takes over where members run. Links to nodes where none does any more are lost. */
+  /** Applies new locations. Channels to nodes that no longer run a member are reported as lost. */
   configure(nodes: MemberNodes): void {
     this.#nodes = nodes;
     const running = new Set(nodes.values());
@@ -30,7 +30,7 @@ export class MemberLinks implements Pick<Links, keyof KeptLinkComponents["links"
     }
   }
 
-  /** @returns undefined: as of links to nodes, or the member does not run. */
+  /** Returns undefined if the member is not running, or if no channel to its node can be opened. */
   open(member: string, service: string, owner: LinkOwner): LinkId | undefined {
     const nodeId = this.#nodes.get(member);
     if (nodeId === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Sessions as a list tells of them: under handles, by which they can be ended. An id is never told,
- * since it lets its bearer in.
+ * Lists and revokes the sessions of a pod's own table. A list identifies each session by a handle,
+ * with which it can be revoked. It never reveals an id, because an id is a credential.
  */
 import { handleOf, keyOfHandle } from "./session-handles.ts";
 import { lastWordsOf, SessionKeys } from "./session-keys.ts";
@@ -13,26 +13,26 @@ import type {
 import type { SharedTable } from "./shm/index.ts";
 import { busy, type full, type SessionLife } from "./table/index.ts";
 
-/** Bytes of values after which a page ends. */
+/** A page ends once its values have this size. */
 export const maxPageBytes = 4 * 1_048_576;
 
-/** When a session came, and when it ends if nobody touches it. */
+/** When a session was created, and when it expires unless it is touched. */
 export interface SessionTimes {
   readonly beganAtMs: number;
   readonly endsAtMs: number;
-  /** What a touch prolongs it by, ms. */
+  /** How far a touch extends it. */
   readonly ttlMs: number;
 }
 
 /**
- * When a session was used last, by its end: a touch that would move that by less than a tenth of
- * its time is left out, and its longest life may have cut it short.
+ * Estimates a session's last use from its expiry. The result may be too early: a touch that adds
+ * less than a tenth of the TTL is skipped, and the hard expiry caps the expiry.
  */
 export function lastUsedAtMs({ beganAtMs, endsAtMs, ttlMs }: SessionTimes, nowMs: number): number {
   return Math.min(nowMs, Math.max(beganAtMs, endsAtMs - ttlMs));
 }
 
-/** Sessions of a table that is this pod's own. Also an empty page may have a next one. */
+/** Lists one page of a table that is not shared. Even an empty page may have a next one. */
 export function listTable(
   table: SharedTable,
   life: SessionLife,
@@ -58,9 +58,9 @@ export function listTable(
 }
 
 /**
- * Revokes sessions of such a table. One that is there no more is no error.
- * @param maxAgeMs the longest life of a session.
- * @returns since when, ms since 1970; `full`: there is no room to remember it.
+ * Revokes sessions of a table that is not shared. An unknown session is not an error.
+ * @param maxAgeMs The tier's absolute timeout.
+ * @returns The time of the revocation, in ms since 1970, or `full` if there is no capacity for it.
  */
 export function revokeInTable(
   table: SharedTable,

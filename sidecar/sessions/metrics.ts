@@ -1,4 +1,4 @@
-/** Metrics of session tiers, as all processes that use a table counted them. */
+/** The metrics of session tiers. They include the operations of all processes that use a table. */
 import type { Counts } from "./table/index.ts";
 import { declareMetrics, type Metrics } from "../../runtime/index.ts";
 import type { TierState } from "./tier-state.ts";
@@ -6,7 +6,6 @@ import type { Tiers } from "./tiers.ts";
 
 const tier = ["tier"] as const;
 
-/** Registered where the node is started. */
 export const tierMetrics = declareMetrics("sidecar/sessions", {
   usable: {
     kind: "gauge",
@@ -120,7 +119,7 @@ export const tierMetrics = declareMetrics("sidecar/sessions", {
 
 const reasons = ["evict", "expire", "delete", "replace", "revoke"] as const;
 
-/** Mirrors the tables at each collection. */
+/** Copies the counters of the tiers into the metrics at each scrape. */
 export function mirrorTiers(tiers: Tiers, metrics: Metrics): void {
   const handles = metrics.register(tierMetrics);
   const { usable, sessions, capacity: room, away } = handles;
@@ -167,7 +166,7 @@ export function mirrorTiers(tiers: Tiers, metrics: Metrics): void {
   });
 }
 
-/** A table that was made anew counts from 0: then all it has is new. */
+/** The increase of a counter, which restarts at 0 when its table is replaced. */
 function growthOf(now: number, before = 0): number {
   return now >= before ? now - before : now;
 }

@@ -1,4 +1,3 @@
-/** The sessions of a tier whose pods do not share them: whatever is in this pod's table. */
 import { setImmediate } from "node:timers/promises";
 import { realTimers } from "../../runtime/index.ts";
 import { refusal, type Result } from "../http/refusal.ts";
@@ -22,10 +21,10 @@ import type {
 import { Semaphore } from "../../runtime/semaphore.ts";
 import type { TierHost } from "./tier-host.ts";
 
-/** A table is looked through for one list at a time. */
+/** Only one list at a time scans a table. */
 const lists = { permits: 1, deadline: { maxWaitMs: 25_000, timers: realTimers } };
 
-/** See the head of the file. */
+/** The sessions of a tier that is not shared. They exist only in this pod's table. */
 export class PodSessions implements TierSessions {
   readonly scope = "this pod only";
   readonly #host: TierHost;
@@ -54,14 +53,16 @@ export class PodSessions implements TierSessions {
     return this.#host.ask(deleteSession(id));
   }
 
-  /** One list at a time: a large table takes a tenth of a second, and many may be asked for. */
+  /** Lists run one at a time, because scanning a large table takes a tenth of a second. */
   async list(which: SessionsToList): Promise<Result<SessionsPage>> {
     const found = await this.#lists.run(() => this.#look(which), which.signal);
     if (found.type === "done") return found.value;
     return refusal("TABLE_BUSY", "The list waited for 25 s behind other lists. Try again.");
   }
 
-  /** The table is looked through a part at a time; others have their turn in between. */
+  /**
+   * Scans the table until it finds a page with sessions, and yields to the event loop in between.
+   */
   async #look(which: SessionsToList): Promise<Result<SessionsPage>> {
     let { cursor } = which;
     for (;;) {

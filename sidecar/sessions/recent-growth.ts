@@ -1,21 +1,19 @@
-/** How much a counter has grown within the last looks at it. */
-
-/** Looks that are kept: with one every 10 s or more often, those of 5 minutes at most. */
+/** With a sample at least every 10 s, these cover at most 5 minutes. */
 const maxLooks = 30;
 
-/** See the head of the file. */
+/** The increase of a counter over its last samples. */
 export class RecentGrowth {
-  /** Never empty after the first look. */
+  /** Never empty after the first sample. */
   #counts: number[] = [];
 
   look(count: number): void {
-    // The counter began again, as that of a new table does: all of it is new.
+    // The counter was reset, as happens with a new table.
     if (count < (this.#counts.at(-1) ?? 0)) this.#counts = [0];
     this.#counts.push(count);
     if (this.#counts.length > maxLooks) this.#counts.shift();
   }
 
-  /** Since the oldest look that is kept; 0 before the first. @param count as it is now. */
+  /** The increase from the oldest sample to `count`. 0 before the first sample. */
   upTo(count: number): number {
     return Math.max(0, count - (this.#counts[0] ?? count));
   }

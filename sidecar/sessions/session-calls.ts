@@ -1,4 +1,4 @@
-/** What the API asks of sessions, as calls on the table that they are in. */
+/** The session operations of the API, as calls on a table that is not shared. */
 import { type Result, refusal } from "../http/refusal.ts";
 import {
   otherVersion,
@@ -31,7 +31,7 @@ import {
 } from "./table/index.ts";
 import type { SharedTable } from "./shm/index.ts";
 
-/** A call; `busy`: a part of the table can't be used just now, and it may be made again. */
+/** An operation on a table. If it returns `busy`, it had no effect and may be retried. */
 export type SessionCall<T> = (table: SharedTable, life: SessionLife) => Result<T> | typeof busy;
 
 /** Refusals: UNKNOWN_SESSION, SESSION_REVOKED. */
@@ -47,8 +47,8 @@ export function readSession(id: string): SessionCall<SessionView> {
 }
 
 /**
- * Refusals: VERSION_CONFLICT, ID_REVOKED.
- * It throws a TableError for a session that is to live longer than its tier allows.
+ * Refusals: VERSION_CONFLICT, ID_REVOKED. Throws a TableError if the session would live longer than
+ * its tier allows.
  */
 export function writeSession(
   id: string,
@@ -71,7 +71,7 @@ export function writeSession(
   };
 }
 
-/** What a write expects, as tables and primaries have it. */
+/** Converts the condition of a write to the form that tables and primaries use. */
 export function expectedStamp(expected: SessionToWrite["expected"]): Stamp | undefined {
   if (expected === undefined) return undefined;
   if (expected === "none") return noStamp;
@@ -86,7 +86,7 @@ export function touchSession(id: string, ttlMs: number | undefined): SessionCall
     if (wasThere) return { ok: true, value: undefined };
     const found = table.get(id);
     if (found === revoked) return gone;
-    // One that came meanwhile is there to be touched.
+    // If the session was created meanwhile, the touch is retried.
     return found === undefined ? unknown : busy;
   };
 }

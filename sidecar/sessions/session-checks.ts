@@ -1,6 +1,6 @@
 /**
- * Checks of a program's input, for HTTP and for gRPC. No refusal repeats an id, because an id signs
- * its bearer in.
+ * Validates a program's input, for HTTP and for gRPC. No refusal repeats an id, because an id is a
+ * credential.
  */
 import { maxDurationMs } from "../../runtime/index.ts";
 import { apiLimits } from "../http/limits.ts";
@@ -39,8 +39,8 @@ export function sessionTagsOf(
 }
 
 /**
- * An optional time that a session is to live, in ms. Refusal: INVALID_ARGUMENT.
- * @param value the time as the program wrote it.
+ * An optional timeout of a session. Refusal: INVALID_ARGUMENT.
+ * @param value The duration as the program wrote it.
  */
 export function lifetimeOf(
   ms: number | undefined,

@@ -1,29 +1,32 @@
 /**
- * What sessions are called where they are kept: keys that are made from their ids. Who sees a key,
- * or the disk of a node that keeps sessions, cannot sign in with it.
+ * Derives the keys under which relief pods store sessions. A key is a one-way hash of the id, so
+ * neither a key nor a relief pod's disk lets anyone sign in.
  */
 import { hash } from "node:crypto";
 import { keyBytes } from "../store/record-bytes.ts";
 import { type HashSeed, TableKey } from "./table/index.ts";
 
-/** Bytes of a key that come from a hash which cannot be turned back. The others are the table's. */
+/** The bytes of a key that come from SHA-256. The other 8 are the table's hash. */
 const secretBytes = keyBytes - 8;
 
-/** Keys of one tier. */
+/** Derives the keys of one tier. */
 export class SessionKeys {
   readonly #seed: Buffer;
   readonly #id: TableKey;
   readonly #tag: TableKey;
 
-  /** @param seed of the tier's tables, the same in every pod. */
+  /** @param seed The hash seed of the tier's tables, which is the same in every pod. */
   constructor(seed: HashSeed) {
     this.#seed = bytesOfWords(seed);
-    // Where the key would be in a table does not matter here.
+    // Only the hash is used, so the number of sets does not matter.
     this.#id = new TableKey(seed, 2);
     this.#tag = new TableKey(seed, 2, "tag");
   }
 
-  /** @returns `keyBytes` bytes, the last 8 the table's hash. @throws {TableError} `KEY_REFUSED`. */
+  /**
+   * @returns `keyBytes` bytes, of which the last 8 are the table's hash.
+   * @throws {TableError} `KEY_REFUSED`.
+   */
   of(id: string): Buffer {
     this.#id.take(id);
     return this.#keyOf(Buffer.from(id), bytesOfWords(this.#id.hash));
@@ -46,7 +49,7 @@ export class SessionKeys {
   }
 }
 
-/** Two words, each from its lowest byte on. */
+/** Encodes two words, little-endian. */
 function bytesOfWords({ low, high }: { readonly low: number; readonly high: number }): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeInt32LE(low | 0, 0);
@@ -54,13 +57,16 @@ function bytesOfWords({ low, high }: { readonly low: number; readonly high: numb
   return bytes;
 }
 
-/** The last two words of what has 8 bytes or more. */
+/** Decodes the last 8 bytes as two words. */
 export function lastWordsOf(bytes: Uint8Array): { readonly low: number; readonly high: number } {
   const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return { low: view.readInt32LE(view.length - 8), high: view.readInt32LE(view.length - 4) };
 }
 
-/** The table's hash of the id that a key was made from. @param key as `textOfBytes` gives it. */
+/**
+ * The table's hash of the id from which a key was derived.
+ * @param key A Latin-1 string, as `toLatin1` returns it.
+ */
 export function hashOfKey(key: string): HashSeed {
   const wordAt = (at: number): number =>
     key.charCodeAt(at) |
@@ -70,12 +76,11 @@ export function hashOfKey(key: string): HashSeed {
   return { low: wordAt(secretBytes), high: wordAt(secretBytes + 4) };
 }
 
-/** Bytes as characters of the codes 0 … 255, which the ring works with. */
+/** One character for each byte. The ring uses such strings as keys. */
 export function textOfBytes(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
-/** The same the other way. */
 export function bytesOfText(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }

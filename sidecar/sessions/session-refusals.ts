@@ -1,8 +1,8 @@
-/** Why a call about a session is refused, in the same words wherever the session is kept. */
+/** The refusals of session calls, which are the same for shared and unshared tiers. */
 import { refusal } from "../http/refusal.ts";
 
 export const unknownSession = refusal("UNKNOWN_SESSION", "There is no session with this id.");
-/** Nobody else is to be asked for it. */
+/** The session has a tombstone, so the gateway must not be asked for it. */
 export const endedSession = refusal("UNKNOWN_SESSION", "The session was ended.");
 export const revokedSession = refusal("SESSION_REVOKED", "The session was revoked.");
 export const otherVersion = refusal(

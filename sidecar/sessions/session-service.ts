@@ -1,13 +1,13 @@
-/** Sessions as the HTTP routes and the gRPC stream ask for them. */
+/** The interface through which the HTTP routes and the gRPC stream use sessions. */
 import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Result } from "../http/refusal.ts";
 
-/** A session as it was read. */
+/** The result of a read. */
 export interface SessionView {
   readonly value: Uint8Array;
-  /** 16 hex digits; another after each write, the same after a touch. */
+  /** 16 hex digits. Each write changes it, and a touch does not. */
   readonly version: string;
-  /** What remains if nobody touches it, ms. */
+  /** The remaining lifetime, unless the session is touched. */
   readonly ttlMs: number;
   /**
    * `front`: the table of this pod. `relief`: the session's primary. `stale`: the table, after the
@@ -19,44 +19,44 @@ export interface SessionView {
 /** A session to be written. */
 export interface SessionToWrite {
   readonly value: Uint8Array;
-  /** Ends after this unless it is touched, ms. Absent: the tier's. */
+  /** The idle timeout. Absent: as before, or the tier's for a new session. */
   readonly ttlMs?: number;
-  /** Ends after this, touched or not, ms. Absent: as before; for a new one the tier's. */
+  /** The absolute timeout. Absent: as before, or the tier's for a new session. */
   readonly maxAgeMs?: number;
   /**
-   * 0 … 4, each 1 … 255 bytes of UTF-8: what it may be revoked by, such as its user. Absent: as
-   * before; for a new one none.
+   * The tags by which the session can be revoked, such as its user: 0 … 4, each 1 … 255 bytes of
+   * UTF-8. Absent: as before, or none for a new session.
    */
   readonly tags?: readonly string[];
-  /** Written only over this version; `none`: only where there is no session; `any`: over any. */
+  /**
+   * Writes only over this version. `none`: only if there is no session. `any`: only if there is
+   * one.
+   */
   readonly expected?: string;
 }
 
-/** The front of a tier in this pod. */
+/** The status of a tier's front in this pod. */
 export interface TierView {
   readonly name: string;
-  /** File of the table, for programs that map it. */
+  /** The table's path, for programs that map it. */
   readonly table?: string;
-  /**
-   * Instead of `table` where pods share their sessions: the file has copies, which programs read
-   * and do not write.
-   */
+  /** Replaces `table` in a shared tier. The table is then a cache, which programs only read. */
   readonly sharedTable?: string;
   readonly entries: number;
-  /** Entries that it keeps at least. */
+  /** The guaranteed capacity, in entries. */
   readonly capacity: number;
   readonly entrySizeBytes: number;
-  /** How long its sessions live untouched, and at all, ms. */
+  /** The idle timeout of its sessions. `maxAgeMs` is the absolute one. */
   readonly ttlMs: number;
   readonly maxAgeMs: number;
-  /** Reads of this pod's programs that found a session, also one that others keep. */
+  /** Reads by this pod's programs that found a session, also at a relief pod. */
   readonly hits: { readonly front: number };
   readonly misses: number;
-  /** Sessions that had not ended and made room for others. */
+  /** Live sessions that were evicted because the table was full. */
   readonly evictions: number;
-  /** Those of the last 5 minutes. */
+  /** The evictions of the last 5 minutes. */
   readonly recentEvictions: number;
-  /** Why the table can't be used, one sentence; absent when it can. */
+  /** Why the table cannot be used, as one sentence. Absent if it can. */
   readonly notServing?: string;
 }
 
@@ -66,21 +66,21 @@ export type SessionsToRevoke =
   | { readonly handle: string }
   | { readonly tag: string };
 
-/** Which sessions are listed: some of those that bear a tag. */
+/** A request for one page of the sessions that have a tag. */
 export interface SessionsToList {
   readonly tag: string;
-  /** At most so many. */
+  /** The maximum page size. */
   readonly limit: number;
-  /** `next` of the page before; absent: from the first on. */
+  /** `next` of the previous page. Absent for the first page. */
   readonly cursor?: string | undefined;
   readonly withValues: boolean;
-  /** Aborts when nobody waits for it any more. */
+  /** Aborts when the client has gone. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A session of a list. Times are ms since 1970. */
+/** A session in a list. Times are in ms since 1970. */
 export interface ListedSession {
-  /** Names the session in `revoke`. It cannot be used to sign in. 32 letters. */
+  /** Names the session in `revoke`. It cannot be used to sign in. 32 characters. */
   readonly handle: string;
   readonly createdAtMs: number;
   /** Exact to a tenth of its ttl. */
@@ -91,7 +91,7 @@ export interface ListedSession {
   readonly value?: Buffer | undefined;
 }
 
-/** Some sessions; more follow where there is `next`. */
+/** A page of sessions. `next` is absent on the last one. */
 export interface SessionsPage {
   readonly sessions: readonly ListedSession[];
   readonly next?: string;
@@ -99,21 +99,21 @@ export interface SessionsPage {
 
 /** The result of a revocation. */
 export interface RevokedSessions {
-  /** Since 1970. */
+  /** In ms since 1970. */
   readonly revokedAtMs: number;
   /** How many sessions had the tag. Undefined if pods do not share their sessions. */
   readonly count?: number | undefined;
 }
 
-/** What the routes of sessions need. */
+/** The dependencies of the session routes. */
 export interface SessionContext {
-  /** `sessions` are others once the sidecar has its configuration: ask for them at each call. */
+  /** `sessions` is replaced when the sidecar gets its configuration, so read it for each call. */
   readonly node: { readonly sessions: SessionService };
   /** Counts large responses until they are read. */
   readonly budget: ByteBudget;
 }
 
-/** Sessions of this node's tiers. */
+/** The sessions of this node's tiers. */
 export interface SessionService {
   tiers(): readonly TierView[];
   /** Refusal: UNKNOWN_TIER. */
@@ -122,23 +122,26 @@ export interface SessionService {
   sessions(tier: string): Result<TierSessions>;
 }
 
-/** Sessions of one tier. Refusals of all: TABLE_BUSY, TABLE_UNUSABLE, SESSIONS_AWAY. */
+/**
+ * The sessions of one tier. Any call may be refused with TABLE_BUSY, TABLE_UNUSABLE or
+ * SESSIONS_AWAY.
+ */
 export interface TierSessions {
-  /** Whose sessions these are: each pod has its own, or all share them. */
+  /** Whether each pod has its own sessions, or all pods share them. */
   readonly scope: "this pod only" | "every pod";
   /** Refusals: UNKNOWN_SESSION, SESSION_REVOKED. */
   read(id: string): Promise<Result<SessionView>>;
   /**
-   * `created`: none was there. Refusals: SESSION_TOO_LARGE, VERSION_CONFLICT, ID_REVOKED,
-   * STORAGE_FULL, INVALID_ARGUMENT when it would outlive the tier's sessions.
+   * `created` is true if there was no session. Refusals: SESSION_TOO_LARGE, VERSION_CONFLICT,
+   * ID_REVOKED, STORAGE_FULL, and INVALID_ARGUMENT if it would live longer than the tier allows.
    */
   write(
     id: string,
     session: SessionToWrite,
   ): Promise<Result<{ readonly version: string; readonly created: boolean }>>;
   /**
-   * It ends after `ttlMs` from now unless it is touched again; absent: after the tier's time.
-   * Refusals: UNKNOWN_SESSION, SESSION_REVOKED.
+   * Moves the expiry to `ttlMs` from now. Without `ttlMs`, the session's own TTL or the tier's is
+   * used. Refusals: UNKNOWN_SESSION, SESSION_REVOKED.
    */
   touch(id: string, ttlMs?: number): Promise<Result<void>>;
   /** @returns whether there was a session. */

@@ -13,20 +13,19 @@ import { mirrorTiers } from "./metrics.ts";
 import type { TierResource } from "./tier-state.ts";
 import { Tiers } from "./tiers.ts";
 
-/** What they are given. */
 export interface StartTiersComponents {
   readonly logger: RootLogger;
   readonly metrics: Metrics;
   readonly health: Health;
 }
 
-/** Where a node has its tables, and the way to other nodes. */
+/** The folder of a node's tables, and its access to other nodes. */
 export interface TiersPlace {
   readonly folder: string;
   readonly network: Omit<SharingNetwork, "clock" | "wallClock" | "random">;
 }
 
-/** @returns them, each with its table or the reason why it has none. */
+/** Resolves when each tier has a table, or a reason why it has none. */
 export async function startTiers(
   { folder, network }: TiersPlace,
   configured: readonly TierResource[],

@@ -1,7 +1,3 @@
-/**
- * The table of one session tier: made when the sidecar starts, made anew when it is to hold
- * something else, tried again while it can't be.
- */
 import { hash } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -25,45 +21,49 @@ import { RecentGrowth } from "./recent-growth.ts";
 import type { SessionCall } from "./session-calls.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** What tiers work with. */
+/** The dependencies of a tier. */
 export interface TierComponents {
-  /** In memory, shared with the applications. */
+  /** A memory-backed folder that is shared with the applications. */
   readonly folder: string;
   readonly logger: Logger;
   readonly timers: Timers;
   readonly health: Pick<Health, "set">;
-  /** Cache entries and their leases end by it. @default `realHostClock` */
+  /** The clock by which cache entries and their leases expire. @default `realHostClock` */
   readonly machineClock?: Clock;
 }
 
-/** How often it is looked whether a table is as wanted, and tried again where it is not. */
+/**
+ * How often the table is checked. It is also the longest pause between two attempts to create it.
+ */
 const lookPeriodMs = 10_000;
 /**
- * The first of the tries after a change, each after twice the time: programs let go of a table that
- * is gone within half a second, and there may be room then.
+ * The first delay of the exponential backoff. Programs release a retired table within half a
+ * second, which may free enough memory.
  */
 const firstRetryMs = 500;
 
-/** What a table is to be. */
 type WantedTable = Pick<Shm.SharedTableOptions, "request" | "hashSeed">;
 
-/** See the head of the file. */
+/**
+ * Owns the table of one tier. It creates the table when the sidecar starts, replaces it when the
+ * configuration changes, and retries while that fails.
+ */
 export class TierHost {
   readonly name: string;
   readonly #file: string;
   readonly #components: TierComponents;
   #life = defaultLife;
   #wanted: WantedTable = {};
-  /** The sessions are kept elsewhere: no copy that makes room for another is a loss. */
+  /** In a shared tier the table is only a cache, so an eviction loses no session. */
   #hasCopies = false;
-  /** What `#refused` and the table are the answer to. */
+  /** The configuration that produced `#refused` and the table. */
   #answered: WantedTable | undefined;
-  /** Why the last try made no table. */
+  /** Why the last attempt produced no table. */
   #refused: TierRefusal | undefined;
   #told: TierRefusal | undefined;
   #retries = 0;
   readonly #recentEvictions = new RecentGrowth();
-  /** Loaded with the first table: what maps memory costs a process 9 MB. */
+  /** Loaded with the first table, because the code that maps memory adds 9 MB to a process. */
   #shm: typeof Shm | undefined;
   #table: Shm.SharedTable | undefined;
   #opening: Promise<void> | undefined;
@@ -76,12 +76,14 @@ export class TierHost {
     this.#components = components;
   }
 
-  /** Whether this host can take a configuration. If not, the tier is another one of this name. */
+  /**
+   * Whether this host can apply a configuration. If not, it is for another tier with the same name.
+   */
   isFor(tier: TierResource): boolean {
     return basename(this.#file) === fileNameOf(tier);
   }
 
-  /** Takes its configuration over; settles when its table is there, or refused. */
+  /** Applies a configuration. Resolves when the table exists or has been refused. */
   async configure(tier: TierResource): Promise<void> {
     this.#life = lifeOf(tier);
     this.#hasCopies = tier.sharing !== undefined;
@@ -91,7 +93,7 @@ export class TierHost {
     if (this.#answered !== this.#wanted) await this.#open();
   }
 
-  /** Undefined: its table is being made. */
+  /** Undefined while the table is being created. */
   get state(): TierState | undefined {
     if (this.#answered !== this.#wanted) return undefined;
     const refused = this.#problem;
@@ -119,22 +121,22 @@ export class TierHost {
     };
   }
 
-  /** How long the tier's sessions live. */
+  /** The timeouts of the tier's sessions. */
   get life(): SessionLife {
     return this.#life;
   }
 
-  /** The table as it is now; undefined: there is none. */
+  /** The current table, if there is one. */
   get table(): Shm.SharedTable | undefined {
     return this.#table;
   }
 
-  /** What all processes did to the table since it was made; undefined: there is none. */
+  /** The counts of all processes since the table was created. */
   get counts(): Counts | undefined {
     return this.#table?.counts;
   }
 
-  /** Makes a call on the table; again while that is busy, 100 ms long. */
+  /** Runs a call on the table, and retries it for 100 ms while the table is busy. */
   async ask<T>(call: SessionCall<T>): Promise<Result<T>> {
     if (this.#table === undefined) await this.#opening;
     const shm = this.#shm;
@@ -142,7 +144,7 @@ export class TierHost {
       return refusal("TABLE_UNUSABLE", this.#obstacle);
     }
     try {
-      // Another table may take the place of this one between two tries.
+      // The table may be replaced between two attempts.
       return await shm.whenFree(
         () => (this.#table === undefined ? busy : call(this.#table, this.#life)),
         () => this.#table?.refusal,
@@ -155,12 +157,12 @@ export class TierHost {
     }
   }
 
-  /** Lets go of the table: it stays for the applications, and for the next start. */
+  /** Closes the table. It stays for the applications, and for the next start. */
   async close(): Promise<void> {
     await (await this.#end())?.close();
   }
 
-  /** The tier is gone, and its table with it. */
+  /** Removes the table, because its tier was deleted. */
   async remove(): Promise<void> {
     const table = await this.#end();
     this.#components.health.set(`tier ${this.name}`, undefined);
@@ -190,7 +192,10 @@ export class TierHost {
     return this.#table !== undefined && this.#table.refusal === undefined;
   }
 
-  /** Why the table is not as configured, as things are now: it may be lost, or find room later. */
+  /**
+   * Why the table is not as configured now. It may have been lost, or replaced, since the last
+   * attempt.
+   */
   get #problem(): TierRefusal | undefined {
     if (this.#refused !== undefined) return this.#refused;
     const { refusal: lost, outdated } = this.#table ?? {};
@@ -246,13 +251,13 @@ export class TierHost {
     });
   }
 
-  /** @returns why there is none. */
+  /** Returns why the table could not be opened, or undefined on success. */
   async #try(wanted: WantedTable): Promise<TierRefusal | undefined> {
     const before = this.#table;
     const isWaiting = this.#answered === wanted && this.#refused === undefined && this.#isServing;
     try {
       if (before !== undefined && isWaiting) {
-        // It is used meanwhile, and goes over to the next one by itself.
+        // The outdated table stays in use, and moves to its successor by itself.
         await before.makeWanted();
         return undefined;
       }
@@ -268,7 +273,7 @@ export class TierHost {
     }
   }
 
-  /** Says what is new, and not each try. */
+  /** Logs and reports the table's state if it has changed, and not for each retry. */
   #tell(isFirst: boolean): void {
     const refused = this.#problem;
     const isNew = isFirst || refused?.code !== this.#told?.code;
@@ -306,7 +311,7 @@ function wantedOf({
   return { request, ...(hashSeed === undefined ? {} : { hashSeed: wordsOf(hashSeed) }) };
 }
 
-/** What a table refuses, for the API; undefined: a bug. */
+/** Converts a table's error to a refusal of the API. Returns undefined for any other error. */
 function refusalOf(error: unknown, shm: typeof Shm): ReturnType<typeof refusal> | undefined {
   if (error instanceof TableError) {
     const isLarge = error.code === "ENTRY_TOO_LARGE";

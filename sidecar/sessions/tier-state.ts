@@ -7,56 +7,56 @@ import type { SessionLife } from "./table/index.ts";
 /** Why the table of a tier is not as configured. */
 export interface TierRefusal {
   /**
-   * `VOLUME_TOO_SMALL`: there is no room for it. `RESTART_NEEDED`: there is none beside the one
-   * before, which is used on. `REFUSED`: another reason.
+   * `VOLUME_TOO_SMALL`: the table does not fit. `RESTART_NEEDED`: it does not fit beside the
+   * previous table, which stays in use. `REFUSED`: any other reason.
    */
   readonly code: "VOLUME_TOO_SMALL" | "RESTART_NEEDED" | "REFUSED";
   /** One clause, with the numbers and what to do. */
   readonly message: string;
 }
 
-/** What came of a session tier of the configuration, and how it does. */
+/** The status of a configured session tier. */
 export interface TierState {
   readonly name: string;
-  /** Absent: in force. */
+  /** Absent if the configuration is applied. */
   readonly refused?: TierRefusal;
   /** Sessions in the table. */
   readonly entries: number;
-  /** Sessions that it keeps at least. */
+  /** The guaranteed capacity, in sessions. */
   readonly capacity: number;
-  /** Reads that found one, since the table was made. */
+  /** Reads that found a session, since the table was created. */
   readonly hits: number;
   /** Reads that found none. */
   readonly misses: number;
-  /** Sessions that made room for others. */
+  /** Sessions that were evicted because the table was full. */
   readonly evictions: number;
-  /** Of who keeps sessions for others: the epoch in which it lacks nothing. Absent: none. */
+  /** Only for a relief pod: the epoch in which it is fully in sync, if there is one. */
   readonly wholeEpoch?: number | undefined;
   /** Only a relief pod has them. */
   readonly figures?: ReliefFigures | undefined;
 }
 
-/** How the pods of a tier share their sessions: who takes part. */
+/** The participants of a shared tier. */
 export interface Sharing {
-  /** Nodes whose programs use the tier; only those that keep its sessions are told. */
+  /** The nodes whose programs use the tier. Only relief pods get this list. */
   readonly fronts: readonly string[];
-  /** The relief pods. Names of members outlive their nodes. */
+  /** The relief pods. A member keeps its name when it moves to another node. */
   readonly epoch: Epoch;
-  /** Where its members run now. */
+  /** The node on which each member runs now. */
   readonly nodes: MemberNodes;
-  /** Key of the tables' hash, the same in every pod: 16 hex digits. */
+  /** The seed of the tables' hash, the same in every pod: 16 hex digits. */
   readonly hashSeed: string;
 }
 
-/** A SessionTier that this node uses, or whose sessions it keeps. */
+/** A SessionTier of which this node is a front or a relief pod. */
 export interface TierResource {
   readonly name: string;
   readonly settings: SessionTierSettings;
-  /** Absent: each pod has sessions of its own. */
+  /** Absent if each pod has its own sessions. */
   readonly sharing?: Sharing | undefined;
 }
 
-/** One whose pods share their sessions. */
+/** A SessionTier whose pods share their sessions. */
 export interface SharedTierResource extends TierResource {
   readonly sharing: Sharing;
 }
@@ -66,13 +66,13 @@ export function ownersOf({ epoch: { members, next = [] }, nodes }: Sharing): Rea
   return new Set([...members, ...next].flatMap(({ nodeId }) => nodes.get(nodeId) ?? []));
 }
 
-/** Name of the member that runs on a node. */
+/** The name of the member that runs on a node. */
 export function memberAt(node: string, { nodes }: Sharing): string {
   for (const [member, nodeId] of nodes) if (nodeId === node) return member;
   throw new Error(`no member of the ring runs on ${node}`);
 }
 
-/** How long sessions live that say nothing else. */
+/** The default timeouts of a tier's sessions. */
 export function lifeOf({ settings }: Pick<TierResource, "settings">): SessionLife {
   return { ttlMs: settings.ttl.idleMs, maxAgeMs: settings.ttl.absoluteMs };
 }

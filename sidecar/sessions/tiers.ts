@@ -1,4 +1,4 @@
-/** The session tiers that this node uses, and those whose sessions it keeps for other pods. */
+/** The session tiers of which this node is a front or a relief pod. */
 import { realHostClock } from "../../runtime/clock.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import { PodSessions } from "./pod-sessions.ts";
@@ -13,9 +13,9 @@ import {
   type TierState,
 } from "./tier-state.ts";
 
-/** What they work with. */
+/** The dependencies of the tiers. */
 export interface TiersComponents extends TierComponents {
-  /** The way to the other pods of tiers that are shared. */
+  /** Connects to the other pods of shared tiers. */
   readonly network: SharingNetwork;
 }
 
@@ -23,11 +23,11 @@ export interface TiersComponents extends TierComponents {
 interface Front {
   readonly host: TierHost;
   readonly sessions: TierSessions;
-  /** Undefined: the pod has sessions of its own. */
+  /** Undefined if the tier is not shared. */
   readonly shared: SharedTier | undefined;
 }
 
-/** Keeps one host for each tier of the configuration. */
+/** Runs one host for each tier of the configuration. */
 export class Tiers implements SessionService {
   readonly #components: TiersComponents;
   readonly #fronts = new Map<string, Front>();
@@ -38,24 +38,24 @@ export class Tiers implements SessionService {
     this.#reliefs = new Reliefs(components);
   }
 
-  /** Those whose programs are in this pod, by name. */
+  /** The tiers whose programs are in this pod, by name. */
   get fronts(): ReadonlyMap<string, Pick<Front, "host" | "shared">> {
     return this.#fronts;
   }
 
-  /** Those whose sessions this node keeps for other pods. */
+  /** The states of the tiers of which this node is a relief pod. */
   get kept(): readonly TierState[] {
     return this.#reliefs.states();
   }
 
   /**
-   * Takes over a list of tiers: new ones get a table, changed ones another, and that of missing
-   * ones is removed. Settles when each is made or refused; `states` tells which.
+   * Applies a list of tiers: creates the tables of new ones, replaces those of changed ones, and
+   * removes the others. Resolves when each is created or refused, which `states` then shows.
    */
   async configure(tiers: readonly TierResource[]): Promise<void> {
     const { nodeId } = this.#components.network;
     const own = tiers.filter(({ sharing }) => {
-      // Who only uses a tier is not told who else does.
+      // A node that is only a front does not get the list of fronts.
       return sharing?.fronts.includes(nodeId) !== false || !ownersOf(sharing).has(nodeId);
     });
     const wanted = new Map(own.map((tier) => [tier.name, tier]));
@@ -75,8 +75,8 @@ export class Tiers implements SessionService {
   }
 
   /**
-   * What came of each tier: its table, or what is kept of it for other pods. One whose table is
-   * being made is not among them.
+   * The state of each tier's table, or else of its relief store. A tier whose table is still being
+   * created is left out.
    */
   states(): readonly TierState[] {
     const kept = this.kept.filter(({ name }) => !this.#fronts.has(name));
@@ -97,12 +97,12 @@ export class Tiers implements SessionService {
     return front === undefined ? this.#unknown(tier) : { ok: true, value: front.sessions };
   }
 
-  /** This node is about to end: pods whose sessions it keeps go to others. */
+  /** Hands this node's partitions over to other relief pods, before it shuts down. */
   leave(): Promise<void> {
     return this.#reliefs.leave();
   }
 
-  /** Lets go of every table; they stay for the applications, and for the next start. */
+  /** Closes all tables. They stay for the applications, and for the next start. */
   async close(): Promise<void> {
     for (const { shared } of this.#fronts.values()) shared?.close();
     const hosts = [...this.#fronts.values()].map(({ host }) => host.close());

@@ -1,24 +1,23 @@
-/**
- * The time that most of those have who keep sessions, whatever this machine's clock says: of two
- * changes of a session the later one counts, and ends are kept as times.
- */
 import type { Clock, NodeId } from "../../runtime/pure/ports.ts";
 import type { WallClock } from "../../runtime/index.ts";
 
-/** Clocks that are closer than this are the same: answers take their time. */
+/** A smaller difference is within the error of a measurement, so the local clock is used. */
 const toleratedMs = 500;
-/** Sessions that end sooner or later by less than this do little harm, ms. */
+/** Clocks that differ by less than this agree: such an error in an expiry does little harm. */
 const harmlessMs = 10_000;
 
-/** See the head of the file. */
+/**
+ * The median of several nodes' wall clocks. Versions and expiries are stored as wall-clock times,
+ * so a single host with a wrong clock must not decide them.
+ */
 export class AgreedClock implements WallClock {
-  /** Of this machine: what others are told. */
+  /** This host's own clock, which is what it reports to others. */
   readonly own: WallClock;
-  /** Does not jump when somebody corrects the machine's time. */
+  /** A monotonic clock, which does not jump when the host's time is corrected. */
   readonly #clock: Clock;
-  /** What the clocks of nodes said when `#clock` stood at 0. */
+  /** Each node's wall-clock time minus `#clock`. */
   readonly #startsMs = new Map<NodeId, number>();
-  /** The one that counts; undefined: none is known. */
+  /** The median offset. Undefined while no clock is known. */
   #startMs: number | undefined;
 
   constructor(own: WallClock, clock: Clock) {
@@ -34,25 +33,26 @@ export class AgreedClock implements WallClock {
   }
 
   /**
-   * Whether enough clocks are known: the own one may be an hour off. One of these may be too, so
-   * most have to say the same until all are known.
+   * Whether enough clocks are known: all of them, or a majority that agrees. Any single clock, this
+   * host's too, may be an hour off.
    */
   knowsMostOf(members: readonly { readonly nodeId: NodeId }[]): boolean {
     const known = members.flatMap(({ nodeId }) => this.#startsMs.get(nodeId) ?? []);
     return areEnough(known, members.length, this.#startMs);
   }
 
-  /** @param agoMs when a node had this time. */
+  /** Records that a node's clock showed `epochMs`, `agoMs` ago. */
   heard(nodeId: NodeId, epochMs: number, agoMs: number): void {
-    // It was told halfway at best: what took long says little.
+    // A slow round trip gives an imprecise sample, so an earlier one is preferred.
     if (agoMs > toleratedMs && this.#startsMs.has(nodeId)) return;
     this.#startsMs.set(nodeId, epochMs + agoMs - this.#clock.nowMs());
     this.#agree();
   }
 
   /**
-   * Others do not count any more, as soon as enough of these are known: what was begun by the right
-   * time must not end by a wrong one. One that is away for a while counts.
+   * Forgets the clocks of all other nodes, but only once enough of these are known. Otherwise a
+   * session that was created by the right time could expire by a wrong one. A node that is only
+   * unavailable still counts.
    */
   keep(nodeIds: ReadonlySet<NodeId>): void {
     const kept = [...this.#startsMs].flatMap(([it, startMs]) => (nodeIds.has(it) ? startMs : []));
@@ -68,13 +68,16 @@ export class AgreedClock implements WallClock {
   }
 }
 
-/** Of an even number the slower one, which is the same for all. */
+/** For an even count it takes the lower one, so that all nodes choose the same clock. */
 function middleOf(startsMs: readonly number[]): number | undefined {
   const sorted = startsMs.toSorted((one, other) => one - other);
   return sorted[Math.floor((sorted.length - 1) / 2)];
 }
 
-/** @param count of all clocks that there are. @param agreedMs what most of them have to say. */
+/**
+ * @param count The number of all clocks, known or not.
+ * @param agreedMs The offset with which a majority must agree.
+ */
 function areEnough(known: readonly number[], count: number, agreedMs?: number): boolean {
   if (known.length === count) return true;
   const alike = known.filter((it) => Math.abs(it - (agreedMs ?? it)) < harmlessMs);

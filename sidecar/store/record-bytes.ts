@@ -1,18 +1,18 @@
 /**
- * A record as bytes, on disk and between nodes: a header of 64 bytes, 8 bytes for each tag and each
- * former tag, and the value. Numbers are little-endian.
+ * The binary format of a record, on disk and between nodes: a header of 64 bytes, 8 bytes for each
+ * tag and each former tag, and the value. Numbers are little-endian.
  */
 import { type Stamp, stampMs } from "../../runtime/pure/stamp.ts";
 import { maxFormerTags, type SessionRecord } from "../ring/engine/index.ts";
 
-/** Of each key. The last 8 are the hash by which tables know it. */
+/** The size of every key. Its last 8 bytes are the hash that tables use. */
 export const keyBytes = 24;
 /** A node of another release refuses a layout that it cannot read. */
 const layoutVersion = 2;
 const headerBytes = 64;
 const tagBytes = 8;
 const maxTags = 4;
-/** The first bytes that hold all of a record but its value, at most. */
+/** The maximum size of a record without its value. */
 export const mostBeforeValue = headerBytes + (maxTags + maxFormerTags) * tagBytes;
 
 /** Offsets in the header. */
@@ -29,7 +29,7 @@ const at = {
   term: 48,
   formerExpiry: 56,
 } as const;
-/** In the year 2200. Whoever writes over a record has to find a later stamp. */
+/** In the year 2200. Later versions are rejected, because a write must always find a higher one. */
 const lastMs = 7.258e12;
 const flag = { ended: 1, revoked: 2 } as const;
 const noTags: readonly string[] = [];
@@ -66,17 +66,17 @@ export function writeRecord(to: Buffer, first: number, record: SessionRecord): v
   if (value !== undefined) to.set(value, next);
 }
 
-/** @returns bytes that nobody else holds. */
+/** Returns a new buffer, which the caller owns. */
 export function recordBytes(record: SessionRecord): Buffer {
-  // From Node's pool: an allocation for each record would take longer than all the rest.
+  // From Node's pool: a separate allocation would take longer than the encoding.
   const bytes = Buffer.allocUnsafe(recordSize(record));
   writeRecord(bytes, 0, record);
   return bytes;
 }
 
 /**
- * @param bytes are held by the record from now on.
- * @returns undefined if they are malformed, or of another release.
+ * @param bytes The record's value is a view of them.
+ * @returns undefined if they are malformed, or have another layout version.
  */
 export function recordOf(bytes: Uint8Array): SessionRecord | undefined {
   const view = Buffer.isBuffer(bytes)

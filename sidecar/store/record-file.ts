@@ -1,9 +1,9 @@
 /**
- * Records in one LMDB file, in the order of their partitions and keys, with a second list by tags.
- * One process uses it. The kernel's page cache keeps the records that are in use in memory.
+ * Stores records in one LMDB file, ordered by partition and key, with an index of their tags. Only
+ * one process uses the file. The kernel's page cache keeps the active records in memory.
  *
- * Writes are buffered until `commit`, so that a turn of the event loop costs one transaction, and a
- * turn that only reads costs none. Reads see the buffer.
+ * Writes are buffered until `commit`, so that a tick of the event loop costs one transaction, and a
+ * tick that only reads costs none. Reads see the buffer.
  */
 import { statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
@@ -27,25 +27,28 @@ const binary = { encoding: "binary", keyEncoding: "binary" } as const;
 const nothing = Buffer.alloc(0);
 
 /**
- * Changes in one transaction of a file that is nearly full. Until the next one it takes a page for
- * each.
+ * The changes in one transaction when the file is nearly full. LMDB copies pages on write, and can
+ * only reuse them in a later transaction.
  */
 const tightTransactionSize = 32;
-/** The pages that a transaction may copy for one change, bytes. */
+/** The size of the pages that a transaction may copy for one change. */
 const copiedBytes = 16_384;
 
-/** What stays free for changes of what is there: this part of the room, and so many bytes. */
+/**
+ * The reserve for changes of existing records: this share of the capacity, but at least `bytes`.
+ * While half of it is free, a value may grow by `growthBytes`.
+ */
 const spare = { share: 0.05, bytes: 1_048_576, growthBytes: 4_096 } as const;
 
-/** Of what stays free, this part is given to no write: a deletion needs pages too. */
+/** No write may use this share of the reserve, because deletions need pages too. */
 const lastShare = 0.4;
-/** What a record takes beside its value, about, bytes. */
+/** The approximate overhead of a record. */
 const recordHeadBytes = 256;
 
-/** Of records that are looked at in one go: each may have a million bytes. */
+/** The limit of the bytes that one purge scans, because a record may have a megabyte. */
 const lookedBytes = 16 * 1_048_576;
 
-/** A key with the tags that lead to it. */
+/** A key to delete, and the tags under which it is indexed. */
 type Forgotten = readonly [key: string, tags: readonly string[]];
 
 interface PendingRecord {
@@ -60,31 +63,31 @@ export class RecordFile implements RecordStore {
   readonly #file: string;
   readonly #root: RootDatabase<Buffer, Buffer>;
   readonly #records: Database<Buffer, Buffer>;
-  /** Tag, partition and key; no values. */
+  /** The tag index. Its keys are tag, partition and key, and its values are empty. */
   readonly #tagged: Database<Buffer, Buffer>;
   readonly #termList: Database<Buffer, Buffer>;
   readonly #pending = new Map<string, PendingRecord>();
   readonly #pendingTerms = new Map<number, number>();
   readonly #state: SavedState;
-  /** Of the first commit that has failed. */
+  /** The error of the first commit that failed. */
   #failure: { readonly error: unknown } | undefined;
   #pendingBytes = 0;
   #growthBytes = Infinity;
-  /** What may be written before the room is measured again. */
+  /** How much may be written before the free space is measured again. */
   #unmeasuredBytes = 0;
   #forgottenBeforeMs = 0;
-  /** Where `forgetEnded` goes on. */
+  /** Where `purgeExpired` continues. */
   #next: Buffer = nothing;
 
   /**
-   * @param file is created if it is missing. Its folder must exist.
-   * @param boot names the boot of the machine.
+   * @param file Is created if it is missing. Its folder must exist.
+   * @param boot Identifies the current boot of the host.
    * @throws LMDB's errors.
    */
   constructor(file: string, boot = bootId()) {
     this.#file = file;
     forgetTornFile(file, boot);
-    // Waiting for the disk takes thirty times as long as the write. Other nodes have it as well.
+    // An fsync takes thirty times as long as the write. Durability comes from the other replicas.
     const unsynced = { overlappingSync: false, noSync: true };
     this.#root = open({ path: file, noSubdir: true, maxDbs: 4, ...unsynced, ...binary });
     this.#records = this.#root.openDB({ name: "records", ...binary });
@@ -183,8 +186,8 @@ export class RecordFile implements RecordStore {
   }
 
   /**
-   * Whether entries fit without taking the last pages. Primaries refuse earlier, by `growthBytes`,
-   * but they hear of that late, and a burst fills megabytes meanwhile.
+   * Whether entries fit without using the last pages. Primaries refuse writes earlier, by
+   * `growthBytes`, but they learn of that late, and a burst can fill megabytes meanwhile.
    */
   hasRoomFor(entries: readonly Entry[]): boolean {
     let sizeBytes = 0;
@@ -201,7 +204,7 @@ export class RecordFile implements RecordStore {
     const { bytes, freeBytes: committedFreeBytes } = this.#room();
     const freeBytes = committedFreeBytes - this.#pendingBytes;
     const spareBytes = Math.max(spare.share * bytes, spare.bytes);
-    // Half of it is for what takes no more room than before.
+    // The second half of the reserve is only for writes that do not grow a record.
     if (freeBytes >= spareBytes) this.#growthBytes = Infinity;
     else this.#growthBytes = freeBytes < spareBytes / 2 ? 0 : spare.growthBytes;
     this.#unmeasuredBytes = freeBytes - lastShare * spareBytes;
@@ -223,14 +226,14 @@ export class RecordFile implements RecordStore {
     let seen = after === undefined ? -1 : partitionOf(after) - 1;
     for (const partition of partitions) {
       if (partition <= seen) continue;
-      // Nothing is behind it, unless it is found.
+      // If the index has no further key, all remaining partitions are skipped.
       seen = partitionCount;
       const first =
         Buffer.compare(partitionBytes(partition), behind) > 0 ? partitionBytes(partition) : behind;
       for (const found of this.#tagged.getKeys({ start: Buffer.concat([start, first]) })) {
         if (!found.subarray(0, start.length).equals(start)) return;
         seen = found.readUInt16BE(start.length);
-        // Others may have thousands: it goes on behind them.
+        // A partition that is not wanted may have thousands of keys, so seek past it.
         if (!partitions.has(seen)) break;
         const key = keyOf(found.subarray(start.length));
         const record = this.withoutValue(key);
@@ -242,7 +245,7 @@ export class RecordFile implements RecordStore {
   /** Copies only the first bytes: the values of one tag may fill the whole file. */
   withoutValue(key: string): SessionRecord | undefined {
     const bytes = this.#records.getBinaryFast(placeOf(key));
-    // LMDB uses its buffer again, and only `length` says where this record ends.
+    // LMDB reuses its buffer, and only `length` says where this record ends.
     const record = bytes && recordOf(bytes.subarray(0, Math.min(bytes.length, mostBeforeValue)));
     return record && { ...record, value: record.value && nothing };
   }
@@ -263,15 +266,12 @@ export class RecordFile implements RecordStore {
     return this.#forgottenBeforeMs;
   }
 
-  /**
-   * By how much a value may grow, as there was room when it was measured last. Infinity: there
-   * is room for further records too.
-   */
+  /** By how much a value may grow, at the last measurement. Infinity if new records fit too. */
   get growthBytes(): number {
     return this.#growthBytes;
   }
 
-  /** Records, also the marks of ended sessions, and how many there is room for if all are alike. */
+  /** The number of records, tombstones included, and how many of their average size would fit. */
   get figures(): { readonly entries: number; readonly capacity: number } {
     const entries = countsOf(this.#records).get("entryCount") ?? 0;
     const { bytes, freeBytes } = this.#room();
@@ -282,7 +282,10 @@ export class RecordFile implements RecordStore {
     };
   }
 
-  /** Of the file and what is free beside it. Free pages of the file are used again. */
+  /**
+   * The file's size plus the volume's free space, and how much of that is unused. LMDB reuses free
+   * pages.
+   */
   #room(): { readonly bytes: number; readonly freeBytes: number } {
     const { bavail, bsize } = statfsSync(dirname(this.#file));
     const usedBytes = [this.#records, this.#tagged].reduce((sum, it) => sum + bytesOf(it), 0);
@@ -291,9 +294,8 @@ export class RecordFile implements RecordStore {
   }
 
   /**
-   * Looks at the next records, and forgets those whose time is over.
-   * @param nowEpochMs since 1970.
-   * @returns how many were over.
+   * Scans the next `count` records, and deletes those whose retention has passed.
+   * @returns How many it deleted.
    */
   forgetEnded(count: number, nowEpochMs: number): number {
     this.#flush();
@@ -321,19 +323,22 @@ export class RecordFile implements RecordStore {
     flushFile(this.#file);
   }
 
-  /** What there is no room for now is there when it is looked at again. */
+  /**
+   * Records that cannot be deleted now, because the volume is full, are found again by a later
+   * scan.
+   */
   #forgetAll(all: readonly Forgotten[]): void {
     for (let first = 0; first < all.length; first += tightTransactionSize) {
       const some = all.slice(first, first + tightTransactionSize);
       if (this.#forgetTogether(some) === undefined) continue;
-      // A full volume has no room for the pages of so many. One needs few, and leaves some free.
+      // On a full volume a batch may not fit. A single deletion needs few pages, and frees some.
       const errors = some.flatMap((it) => this.#forgetTogether([it]) ?? []);
       const [error] = errors;
       if (error !== undefined && errors.length === some.length) throw error;
     }
   }
 
-  /** @returns why they are there still; undefined: they are not. */
+  /** Deletes records in one transaction. Returns the error if it failed. */
   #forgetTogether(all: readonly Forgotten[]): Error | undefined {
     try {
       this.#root.transactionSync(() => {
@@ -352,7 +357,7 @@ export class RecordFile implements RecordStore {
   }
 }
 
-/** Where a record lies: its partition, the higher byte first, and its key. */
+/** The LMDB key of a record: its partition, big-endian, and its key. */
 function placeOf(key: string): Buffer {
   const place = Buffer.allocUnsafe(2 + key.length);
   place.writeUInt16BE(partitionOf(key));
@@ -360,13 +365,13 @@ function placeOf(key: string): Buffer {
   return place;
 }
 
-/** A search also finds a record by the tags that it may not have lost for good. */
+/** A search also finds a record by its former tags, whose removal may not be committed. */
 function indexedTagsOf(record: SessionRecord | undefined): readonly string[] {
   const { tags = [], formerTags = [] } = record ?? {};
   return formerTags.length === 0 ? tags : [...tags, ...formerTags];
 }
 
-/** Pages may be half empty. */
+/** Doubled, because pages may be half empty. */
 function roomBytesOf(valueBytes: number): number {
   return 2 * (recordHeadBytes + valueBytes);
 }
@@ -393,7 +398,7 @@ function justAfter(place: Buffer): Buffer {
   return Buffer.concat([place, Buffer.alloc(1)]);
 }
 
-/** What the pages of a list take. */
+/** The size of a database's pages. */
 function bytesOf(list: Database<Buffer, Buffer>): number {
   const stats = countsOf(list);
   const names = ["pageSize", "treeBranchPageCount", "treeLeafPageCount", "overflowPages"];
@@ -401,7 +406,7 @@ function bytesOf(list: Database<Buffer, Buffer>): number {
   return size * counts.reduce((sum, count) => sum + count, 0);
 }
 
-/** What LMDB counts of a list, by its words. */
+/** The numeric statistics of a database, under LMDB's names. */
 function countsOf(list: Database<Buffer, Buffer>): ReadonlyMap<string, number> {
   const all = Object.entries<unknown>(list.getStats());
   return new Map(all.flatMap(([name, it]) => (typeof it === "number" ? [[name, it]] : [])));

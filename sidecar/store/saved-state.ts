@@ -1,9 +1,9 @@
 /**
- * An owner's state in its file, and whether it can be believed after a restart.
+ * Stores an owner's state in its file, and decides whether it can be trusted after a restart.
  *
- * The state says that the store has lost nothing. Commits do not wait for the disk, so that holds
+ * The state claims that the store has lost nothing. Commits do not wait for the disk, so that holds
  * only while the same kernel has the file's pages, and no write has failed. A volume that was
- * flushed before a reboot is not believed either, because it may have been restored from a backup.
+ * flushed before a reboot is not trusted either, because it may have been restored from a backup.
  */
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { deserialize, serialize } from "node:v8";
@@ -14,7 +14,7 @@ import type { OwnerState, StateStore } from "../ring/engine/index.ts";
 const layoutVersion = 1;
 
 interface Stored {
-  /** The layout, and the boot of the machine. */
+  /** The layout version and the host's boot id. */
   readonly writtenBy: string;
   readonly state: OwnerState;
 }
@@ -25,7 +25,7 @@ export class SavedState implements StateStore {
   readonly #list: Database<Buffer, Buffer>;
   readonly #key = Buffer.from("state");
   readonly #writtenBy: string;
-  /** An empty file beside the store, which needs no room on a full volume. */
+  /** The path of an empty marker file, which needs no space on a full volume. */
   readonly #failureMark: string;
   #pending: OwnerState | undefined;
 
@@ -51,14 +51,15 @@ export class SavedState implements StateStore {
     try {
       this.#list.putSync(this.#key, serialize(stored));
     } catch {
-      // Only the next process needs it. This one must go on, because it alone can make room.
+      // Only the next process needs the state. This one must continue, because only it can free
+      // space.
       this.distrust();
       return;
     }
     rmSync(this.#failureMark, { force: true });
   }
 
-  /** A write to the file has failed, so the next process must not believe the state. */
+  /** Call it after a failed write, so that the next process does not trust the state. */
   distrust(): void {
     writeFileSync(this.#failureMark, "");
   }

@@ -36,7 +36,7 @@ export interface ValkeyComponents {
 
 /** The result of a check. */
 export interface ValkeyStatus {
-  /** Of the server's process, or of all masters of a cluster. Undefined: it cannot be used. */
+  /** The `run_id` of the server, or of all masters of a cluster. Undefined if it cannot be used. */
   readonly runId: string | undefined;
   /** Why calls fail, as one clause. With a `runId`, only writes fail. */
   readonly problem: string | undefined;
@@ -76,7 +76,7 @@ export class ValkeyConnection {
   readonly #components: ValkeyComponents;
   readonly #client: Redis | Cluster;
   readonly #sentinel: Redis | undefined;
-  /** Of the last check that succeeded. */
+  /** The `run_id` at the last check that succeeded. */
   #runId = "";
   /** When every master last had a replica, and whether that was at the last check. */
   #replicas = { seenAtMs: -Infinity, areThere: false };
@@ -196,7 +196,7 @@ export class ValkeyConnection {
       master.info("server"),
       master.info("replication"),
     ]);
-    // Some hosted servers do not show theirs.
+    // Some hosted servers hide their `run_id`.
     const runId = /^run_id:(\w+)/m.exec(server)?.[1] ?? nameOf(master);
     const epochMs = Number(seconds) * 1_000 + Number(microseconds) / 1_000;
     this.clock.heard(runId, epochMs, (clock.nowMs() - sentAtMs) / 2);
@@ -208,7 +208,7 @@ export class ValkeyConnection {
     return { runId, hasReplica: /^slave\d+:.*state=online/m.test(replication) };
   }
 
-  /** A master that has been replaced goes on serving until a sentinel reaches it. */
+  /** A master that has been replaced keeps serving until a sentinel reaches it. */
   async #isDeposed({ stream: { remoteAddress, remotePort } }: Redis): Promise<boolean> {
     const { masterName = "" } = this.#options.address;
     const named = await this.#sentinel?.call("sentinel", "get-master-addr-by-name", masterName);

@@ -22,7 +22,7 @@ import { indexScript, searchScript, writeScript } from "./valkey-scripts.ts";
 export interface ValkeyStoreOptions extends Omit<ValkeyConnectionOptions, "probeKey"> {
   /** The name of the SessionTier. */
   readonly tier: string;
-  /** Of the tier's tables. With another one, the same sessions have other keys. */
+  /** The hash seed of the tier's tables. With another seed, the same sessions have other keys. */
   readonly hashSeed: string;
 }
 
@@ -66,7 +66,7 @@ export class ValkeyStore {
     over: SessionRecord | undefined,
   ): Promise<"stored" | "rejected" | "full" | "unknown"> {
     const connection = this.#connection;
-    // Reads may need a new term and touches a new expiry. Both go on without a replica.
+    // Reads may need a new term, and touches a new expiry. Both continue without a replica.
     const isNewVersion = over === undefined || compareStamps(over.stamp, record.stamp) !== 0;
     if (isNewVersion && connection.isReplicaGone) return "rejected";
     const nowMs = this.clock.nowEpochMs();
@@ -85,7 +85,10 @@ export class ValkeyStore {
     return !isNewVersion || (await connection.isReplicated()) ? "stored" : "unknown";
   }
 
-  /** Lists the keys that may have a tag. @param after `next` of the page before. */
+  /**
+   * Lists the keys that may have a tag.
+   * @param after `next` of the previous page.
+   */
   async search(
     tag: string,
     after = "",

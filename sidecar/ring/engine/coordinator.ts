@@ -1,4 +1,7 @@
-/** Writes and reads keys at their owners, and answers when enough of them have answered. */
+/**
+ * Quorum reads and writes: sends a call to all owners of its key, and completes it when a majority
+ * has responded.
+ */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { joinFound } from "./found-entries.ts";
 import { Hints } from "./hints.ts";
@@ -7,14 +10,14 @@ import type { Answer, Entry, FoundEntries, Request } from "./messages.ts";
 import { type Epoch, isMajority, type Owners, partitionOf } from "./owners.ts";
 import { newerRecord, type SessionRecord } from "./record.ts";
 
-/** Everything a coordinator may be told. */
+/** The inputs of a coordinator. */
 export type CoordinatorInput =
-  /** The newest knowledge of its pod. It replaces the coordinator's own. */
+  /** The newest view of its pod. It replaces the coordinator's own. */
   | { readonly type: "view"; readonly view: View }
-  /** `call`: the caller's number, which the outcome has too. `term`: of the primary. */
+  /** `call` is the caller's id, which the outcome repeats. `term` is the primary's. */
   | { readonly type: "write"; readonly call: number; readonly entry: Entry; readonly term: number }
   | { readonly type: "read"; readonly call: number; readonly key: string; readonly term: number }
-  /** Sessions that bear a tag, of the partitions that have the same owners as this one. */
+  /** Finds the sessions with a tag, in all partitions that have the same owners as this one. */
   | {
       readonly type: "search";
       readonly call: number;
@@ -24,27 +27,27 @@ export type CoordinatorInput =
     }
   | { readonly type: "answer"; readonly from: NodeId; readonly answer: Answer };
 
-/** What came of a call. */
+/** The outcome of a call. */
 export type CallOutcome =
   | { readonly type: "written" }
-  /** No record: there is none. */
+  /** `record` is absent if the key has none. */
   | { readonly type: "found"; readonly record?: SessionRecord | undefined }
   | ({ readonly type: "searched" } & FoundEntries)
-  /** Too few owners answered. A write may have arrived all the same. */
+  /** Too few owners responded in time. A write may still have been stored. */
   | { readonly type: "unknown" };
 
-/** Everything it asks the outside to do. */
+/** The effects of a coordinator. */
 export type CoordinatorEffect =
   | { readonly type: "ask"; readonly to: NodeId; readonly request: Request }
   | { readonly type: "done"; readonly call: number; readonly outcome: CallOutcome };
 
 type Asked =
-  /** Without a term it is a hint that is sent to new owners. */
+  /** Without a term, it is a hint that is resent to new owners. */
   | { readonly type: "write"; readonly entry: Entry; readonly term?: number }
   | { readonly type: "read"; readonly key: string; readonly term: number }
   | Pick<Extract<Request, { readonly type: "search" }>, "type" | "tag" | "partition" | "after">;
 
-/** A call that waits for owners. */
+/** A call that waits for its quorum. */
 interface Call {
   readonly id: number;
   readonly asked: Asked;
@@ -52,22 +55,24 @@ interface Call {
   readonly view: View;
   readonly owners: Owners;
   readonly answers: Map<NodeId, Answer>;
-  /** Owners without an answer are asked again then. */
+  /** When the request is resent to the owners that have not responded. */
   readonly dueMs: number;
 }
 
-/** A call that has no outcome by then has none. */
+/** After this time the outcome of a call is `unknown`. */
 const callMs = 2_000;
-/** The same for the calls of a primary, behind which other calls of their key wait. */
+/**
+ * The same for a primary's calls. It is shorter, because other calls of the key wait behind them.
+ */
 const fencedCallMs = 1_000;
 const askAgainMs = 500;
-/** In the place of a caller. */
+/** The call id of a resent hint, for which no caller waits. */
 const nobody = 0;
 
-/** Asks owners. Invariant: each call has exactly one outcome, at the latest after 2 s. */
+/** Runs quorum calls. Invariant: each call has exactly one outcome, within 2 s. */
 export class Coordinator {
   #knowledge: Knowledge;
-  /** By the number of the request, in the order of `dueMs`. */
+  /** By request number, in the order of `dueMs`. */
   readonly #calls = new Map<number, Call>();
   readonly #hints = new Hints();
   #requests = 0;
@@ -82,7 +87,7 @@ export class Coordinator {
     return this.#knowledge.epoch;
   }
 
-  /** Partitions by their owners: one list for each set of owners that there is. */
+  /** The partitions, grouped by their set of owners. */
   get groups(): readonly (readonly number[])[] {
     return this.#knowledge.groups;
   }
@@ -125,7 +130,7 @@ export class Coordinator {
     return effects;
   }
 
-  /** Asks under what is known now; answers to what was asked before do not count any more. */
+  /** Sends a call under the current view. Responses to its earlier attempts no longer count. */
   #begin(
     begun: Pick<Call, "id" | "asked" | "endsAtMs">,
     nowMs: number,
@@ -148,10 +153,10 @@ export class Coordinator {
     const call = this.#calls.get(answer.call);
     if (call === undefined) return this.#answeredLate(from, answer, nowMs);
     if (answer.type === "outdated") {
-      // One that says so of what is newest has not answered.
+      // Ignore an owner that rejects the newest view.
       if (!this.#knowledge.isNewerThan(call.view)) return [];
       this.#calls.delete(answer.call);
-      // One that always says so must not hold up who asks.
+      // An owner that keeps sending newer views must not delay the caller forever.
       if (nowMs >= call.endsAtMs) return done(call, { type: "unknown" });
       return this.#begin(call, nowMs);
     }
@@ -166,14 +171,14 @@ export class Coordinator {
     return done(call, outcome);
   }
 
-  /** A write that counts already: nobody waits for what comes of it now. */
+  /** Handles a response to a write that already has its quorum, and is now a hint. */
   #answeredLate(from: NodeId, answer: Answer, nowMs: number): readonly CoordinatorEffect[] {
     if (answer.type === "written") {
       this.#hints.answered(answer.call, from);
       return [];
     }
     const view = this.#hints.viewOf(answer.call);
-    // One that says so of what is newest would have it written again and again.
+    // An owner that rejects the newest view would otherwise cause endless rewrites.
     const isNews = view !== undefined && this.#knowledge.isNewerThan(view);
     if (answer.type === "outdated" && !isNews) return [];
     const entry = this.#hints.takeOut(answer.call);
@@ -194,12 +199,12 @@ function partitionAsked(asked: Asked): number {
   return partitionOf(asked.type === "read" ? asked.key : asked.entry[0]);
 }
 
-/** Owners that are asked. */
+/** The current and the next owners. */
 function askedOf({ owners }: Call): readonly NodeId[] {
   return [...new Set([...owners.now, ...owners.next])];
 }
 
-/** One for each owner that has not answered. */
+/** One request for each owner that has not responded. */
 function requestsOf(number: number, call: Call): CoordinatorEffect[] {
   const { asked, view, answers } = call;
   const request = requestOf(asked, { call: number, view });
@@ -219,7 +224,7 @@ function requestOf(asked: Asked, base: { readonly call: number; readonly view: V
   }
 }
 
-/** While owners change, a majority of those before and of those to come must have answered. */
+/** While owners change, a call needs a majority of the current owners and one of the next. */
 function outcomeOf({ asked, owners, answers }: Call): CallOutcome | undefined {
   const has = (nodeId: NodeId): boolean => answers.has(nodeId);
   const isInSync = (nodeId: NodeId): boolean => {

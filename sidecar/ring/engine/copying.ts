@@ -1,52 +1,96 @@
 /**
- * Anti-entropy: which partitions an owner lacks, and from whom it has copied them.
+ * Anti-entropy: how an owner gets the records that it lacks.
  *
- * A new store copies from all other owners, also from those that are not in sync themselves:
- * together they have whatever still exists. An owner that joins copies from a majority that is in
- * sync. Right after a start, and then every few minutes, it copies from each of them in any case,
- * for the writes that it has missed.
+ * **The problem.** A write needs only two of three owners, so the third may miss it. A pod may also
+ * restart with an empty store, or get new partitions when members change. A majority is only sure
+ * to contain every acknowledged write if such a pod does not count until it has caught up.
  *
- * Copying competes with calls and heartbeats for the CPU. After each page a source therefore rests
- * in proportion to the time that the page took, so a pod that is busy is copied from more slowly.
+ * **States.** For each owner, a partition is in one of three states:
+ * - *Not owned.* An epoch that names the pod as a current or next owner makes the partition
+ *   lacking.
+ * - *Lacking.* The pod stores writes, but does not count for majorities of the current owners.
+ * - *In sync.* The partition becomes lacking again if the pod misses a whole epoch or has to take a
+ *   new generation (owner.ts). It stays in sync across a restart with an intact store.
+ *
+ * A lacking partition is in sync after a complete *pass* over enough *sources*, which are the other
+ * current owners:
+ * - A current owner, such as one with a new store, needs all of them, also those that are not in
+ *   sync themselves. Together they have whatever still exists.
+ * - A joining owner needs a majority that was in sync during the whole pass. A source that was not
+ *   is copied again after 500 ms.
+ *
+ * **A pass** is a pull, one page at a time, in the order of partitions and keys. Each request has a
+ * cursor and the requester's *digests* of the next partitions (digests.ts). A digest divides a
+ * partition's keys into 32 buckets, with one hash for each. The source computes its own digests,
+ * and returns the records of the buckets that differ, its terms and the next cursor. The requester
+ * stores a record only if it is newer than its own, so pages may be repeated and may overlap with
+ * writes.
+ *
+ * **Repair.** Right after a start, and then every 5 minutes, an owner makes a pass over each source
+ * even if it lacks nothing. This finds the writes that hinted handoff (hints.ts) has not delivered.
+ *
+ * **Invariant.** No write is missed between a pass and the end of a membership change or restart. A
+ * source adopts the requester's view before it returns a page, and from then on rejects writes with
+ * an older view. So a write either reached the source before the pass, or is also sent to the
+ * requester.
+ *
+ * **Failures.**
+ * - A request or response is lost: the request is resent with the same number, with exponential
+ *   backoff from 500 ms to 8 s.
+ * - A source is unavailable: the partitions that need it stay lacking.
+ * - A source gets a new store: what was copied from the old one no longer counts, and the pass
+ *   starts again.
+ * - The epoch changes, or the requester restarts: all passes start again. The digests keep them
+ *   from transferring much twice.
+ *
+ * **Throttling.** Copying competes with calls and heartbeats for the CPU. After each page the
+ * requester therefore pauses in proportion to the time that the page took, so a busy source is
+ * copied from more slowly.
+ *
+ * Source: G. DeCandia et al., "Dynamo: Amazon's Highly Available Key-value Store", 2007, §4.7. We
+ * use one level of hashes instead of a Merkle tree.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Knowledge } from "./knowledge.ts";
 import type { Answer, Place } from "./messages.ts";
 import { isMajority, partitionCount } from "./owners.ts";
 
-/** One owner that is copied from. */
+/** The progress of the pass over one other owner. */
 interface Source {
-  /** The next keys. */
+  /** Where the next page starts. */
   place: Place;
-  /** Number of the request that is waited for; 0: none. */
+  /** The number of the request in flight, or 0. */
   call: number;
   askedAtMs: number;
-  /** It is asked again then; Infinity: it has given everything. */
+  /** When the next request is due. */
   dueMs: number;
-  /** How long its answer is waited for, ms. */
+  /** The current timeout of a request. */
   waitMs: number;
-  /** Of its store. A copy from a store that has been replaced does not count. */
+  /** The generation of its store. A pass over a store that has been replaced does not count. */
   readonly generation: number;
-  /** Whether it has lacked nothing since its first key was copied. */
+  /** Whether it has been in sync since the start of this pass. */
   inSync: boolean;
-  /** What was copied from it: nothing yet, all that it had, or all that there is. */
+  /** The result of the last complete pass. `partial`: the source was not in sync itself. */
   copied: "nothing" | "its" | "all";
 }
 
-/** A request to be sent: everything from there on that this node lacks. */
+/** A request for the next page of the records that this pod lacks. */
 export interface CopyRequest {
   readonly to: NodeId;
   readonly call: number;
   readonly from: Place;
 }
 
-/** After this an owner is asked again that was silent, or lacked something itself. */
+/**
+ * The first timeout of a request, and the pause before a source that was not in sync is copied
+ * again.
+ */
 const askAgainMs = 500;
-/** So long at most is a busy one waited for: each request that it gets twice makes it slower. */
+/** The limit of the backoff. Each repeated request makes a busy source slower still. */
 const longestWaitMs = 8_000;
-/** An owner that gave everything is asked again after this, for what was missed since. */
+/** The time between two repair passes. */
 const repairMs = 5 * 60_000;
-/** The rest after a page. `calmMs` is the shortest one while nothing is lacking. */
+/** The pause after a page. `minRepairMs` is the minimum while nothing is lacking. */
 const rest = { calmMs: 50, longestMs: 1_000 } as const;
 const begin: Place = { partition: 0 };
 
@@ -56,20 +100,23 @@ export interface SyncMarks {
   readonly partitions: readonly number[];
 }
 
-/** Copies until nothing is lacking. */
+/** Tracks which partitions an owner lacks, and schedules its requests for pages. */
 export class Copying {
   readonly #self: NodeId;
   readonly #knowledge: Knowledge;
-  /** Partitions that this node keeps, and those of them of which it may lack something. */
+  /** The partitions that this pod owns now or next. `#lacking` is a subset. */
   readonly #kept: Set<number>;
   readonly #lacking = new Set<number>();
   readonly #sources = new Map<NodeId, Source>();
   #calls = 0;
-  /** Number of the epoch that was reviewed last. */
+  /** The number of the epoch that was reviewed last. */
   #reviewed: number;
   #hasHeardAll = false;
 
-  /** Call `review` next. @param marks of a store that has lost nothing since. */
+  /**
+   * Call `review` next.
+   * @param saved Only for a store that has lost nothing since they were saved.
+   */
   constructor(self: NodeId, knowledge: Knowledge, marks?: SyncMarks) {
     this.#self = self;
     this.#knowledge = knowledge;
@@ -77,24 +124,26 @@ export class Copying {
     this.#reviewed = marks?.epochNumber ?? 0;
   }
 
-  /** The partitions that lack nothing. */
   get wholePartitions(): readonly number[] {
     return [...this.#kept].filter((partition) => !this.#lacking.has(partition));
   }
 
-  /** Whether it has copied from all other owners once, so they all accept its generation. */
+  /**
+   * Whether it has completed a pass over all other owners, which therefore all accept its
+   * generation.
+   */
   get hasHeardAll(): boolean {
     return this.#hasHeardAll;
   }
 
-  /** Forgets that it was in sync, and all that it has copied. */
+  /** Marks all partitions as lacking, and restarts all passes. */
   startOver(nowMs: number): void {
     for (const partition of this.#kept) this.#lacking.add(partition);
     this.#hasHeardAll = false;
     this.#findSources(nowMs);
   }
 
-  /** Whether a partition is to be here, now or soon. */
+  /** Whether this pod is a current or next owner of a partition. */
   keeps(partition: number): boolean {
     return this.#kept.has(partition);
   }
@@ -105,25 +154,27 @@ export class Copying {
     return (isRepairing ? this.#kept : this.#lacking).has(partition);
   }
 
-  /** Whether all that others have of a partition is here too. */
+  /** Whether this pod owns a partition and has caught up with the other owners. */
   isWhole(partition: number): boolean {
     return this.#kept.has(partition) && !this.#lacking.has(partition);
   }
 
-  /** Whether nothing is lacking. */
+  /** Whether no partition is lacking. */
   get isDone(): boolean {
     return this.#lacking.size === 0;
   }
 
   /**
-   * Whether nothing is lacking of what this node is asked for. What it is only going to keep does
-   * not count: nodes that take over partitions from each other would wait for each other.
+   * Whether it is in sync in all partitions that it owns now. Those that it only owns next do not
+   * count, or pods that take over partitions from each other would deadlock.
    */
   get givesAll(): boolean {
     return !this.#lacks((now) => now.includes(this.#self));
   }
 
-  /** Call it when the knowledge has changed. @returns the partitions that it no longer owns. */
+  /**
+   * Call it when the membership has changed. Returns the partitions that this pod no longer owns.
+   */
   review(nowMs: number): readonly number[] {
     if (this.#sources.size === 0 || this.#knowledge.epoch.number > this.#reviewed) {
       return this.#reviewEpoch(nowMs);
@@ -131,7 +182,7 @@ export class Copying {
     for (const [nodeId, source] of this.#sources) {
       const isReplaced = source.generation !== this.#knowledge.generationOf(nodeId);
       if (isReplaced) this.#addSource(nodeId, !this.isDone, nowMs);
-      // Its request was based on an older view, and is refused.
+      // The request in flight has an older view, and will be rejected.
       else if (source.call !== 0) Object.assign(source, { call: 0, dueMs: nowMs });
     }
     return [];
@@ -140,7 +191,7 @@ export class Copying {
   #reviewEpoch(nowMs: number): readonly number[] {
     const left: number[] = [];
     const { number } = this.#knowledge.epoch;
-    // In an epoch that it never heard of, others may have kept what it kept before.
+    // In the epoch that this pod missed, its partitions may have had other owners.
     const hasMissedOne = number > this.#reviewed + 1;
     this.#reviewed = number;
     for (let partition = 0; partition < partitionCount; partition++) {
@@ -189,13 +240,13 @@ export class Copying {
     return earliestMs;
   }
 
-  /** @returns what to ask now. */
+  /** Returns the requests that are due. */
   advance(nowMs: number): readonly CopyRequest[] {
     const due = [...this.#sources].filter(([, { dueMs }]) => dueMs <= nowMs);
     return due.map(([to, source]) => this.#ask(to, source, nowMs));
   }
 
-  /** Takes a page, after its entries have been stored. */
+  /** Records a page, after its entries have been stored. */
   copied(from: NodeId, answer: Extract<Answer, { readonly type: "copied" }>, nowMs: number): void {
     const source = this.#sources.get(from);
     if (source === undefined || source.call !== answer.call) return;
@@ -211,7 +262,7 @@ export class Copying {
     source.copied = source.inSync ? "all" : "its";
     this.#hasHeardAll ||= [...this.#sources.values()].every(({ copied }) => copied !== "nothing");
     this.#settle();
-    // One that lacked something itself is copied again, if that matters.
+    // A source that was not in sync is copied again soon, if a joining partition still needs it.
     const again = !source.inSync && this.#lacks((now) => !now.includes(this.#self));
     Object.assign(source, {
       place: begin,
@@ -225,7 +276,7 @@ export class Copying {
       this.#calls += 1;
       source.call = this.#calls;
     } else {
-      // The number is the same, so that a late answer counts.
+      // The number stays the same, so that a late response still counts.
       source.waitMs = Math.min(2 * source.waitMs, longestWaitMs);
     }
     source.askedAtMs = nowMs;
@@ -233,7 +284,7 @@ export class Copying {
     return { to, call: source.call, from: source.place };
   }
 
-  /** Finds the partitions that lack nothing any more. */
+  /** Marks the partitions as in sync for which enough passes are complete. */
   #settle(): void {
     const copiedOf = (nodeId: NodeId): Source["copied"] =>
       this.#sources.get(nodeId)?.copied ?? "nothing";

@@ -1,9 +1,11 @@
-/** Joins the results that several owners have found for a tag. */
 import type { FoundEntries } from "./messages.ts";
 import { partitionOf } from "./owners.ts";
 import { newerRecord, type SessionRecord } from "./record.ts";
 
-/** The newest record of each key, as far as every part goes. */
+/**
+ * Merges the search results of several owners. It keeps the newest record of each key, and ends
+ * where the first incomplete result ends.
+ */
 export function joinFound(parts: readonly FoundEntries[]): FoundEntries {
   const newest = new Map<string, SessionRecord>();
   for (const [key, record] of parts.flatMap(({ entries }) => entries)) {
@@ -22,7 +24,7 @@ export function joinFound(parts: readonly FoundEntries[]): FoundEntries {
   return { entries: found.map(({ key, record }) => [key, record]), isWhole: ends.length === 0 };
 }
 
-/** Sorts as places do. */
+/** A string that sorts by partition, then by key. */
 function placeText(key: string): string {
   return String.fromCharCode(partitionOf(key)) + key;
 }

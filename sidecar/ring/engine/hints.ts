@@ -1,8 +1,3 @@
-/**
- * Writes that count already, for owners that did not answer: they are told again, so that every
- * session is soon on as many nodes as it should be. What is dropped here is brought by the next
- * read, or by the copying of every few minutes.
- */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { View } from "./knowledge.ts";
 import type { Entry, Request } from "./messages.ts";
@@ -10,7 +5,7 @@ import type { Entry, Request } from "./messages.ts";
 interface Hint {
   readonly entry: Entry;
   readonly view: View;
-  /** Owners that have not answered. */
+  /** The owners that have not acknowledged the write. */
   readonly silent: ReadonlySet<NodeId>;
   readonly dueMs: number;
   readonly endsAtMs: number;
@@ -23,18 +18,22 @@ export interface HintedRequest {
 }
 
 const periodMs = 2_000;
-/** An owner that is away for longer has most likely started anew. */
+/** An owner that is unavailable for longer has most likely restarted. */
 const keptMs = 60_000;
-/** Beyond either the oldest ones are dropped: how many, and bytes of their values. */
+/** Beyond this number of hints, or this size of their values, the oldest are dropped. */
 const most = { hints: 4_096, bytes: 16 * 1_048_576 } as const;
 
-/** See the head of the file. */
+/**
+ * Hinted handoff: resends a write that has its quorum to the owners that did not acknowledge it, so
+ * that each record soon has all its replicas. Hints are best effort. Anti-entropy repairs what is
+ * dropped here.
+ */
 export class Hints {
-  /** By the number of the request, in the order of `dueMs`. */
+  /** By request number, in the order of `dueMs`. */
   readonly #hints = new Map<number, Hint>();
   #bytes = 0;
 
-  /** @param call number of the request, which the owners may answer still. */
+  /** @param call The number of the request, to which the owners may still respond. */
   add(call: number, hint: Pick<Hint, "entry" | "view" | "silent">, nowMs: number): void {
     if (hint.silent.size === 0) return;
     const { entry, view, silent } = hint;
@@ -46,23 +45,23 @@ export class Hints {
     }
   }
 
-  /** An owner has it. */
+  /** Records that an owner has stored the write. */
   answered(call: number, from: NodeId): void {
     const hint = this.#hints.get(call);
     if (hint === undefined) return;
     const silent = new Set(hint.silent);
     silent.delete(from);
     if (silent.size === 0) this.#take(call);
-    // In its place: the order stays.
+    // Updated in place, so that the order stays.
     else this.#hints.set(call, { ...hint, silent });
   }
 
-  /** What a write was based on. */
+  /** The view with which a write was sent. */
   viewOf(call: number): View | undefined {
     return this.#hints.get(call)?.view;
   }
 
-  /** Forgets a write whose owners changed. @returns it, to be sent to the new ones. */
+  /** Removes a hint whose owners have changed, and returns its entry to be sent to the new ones. */
   takeOut(call: number): Entry | undefined {
     const hint = this.#hints.get(call);
     this.#take(call);
@@ -74,14 +73,15 @@ export class Hints {
     return first?.dueMs ?? Infinity;
   }
 
-  /** @returns what is to be told now. */
+  /** Returns the requests that are due. */
   advance(nowMs: number): readonly HintedRequest[] {
     const requests: HintedRequest[] = [];
     for (const [call, hint] of this.#hints) {
       if (hint.dueMs > nowMs) break;
       this.#take(call);
       if (hint.endsAtMs <= nowMs) continue;
-      // Not before now: nearly every hint is confirmed within milliseconds.
+      // The value is only copied now, because nearly every hint is acknowledged within
+      // milliseconds.
       const entry = withOwnBytes(hint.entry);
       this.#put(call, { ...hint, entry, dueMs: nowMs + periodMs });
       const { view, silent } = hint;
@@ -103,7 +103,9 @@ export class Hints {
   }
 }
 
-/** A small value may be a view that keeps 64 KiB of Node's pool, which `most` does not count. */
+/**
+ * A small value may be a view that retains 64 KiB of Node's pool, which `limits` does not count.
+ */
 function withOwnBytes(entry: Entry): Entry {
   const [key, record] = entry;
   const { value } = record;

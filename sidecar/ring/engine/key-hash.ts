@@ -1,12 +1,11 @@
 /**
- * Where keys stand in the ring: MurmurHash3 for x64, of which the first 64 of 128 bits.
- * Source: A. Appleby, `MurmurHash3.cpp`, public domain.
+ * The hash that assigns keys to partitions: the first 64 bits of MurmurHash3_x64_128. It computes
+ * in 32-bit halves, because V8 takes three times as long with `bigint`.
  *
- * In halves of 32 bits: V8 takes three times as long for `bigint`, and each session is looked for
- * by several nodes.
+ * Source: A. Appleby, `MurmurHash3.cpp`, public domain.
  */
 
-/** 64 bits. Halves of calculations may be negative. */
+/** 64 bits. The halves of intermediate results may be negative. */
 export interface Word {
   readonly high: number;
   readonly low: number;
@@ -14,7 +13,7 @@ export interface Word {
 
 const c1: Word = { high: 0x87c37b91, low: 0x114253d5 };
 const c2: Word = { high: 0x4cf5ad43, low: 0x2745937f };
-/** Every node must have the same: another one is another ring. */
+/** All nodes must use the same seed, or they would disagree about the owners of a key. */
 const seed: Word = { high: 0, low: 0xc0a1e5ce };
 const five: Word = { high: 0, low: 5 };
 
@@ -46,7 +45,7 @@ function turn({ high, low }: Word, bits: number): Word {
   return { high: (high << bits) | (low >>> rest), low: (low << bits) | (high >>> rest) };
 }
 
-/** Its halves in each other's place: turned by 1 after it, it is turned by 33. */
+/** A rotation by 32 bits. */
 function changed({ high, low }: Word): Word {
   return { high: low, low: high };
 }
@@ -64,7 +63,7 @@ function wordAt(bytes: Uint8Array, at: number): Word {
   return { high: halfAt(bytes, at + 4), low: halfAt(bytes, at) };
 }
 
-/** Takes the higher 31 bits into the lower ones. */
+/** `x ^= x >>> 33`. */
 function fold(it: Word): Word {
   return { high: it.high, low: it.low ^ (it.high >>> 1) };
 }
@@ -74,7 +73,7 @@ function mix(it: Word): Word {
   return fold(multiply(once, { high: 0xc4ceb9fe, low: 0x1a85ec53 }));
 }
 
-/** @returns its halves as whole numbers from 0 on. Cost: less than 1 µs for 32 bytes. */
+/** Returns unsigned halves. It takes less than 1 µs for 32 bytes. */
 export function keyHash(bytes: Uint8Array): Word {
   let h1 = seed;
   let h2 = seed;

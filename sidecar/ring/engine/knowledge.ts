@@ -1,9 +1,9 @@
-/** A pod's knowledge of the ring. It never goes back to an older epoch. */
+/** What a pod knows about the members of the ring. It never goes back to an older epoch. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { type Epoch, membersOf, type Owners, type Ring, ringOf } from "./owners.ts";
 
 /**
- * The knowledge on which a message is based. A pod that knows something newer refuses the message,
+ * The membership on which a message is based. A pod that knows a newer one rejects the message,
  * because its sender would miss an owner, or count a store that has been replaced.
  */
 export interface View {
@@ -40,7 +40,7 @@ export class Knowledge {
     return this.#ring.alikeTo(partition);
   }
 
-  /** Partitions by their owners: one list for each set of owners that there is. */
+  /** The partitions, grouped by their set of owners. */
   get groups(): readonly (readonly number[])[] {
     return this.#ring.groups;
   }
@@ -68,13 +68,13 @@ export class Knowledge {
     ]));
   }
 
-  /** Whether a message is based on something that is out of date. */
+  /** Whether a message's view is outdated. */
   isNewerThan({ epoch, generations }: View): boolean {
     for (const [nodeId, it] of generations) if (it < this.generationOf(nodeId)) return true;
     return epoch.number < this.epoch.number;
   }
 
-  /** @returns whether anything was new. */
+  /** Merges a view into this one, and returns whether anything was new. */
   learn({ epoch, generations }: View): boolean {
     let isNew = epoch.number > this.epoch.number;
     if (isNew) this.#ring = ringOf(epoch);

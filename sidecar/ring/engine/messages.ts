@@ -1,33 +1,35 @@
-/** What nodes of the ring say to each other. Answers may be lost. */
+/** The messages between the pods of a ring. Any of them may be lost. */
 import type { SessionRecord } from "./record.ts";
 import type { View } from "./knowledge.ts";
 import type { Sums } from "./sums.ts";
 
-/** A key with what is kept under it. */
+/** A key and its record. */
 export type Entry = readonly [key: string, record: SessionRecord];
 
-/** Where a copy goes on: the next keys of a partition. */
+/** A position in the order of partitions and keys. */
 export interface Place {
   readonly partition: number;
-  /** Absent: from its first key on. */
+  /** Absent: the start of the partition. */
   readonly after?: string;
 }
 
-/** Entries that bear a tag, in the order of their places: by partition, then by key. */
+/** Entries that have a tag, ordered by partition and then by key. */
 export interface FoundEntries {
   readonly entries: readonly Entry[];
-  /** False: more may follow behind the last one. */
+  /** False if more may follow after the last one. */
   readonly isWhole: boolean;
 }
 
-/** What an owner is asked. */
+/** A request to an owner. */
 export type Request =
   | {
       readonly type: "write";
       readonly call: number;
       readonly entry: Entry;
       readonly view: View;
-      /** Of the primary. An owner that knows a higher one does not respond. Absent: a repair. */
+      /**
+       * The primary's term. An owner that knows a higher one does not respond. Absent in a hint.
+       */
       readonly term?: number | undefined;
     }
   | {
@@ -37,31 +39,31 @@ export type Request =
       readonly view: View;
       readonly term: number;
     }
-  /** Sessions that bear a tag, of all partitions that have the same owners as this one. */
+  /** Finds the sessions with a tag, in all partitions that have the same owners as this one. */
   | {
       readonly type: "search";
       readonly call: number;
       readonly tag: string;
       readonly partition: number;
-      /** Key before the first that is wanted; absent: from the first on. */
+      /** The last key of the previous page. Absent for the first page. */
       readonly after?: string | undefined;
       readonly view: View;
     }
-  /** Everything from there on that both nodes keep and the asker lacks, a page at a time. */
+  /** Anti-entropy: the next page of the records that both pods own and the sender lacks. */
   | {
       readonly type: "copy";
       readonly call: number;
       readonly from: Place;
-      /** What the asker has of the partitions from there on. */
+      /** The sender's digests of the partitions that start at `from`. */
       readonly sums: Sums;
       readonly view: View;
     };
 
-/** What an owner answers. */
+/** The response of an owner. */
 export type Answer =
   /** The owner has the record, or a newer one. */
   | { readonly type: "written"; readonly call: number; readonly inSync: boolean }
-  /** `inSync` false: the node started lately, and may lack what others have. */
+  /** If `inSync` is false, the owner has not caught up and may lack the newest record. */
   | {
       readonly type: "found";
       readonly call: number;
@@ -69,21 +71,21 @@ export type Answer =
       readonly inSync: boolean;
     }
   /**
-   * 1,000 entries of all partitions at most, with empty values; those that are there still are
-   * found by the next search.
+   * The values are left empty. The responses for all partitions together have about 1,000 entries
+   * at most, and the next search continues after them.
    */
   | ({
       readonly type: "searched";
       readonly call: number;
       readonly inSync: boolean;
     } & FoundEntries)
-  /** Nothing was done; here is what is newer. */
+  /** The request was rejected because its view is outdated. `view` is the newer one. */
   | { readonly type: "outdated"; readonly call: number; readonly view: View }
   | {
       readonly type: "copied";
       readonly call: number;
       readonly entries: readonly Entry[];
-      /** Absent: that was all. */
+      /** Absent on the last page. */
       readonly next?: Place | undefined;
       /** The highest term of each partition that has one. */
       readonly terms: ReadonlyMap<number, number>;

@@ -12,7 +12,7 @@
  * the new generation. From then on no majority can include the former store. Generations are
  * ordered so that two new stores of one member cannot each be accepted by another owner.
  *
- * **A restart with a kept store** is like a pause. The owner's state is committed with its records:
+ * **A restart with the old store** is like a pause. The owner's state is committed with its records:
  * its generation, its view, and the partitions in which it is in sync. It counts for these again
  * without hearing anybody, unless it has missed an epoch. So a restart does not stop the tier while
  * another owner is dead. A store that may have lost a commit has no state, and is a new store.
@@ -20,7 +20,7 @@
  * **A higher generation of the own member** means one of two things.
  * - All other owners have accepted this pod before. Then it has been *replaced*. It deletes its
  *   records and takes no further part, also after a restart. If it came back with a new generation,
- *   it would put out its successor, and so lose a store at a moment that nobody has chosen.
+ *   it would evict its successor, and so lose a store at a moment that nobody has chosen.
  * - Otherwise this pod is the successor, and its clock is behind or its volume is an old one. It
  *   takes a generation above the other, and starts as a new store.
  *
@@ -39,21 +39,23 @@ import { type Epoch, hasMember, partitionCount, partitionOf } from "./owners.ts"
 import { compareRecords, type SessionRecord } from "./record.ts";
 import { isUnwanted, joinSums, lackingBy, sumBytes, sumsOf, type Sums, unwanted } from "./sums.ts";
 
-/** Where an owner keeps its records. What was put is there for the next call. */
+/** An owner's records. A record that was put is visible to the next call. */
 export interface RecordStore {
   get(key: string): SessionRecord | undefined;
-  /** @param before what `get` tells of its key. */
+  /** @param before What `get` returns for the key. */
   put(entry: Entry, before: SessionRecord | undefined): void;
-  /** The next entries of a partition in the order of their keys, each read when it is asked for. */
+  /** Iterates lazily over the rest of a partition, in the order of keys. */
   list(from: Place): Iterable<Entry>;
   /**
-   * Entries that bear a tag, by partition and key, in the same way. Values may be left empty.
-   * @param partitions in ascending order. @param after key before the first one.
+   * Iterates lazily over the entries that have a tag, by partition and key. Values may be left
+   * empty.
+   * @param partitions In ascending order.
+   * @param after The last key of the previous page.
    */
   tagged(tag: string, partitions: ReadonlySet<number>, after?: string): Iterable<Entry>;
-  /** Records that ended before this may have been forgotten, ms since 1970. */
+  /** Records that expired before this time may have been purged. In ms since 1970. */
   readonly forgottenBeforeMs: number;
-  /** Forgets so many entries of a partition at most. @returns how many there were to forget. */
+  /** Deletes up to `count` entries of a partition, and returns how many it found. */
   drop(partition: number, count: number): number;
 }
 
@@ -63,7 +65,7 @@ export interface TermStore {
   set(partition: number, term: number): void;
 }
 
-/** An owner's memory between two starts. */
+/** The state that an owner retains across restarts. Its field names are part of the file format. */
 export interface OwnerState {
   readonly generation: number;
   readonly view: View;
@@ -80,33 +82,33 @@ export interface StateStore {
   save(state: OwnerState): void;
 }
 
-/** Everything an owner may be told. */
+/** The inputs of an owner. */
 export type OwnerInput =
-  /** By the place that decides on epochs. */
+  /** From the operator or `spillway up`, which decide on epochs. */
   | { readonly type: "epoch"; readonly epoch: Epoch }
   | { readonly type: "request"; readonly from: NodeId; readonly request: Request }
   | { readonly type: "answer"; readonly from: NodeId; readonly answer: Answer };
 
-/** Everything it asks the outside to do. */
+/** The effects of an owner. */
 export type OwnerEffect =
   | { readonly type: "ask"; readonly to: NodeId; readonly request: Request }
   | { readonly type: "answer"; readonly to: NodeId; readonly answer: Answer };
 
-/** Who it is and what it begins with. */
+/** The identity, the first epoch and the stores of an owner. */
 export interface OwnerComponents {
   readonly self: NodeId;
   /** The same after a restart of the container, and different in a pod that replaces this one. */
   readonly pod: string;
-  /** For a new store: it grows with the date, and its lowest bits are random. */
+  /** The generation for a new store. It grows with the date, and its lowest bits are random. */
   readonly newGeneration: number;
-  /** The newest one that its host knows. */
+  /** The newest epoch that its host knows. */
   readonly epoch: Epoch;
   readonly store: RecordStore;
   readonly terms: TermStore;
   readonly state: StateStore;
 }
 
-/** Bounds of a page of a copy: entries, and bytes of their values. */
+/** The limits of a page: entries, and bytes of their values. */
 const page = { entries: 1_000, bytes: 4 * 1_048_576 } as const;
 /**
  * With this many entries, a page ends with its partition. A pod copies from several owners at once,
@@ -116,10 +118,10 @@ const enoughEntries = 200;
 /** This part of `newGeneration` keeps two pods from choosing the same higher generation. */
 const generationSpread = 2 ** 20;
 const nothing = new Uint8Array(0);
-/** Records are forgotten at times that differ by less than this. */
+/** Owners purge expired records at times that differ by less than this. */
 const toleratedMs = 5_000;
 
-/** How much of a page is taken. */
+/** Tracks how full a page is. */
 class PageRoom {
   #entries = 0;
   #sizeBytes = 0;
@@ -129,7 +131,7 @@ class PageRoom {
     this.#sizeBytes += value?.length ?? 0;
   }
 
-  /** Hands entries on, and takes room for each. */
+  /** Passes entries through, and adds each to the page. */
   *taking(entries: Iterable<Entry>): Iterable<Entry> {
     for (const entry of entries) {
       this.take(entry);
@@ -146,7 +148,7 @@ class PageRoom {
   }
 }
 
-/** Keeps sessions. Invariant: a record is never replaced by an older one. */
+/** Stores one replica of its partitions. Invariant: a record is never replaced by an older one. */
 export class Owner {
   readonly #self: NodeId;
   readonly #store: RecordStore;
@@ -154,7 +156,7 @@ export class Owner {
   readonly #components: OwnerComponents;
   readonly #knowledge: Knowledge;
   readonly #copying: Copying;
-  /** Partitions that are others' now, and may have records here still. */
+  /** The partitions that this pod no longer owns, but of which it may still have records. */
   readonly #left = new Set<number>();
   #generation: number;
   #acceptedPod: string | undefined;
@@ -178,7 +180,7 @@ export class Owner {
     const marks = saved && { epochNumber: saved.view.epoch.number, partitions: saved.inSync };
     this.#copying = new Copying(self, this.#knowledge, marks);
     this.#review(nowMs);
-    // It may have ended before it had forgotten them.
+    // The previous process may have stopped before it had deleted their records.
     for (let partition = 0; partition < partitionCount; partition += 1) {
       if (!this.#keeps(partition)) this.#left.add(partition);
     }
@@ -189,19 +191,20 @@ export class Owner {
     return this.#isReplaced;
   }
 
-  /** Whether it lacks nothing, also of what it is going to keep. */
+  /** Whether it is in sync in all partitions that it owns now or next. */
   get inSync(): boolean {
     return this.#copying.isDone;
   }
 
-  /** Whether it may still have records that others keep now. */
+  /** Whether it may still have records of partitions that it no longer owns. */
   get hasOthers(): boolean {
     return this.#left.size > 0;
   }
 
   /**
-   * Forgets some of what others keep now: all of it would take seconds, on every node at the same
-   * time. Until then it does no harm: of two records of a key the newer one counts.
+   * Deletes some records of partitions that it no longer owns. Deleting all at once would take
+   * seconds, on every pod at the same time. They do no harm meanwhile, because the newer of two
+   * records wins.
    */
   forgetOthers(count: number): void {
     let rest = count;
@@ -317,7 +320,9 @@ export class Owner {
     }
   }
 
-  /** Who asks does so for all partitions at once, and gets a page of them together. */
+  /**
+   * The client searches all groups of partitions at once, so each returns only its share of a page.
+   */
   #tagged(
     { tag, after }: Extract<Request, { readonly type: "search" }>,
     partitions: readonly number[],
@@ -341,7 +346,7 @@ export class Owner {
       if (!this.isInSync(partition)) this.raiseTerm(partition, term);
     }
     for (const entry of answer.entries) {
-      // Others may keep some of it by now, and it would never be forgotten here.
+      // This pod may have lost the partition meanwhile, and would then never delete the record.
       if (this.#keeps(partitionOf(entry[0]))) this.#take(entry);
     }
     this.#copying.copied(from, answer, nowMs);
@@ -418,7 +423,7 @@ export class Owner {
     });
   }
 
-  /** Of as many partitions as a page has room for, one at least. */
+  /** The digests of as many partitions as fit into a page, and of at least one. */
   #sumsFrom({ partition: first }: Place, source: NodeId): Sums {
     const endsAfterMs = this.#store.forgottenBeforeMs;
     const sums: (Uint8Array | undefined)[] = [];
@@ -432,7 +437,7 @@ export class Owner {
     return { bytes: joinSums(sums), endsAfterMs };
   }
 
-  /** What both nodes keep and the asker lacks, from a place on. */
+  /** The next page of the records that both pods own and the sender lacks. */
   #page(
     sender: NodeId,
     { from, sums }: Extract<Request, { readonly type: "copy" }>,
@@ -458,11 +463,11 @@ export class Owner {
     return { entries, next: end < partitionCount ? { partition: end } : undefined };
   }
 
-  /** Which records the asker may lack; undefined: none. */
+  /** A filter for the keys that the sender may lack, or undefined if it lacks none. */
   #lackingOf(partition: number, { bytes, endsAfterMs }: Sums, index: number) {
     const theirs = bytes.subarray(sumBytes * index, sumBytes * (index + 1));
     if (isUnwanted(theirs)) return undefined;
-    // By a clock that is ahead, sessions that live would not be counted.
+    // If the sender's clock is ahead, its digests leave out live sessions, so everything is sent.
     const isAhead = endsAfterMs > this.#store.forgottenBeforeMs + toleratedMs;
     const own = isAhead ? undefined : sumsOf(this.#store.list({ partition }), endsAfterMs);
     return lackingBy(own, theirs);

@@ -1,25 +1,29 @@
 /**
- * Which nodes keep a key. It follows from the list of members alone, so whoever has the same list
- * asks the same nodes.
+ * Assigns each key to its owners by rendezvous hashing. The result depends only on the list of
+ * members, so all pods with the same epoch agree on it.
+ *
  * Source: D. Thaler, C. Ravishankar, "A Name-Based Mapping Scheme for Rendezvous", 1996.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { keyHash } from "./key-hash.ts";
 
-/** A node that keeps sessions. */
+/** A relief pod. */
 export interface Member {
-  /** The same when it starts anew, also on another machine. */
+  /** The member's name. It stays the same across restarts, also on another host. */
   readonly nodeId: NodeId;
-  /** Where it runs; absent: not known. Copies lie in different zones as far as there are enough. */
+  /** Absent if unknown. Replicas are placed in different zones as far as there are enough. */
   readonly zone?: string;
 }
 
-/** The members of a time. Epochs follow each other, and one place decides on them. */
+/**
+ * One version of the membership. A single authority numbers the epochs: the operator, or `spillway
+ * up`.
+ */
 export interface Epoch {
-  /** 1 or more; a later one has the greater number. */
+  /** At least 1. A later epoch has a higher number. */
   readonly number: number;
   readonly members: readonly Member[];
-  /** While members change: those of the epoch that follows. */
+  /** During a membership change: the members of the following epoch. */
   readonly next?: readonly Member[];
 }
 
@@ -34,19 +38,19 @@ export function hasMember({ members, next = [] }: Epoch, nodeId: NodeId): boolea
   return members.some(isIt) || next.some(isIt);
 }
 
-/** Who keeps a key. */
+/** The pods that store a partition. */
 export interface Owners {
   readonly now: readonly NodeId[];
-  /** While members change; empty at other times. */
+  /** Empty except during a membership change. */
   readonly next: readonly NodeId[];
 }
 
-/** Parts that keys are divided into; a part moves as a whole. */
+/** Keys are divided into partitions. A partition moves between pods as a whole. */
 export const partitionCount = 1_024;
 
 const partitions = Array.from({ length: partitionCount }, (_, partition) => partition);
 
-/** Nodes that keep each key, where there are so many. */
+/** The replication factor, if there are enough members. */
 export const copyCount = 3;
 
 function bytesOf(text: string): Uint8Array {
@@ -55,10 +59,10 @@ function bytesOf(text: string): Uint8Array {
   return bytes;
 }
 
-/** The key that was asked for last: each is asked for several times in a row. */
+/** Caches the last result, because each key is looked up several times in a row. */
 let last = { key: "", partition: keyHash(new Uint8Array(0)).low % partitionCount };
 
-/** @param key its bytes as characters of the codes 0 … 255. */
+/** @param key A Latin-1 string, one character for each byte. */
 export function partitionOf(key: string): number {
   if (last.key !== key) last = { key, partition: keyHash(bytesOf(key)).low % partitionCount };
   return last.partition;
@@ -72,7 +76,7 @@ function scored({ nodeId, zone = nodeId }: Member): ScoredMember {
   return { nodeId, zone, hash: keyHash(bytesOf(nodeId)).low };
 }
 
-/** 32 bits that a member and a partition have together. Source: MurmurHash3, `fmix32`. */
+/** A 32-bit hash of a member and a partition. Source: MurmurHash3, `fmix32`. */
 function scoreOf({ hash }: ScoredMember, partition: number): number {
   let mixed = hash ^ Math.imul(partition + 1, 0x9e3779b1);
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);
@@ -80,7 +84,7 @@ function scoreOf({ hash }: ScoredMember, partition: number): number {
   return (mixed ^ (mixed >>> 16)) >>> 0;
 }
 
-/** The owners of each part in one epoch; worked out when they are asked for. */
+/** The owners of each partition in one epoch, computed lazily. */
 export class Ring {
   readonly epoch: Epoch;
   readonly #now: readonly ScoredMember[];
@@ -101,7 +105,7 @@ export class Ring {
     });
   }
 
-  /** Partitions by their owners: one list for each set of owners that there is. */
+  /** The partitions, grouped by their set of owners. */
   get groups(): readonly (readonly number[])[] {
     return [...this.#byOwners().values()];
   }
@@ -118,19 +122,19 @@ export class Ring {
 
 const rings = new WeakMap<Epoch, Ring>();
 
-/** The ring of an epoch. All parts of a process share it, so it is worked out once. */
+/** The ring of an epoch. It is cached, so that a process computes it only once. */
 export function ringOf(epoch: Epoch): Ring {
   const ring = rings.get(epoch) ?? new Ring(epoch);
   rings.set(epoch, ring);
   return ring;
 }
 
-/** The same for partitions whose owners are the same, in whatever order. */
+/** A key that is equal for equal sets of owners, in any order. */
 function groupOf({ now, next }: Owners): string {
   return [now, next].map((nodeIds) => nodeIds.toSorted().join(" ")).join("|");
 }
 
-/** The members with the highest scores, of different zones first. */
+/** Picks the members with the highest scores, and prefers zones that are not used yet. */
 function chosen(members: readonly ScoredMember[], partition: number): NodeId[] {
   const owners: ScoredMember[] = [];
   while (owners.length < copyCount) {
@@ -150,7 +154,7 @@ function chosen(members: readonly ScoredMember[], partition: number): NodeId[] {
   return owners.map(({ nodeId }) => nodeId);
 }
 
-/** Whether a majority of these nodes answered; true where there are none. */
+/** Whether a majority of the owners has responded. True for an empty list. */
 export function isMajority(
   owners: readonly NodeId[],
   answered: (nodeId: NodeId) => boolean,

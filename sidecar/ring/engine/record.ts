@@ -1,35 +1,35 @@
 /**
- * What owners keep of a session, and which of two copies is the newer one. The order is total, so
- * copies that meet in any order end as the same.
+ * The record that owners store for a session, and the order of records. The order is total, so
+ * replicas converge in whatever order they receive writes.
  */
 import { compareStamps, type Stamp, stampMs } from "../../../runtime/pure/stamp.ts";
 
-/** A session, or the mark that it has ended. */
+/** A session, or its tombstone. */
 export interface SessionRecord {
   /** The term of the primary that wrote it. @default 0 */
   readonly term?: number | undefined;
-  /** When the session began. Of the mark: when it was ended; what began before is over. */
+  /** The version of the session's first write. For a tombstone, that of the deletion. */
   readonly began: Stamp;
-  /** Of the latest write. */
+  /** The version of the latest write. */
   readonly stamp: Stamp;
-  /** When it ends unless it is used, ms since 1970. The mark is kept until then. */
+  /** When it expires unless it is touched, in ms since 1970. A tombstone lasts until then. */
   readonly endsAtMs: number;
-  /** When it ends, used or not, ms since 1970. */
+  /** When it expires even if it is touched, in ms since 1970. */
   readonly hardEndsAtMs: number;
   /** The latest expiry of the records that it replaced, ms since 1970. @default 0 */
   readonly formerExpiryMs?: number | undefined;
-  /** What a use prolongs it by, ms. Absent: as its tier has it. */
+  /** How far a touch extends it. Absent if it uses the tier's TTL. */
   readonly ownTtlMs?: number | undefined;
-  /** What it may be ended by together with others: 8 bytes each, as characters. Absent: none. */
+  /** The tags by which it can be revoked: hashes of 8 bytes, as Latin-1 strings. @default none */
   readonly tags?: readonly string[] | undefined;
   /**
    * Tags that the key has lost by a write that may not have reached a majority. A search finds the
    * record by them too, because the tagged record may still turn out to be the current one.
    */
   readonly formerTags?: readonly string[] | undefined;
-  /** Absent: the session has ended. */
+  /** Absent in a tombstone. */
   readonly value?: Uint8Array | undefined;
-  /** Nothing may be written under its key until the mark is forgotten. */
+  /** Nothing may be written under the key until this tombstone expires. */
   readonly isRevoked?: boolean | undefined;
 }
 
@@ -39,12 +39,13 @@ export interface SessionRecord {
 export const maxFormerTags = 8;
 
 /**
- * A record is kept this long beyond its end, ms: clocks differ, and writes may be on their way. The
- * mark of an end is kept twice as long as it counts at most: anybody may end what never was.
+ * A record is retained this long after its expiry, because clocks differ and writes may be in
+ * flight. For a tombstone it is at most its own lifetime again, because anyone can delete invented
+ * ids.
  *
- * A known limit: a touch that failed may lie at one owner. If that owner is away until the others
- * have forgotten the expired session, the touched record comes back until its own expiry. Ruling
- * that out would mean retaining every record until its hard expiry.
+ * A known limit: a touch that failed may remain at one owner. If that owner is unavailable until
+ * the others have purged the expired session, the touched record comes back until its own expiry.
+ * Ruling that out would mean retaining every record until its hard expiry.
  */
 const keptAfterEndMs = 5 * 60_000;
 
@@ -53,7 +54,7 @@ export function latestExpiryMs({ endsAtMs, formerExpiryMs = 0 }: SessionRecord):
   return Math.max(endsAtMs, formerExpiryMs);
 }
 
-/** When a record may be forgotten, ms since 1970. */
+/** When a record may be purged, in ms since 1970. */
 export function keptUntilMs(record: SessionRecord): number {
   const { value, began } = record;
   const endsAtMs = latestExpiryMs(record);
@@ -63,7 +64,7 @@ export function keptUntilMs(record: SessionRecord): number {
 
 /**
  * Orders records by term, then by version. A touch keeps both, so the later expiry comes next.
- * @returns above 0: `one` is the newer; 0: they are the same.
+ * @returns A positive number if `one` is newer, and 0 if they are equal.
  */
 export function compareRecords(one: SessionRecord, other: SessionRecord): number {
   return (
@@ -73,7 +74,7 @@ export function compareRecords(one: SessionRecord, other: SessionRecord): number
   );
 }
 
-/** The newer one; `undefined` loses. */
+/** The newer of two records. Any record is newer than `undefined`. */
 export function newerRecord(
   one: SessionRecord | undefined,
   other: SessionRecord | undefined,

@@ -1,7 +1,10 @@
 /**
- * What a node has of a partition, in a few bytes: whoever has the same need not send it. Values are
- * left out, since records of the same stamps and end have the same. Each partition has several
- * sums, by key: where a few records differ, few are sent.
+ * The digests that anti-entropy compares, so that owners only transfer records that differ.
+ * anti-entropy.ts has the protocol.
+ *
+ * A partition's digest has 32 buckets, chosen by key. Each is the XOR of its records' hashes, so
+ * the order of records does not matter, and a few differences transfer only a few buckets. Values
+ * are not hashed, because records with the same term, version and expiry have the same value.
  */
 import { keyHash } from "./key-hash.ts";
 import type { Entry } from "./messages.ts";
@@ -10,34 +13,42 @@ import { latestExpiryMs } from "./record.ts";
 const sliceCount = 32;
 const sliceBytes = 8;
 
-/** Bytes of one partition's sums. */
+/** The size of one partition's digest. */
 export const sumBytes = sliceCount * sliceBytes;
 
-/** Partitions in a row, as the one who asks for their records has them. */
+/** The digests of consecutive partitions. */
 export interface Sums {
-  /** `sumBytes` for each partition; all 0: it has nothing of it. Empty: it tells nothing. */
+  /**
+   * `digestBytes` for each partition. Zeros mean no records, or too many to hash. If this is empty,
+   * everything is requested.
+   */
   readonly bytes: Uint8Array;
-  /** Only records that end later count, ms since 1970: others are forgotten at different times. */
+  /**
+   * Only records that expire after this time are hashed, because owners purge the others at
+   * different times. In ms since 1970.
+   */
   readonly endsAfterMs: number;
 }
 
 const headBytes = 32;
 
-/** What is summed in one go at most. A pod can choose keys that all fall into one partition. */
+/**
+ * Limits the work for one digest, because a pod could choose keys that all fall into one partition.
+ * Each entry counts as `perEntry` bytes plus its value.
+ */
 const most = { bytes: 64 * 1_048_576, ofEntry: 8_192 } as const;
 
-/** Most partitions are empty where few sessions are. */
+/** Shared, because most partitions of a small tier are empty. */
 const sumsOfNone = new Uint8Array(sumBytes);
 
-/** In the place of a partition's sums: no record of it is to be sent. */
+/** Sent in place of a digest if no record of the partition is wanted. */
 export const unwanted = new Uint8Array(sumBytes).fill(0xff);
 
-/** Whether the sums of one partition are `unwanted`. */
 export function isUnwanted(sums: Uint8Array): boolean {
   return unwanted.every((byte, at) => byte === sums[at]);
 }
 
-/** @returns the sums of all entries, in whatever order; undefined if they are too many. */
+/** The digest of a partition's entries, in any order. Undefined if there are too many. */
 export function sumsOf(entries: Iterable<Entry>, endsAfterMs: number): Uint8Array | undefined {
   let sums: DataView | undefined;
   let view = new DataView(new ArrayBuffer(0));
@@ -66,24 +77,24 @@ export function sumsOf(entries: Iterable<Entry>, endsAfterMs: number): Uint8Arra
   return sums === undefined ? sumsOfNone : new Uint8Array(sums.buffer);
 }
 
-/** Keys end with a hash. */
+/** Keys end with a hash, so their last byte is evenly distributed. */
 function sliceOf(key: string): number {
   return key.charCodeAt(key.length - 1) % sliceCount;
 }
 
-/** Joins sums of partitions in a row. */
+/** Concatenates the digests of consecutive partitions. */
 export function joinSums(all: readonly (Uint8Array | undefined)[]): Uint8Array {
   const bytes = new Uint8Array(sumBytes * all.length);
-  // Of what is too much nothing is told.
+  // A partition that was too large to hash is sent as zeros, like an empty one.
   for (const [index, sums] of all.entries())
     if (sums !== undefined && sums !== sumsOfNone) bytes.set(sums, sumBytes * index);
   return bytes;
 }
 
 /**
- * Finds what another node lacks.
- * @param own sums of a partition here. @param theirs of the same, by the same time.
- * @returns whether a record may be lacking, by its key; undefined: none is.
+ * Compares two digests of a partition, which must use the same cutoff time.
+ * @param own Undefined if it is not known. Every key may be lacking then.
+ * @returns A filter for the keys that the other pod may lack, or undefined if it lacks none.
  */
 export function lackingBy(
   own: Uint8Array | undefined,

@@ -40,7 +40,7 @@ export interface Claim {
 
 /** The sender's status, which each message carries. */
 export interface Status {
-  /** Of any partition. */
+  /** The highest term of any partition. */
   readonly highestTerm: number;
   /** The bits of `flag`, by partition. */
   readonly flags: Uint8Array;
@@ -82,7 +82,7 @@ const handBackMs = 2_000;
 /** Longer than a failover: a partition that has had no primary for this long is reported. */
 const withoutPrimaryMs = 5_000;
 
-/** How the elections are going, for people. No decision depends on it. */
+/** Statistics for metrics and health. No election depends on them. */
 export interface ElectionFigures {
   /** Partitions whose primary this pod is. */
   readonly primaryPartitions: number;
@@ -92,7 +92,7 @@ export interface ElectionFigures {
   readonly termsWon: number;
 }
 
-/** This pod's place among the owners of a partition, in one epoch. */
+/** This pod's role among the owners of a partition, in one epoch. */
 interface Role extends Owners {
   readonly isOwner: boolean;
   readonly isNextOwner: boolean;
@@ -134,7 +134,7 @@ export class Election {
   readonly #flagCount: number;
   readonly #peers = new Map<NodeId, { readonly status: Status; readonly atMs: number }>();
   readonly #rounds = new Map<number, Round>();
-  /** Of the roles. */
+  /** The epoch for which the roles were computed. */
   #epoch: Epoch;
   #lastRound = 0;
   #highestTerm = 0;

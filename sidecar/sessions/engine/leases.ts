@@ -15,7 +15,7 @@ export type ChannelEffect =
   | { readonly type: "send"; readonly channel: number; readonly message: ReliefMessage }
   | { readonly type: "close"; readonly channel: number };
 
-/** Counts since the start, for people. */
+/** Counters since the start, for metrics. */
 export interface LeaseFigures {
   /** Invalidations and recalls that were sent to fronts. */
   readonly invalidations: number;
@@ -41,7 +41,10 @@ interface Channel {
   readonly unconfirmed: Invalidation[];
 }
 
-/** A front that takes this long to confirm does not hear. Its requests must stop renewing it. */
+/**
+ * A front that takes this long to confirm is not receiving. Its requests must stop renewing its
+ * lease.
+ */
 const overdueMs = leaseMs * driftFactor;
 
 /** The leases and holders of one relief pod. A channel's number is never used again. */
@@ -96,7 +99,7 @@ export class Leases {
 
   confirmed(id: number, nowMs: number): void {
     const channel = this.#channels.get(id);
-    // Of a closed channel, older invalidations may have been forgotten.
+    // For a closed channel, older invalidations may have been discarded.
     const invalidation = channel?.isOpen === true ? channel.unconfirmed.shift() : undefined;
     if (channel?.unconfirmed.length === 0) this.#withUnconfirmed.delete(channel);
     if (invalidation !== undefined) complete(invalidation, nowMs);

@@ -1,4 +1,4 @@
-/** The record of a session after a write, a touch or its end. */
+/** Computes the record of a session after a write, a touch or a deletion. */
 import {
   isExpected,
   laterStamp,
@@ -16,11 +16,11 @@ export type NextRecord =
 /** The state in which a call is decided. */
 export interface RecordContext {
   readonly found: SessionRecord | undefined;
-  /** Since 1970. */
+  /** In ms since 1970. */
   readonly nowMs: number;
   /** The tier's idle and absolute timeouts. */
   readonly life: { readonly ttlMs: number; readonly maxAgeMs: number };
-  /** The last version that this primary has made, of any key. @default none */
+  /** The last version that this primary has assigned, for any key. @default none */
   readonly last?: Stamp | undefined;
 }
 
@@ -34,12 +34,12 @@ export interface RecordToWrite {
   readonly expected?: Stamp | undefined;
 }
 
-/** The clocks of two primaries differ by less than this, ms. */
+/** The clocks of two primaries differ by less than this. */
 const toleratedMs = 1_000;
-/** The life of the tombstone of an unknown id. A write of it may still be on its way. */
+/** The lifetime of an unknown id's tombstone. A write of that id may still be in flight. */
 const shortTombstoneMs = 30_000;
 
-/** Whether a session is there to be read. */
+/** Whether a record is a session that has not expired. */
 export function isAlive(
   record: SessionRecord | undefined,
   nowMs: number,
@@ -78,15 +78,18 @@ export function written(write: RecordToWrite, context: RecordContext): NextRecor
   return { ok: true, record, isNew: before === undefined };
 }
 
-/** The record after a touch. @param ttlMs absent: the session's own time to live. */
+/**
+ * The record after a touch.
+ * @param ttlMs If absent, the session's own TTL is used.
+ */
 export function used(ttlMs: number | undefined, context: RecordContext): NextRecord {
   const { found, nowMs, life } = context;
   if (isRevoked(found, nowMs)) return { ok: false, refusal: "revoked" };
   if (!isAlive(found, nowMs)) return { ok: false, refusal: "none" };
   const endMs = nowMs + (ttlMs ?? found.ownTtlMs ?? life.ttlMs);
   const endsAtMs = Math.min(endMs, found.hardEndsAtMs);
-  // Shortening a life makes a new version, which would fail a conditional write. So an expiry that
-  // is earlier only by the difference of two clocks is ignored.
+  // Shortening the lifetime creates a new version, which would fail a conditional write. So an
+  // expiry that is earlier only by the skew of two clocks is ignored.
   const isSooner = endsAtMs <= found.endsAtMs - toleratedMs;
   const record = isSooner
     ? { ...found, stamp: nextVersion(context), endsAtMs }
@@ -94,7 +97,10 @@ export function used(ttlMs: number | undefined, context: RecordContext): NextRec
   return { ok: true, record, isNew: false };
 }
 
-/** The tombstone. @param revokes nothing may be written while the session could have lived. */
+/**
+ * The tombstone of a session.
+ * @param revokes Whether to refuse writes for as long as the session could have lived.
+ */
 export function ended(revokes: boolean, context: RecordContext): SessionRecord {
   const { found, nowMs, life } = context;
   const stamp = nextVersion(context);

@@ -28,7 +28,7 @@ export function planCall(call: KeyCall, term: number, context: RecordContext): P
   const { result, record } = decide(call, context);
   const isCommitted = found?.term === term;
   if (record === undefined) {
-    // A write that failed in an earlier term may lie at one owner. This keeps it from surfacing.
+    // A write that failed in an earlier term may remain at one owner. This keeps it from surfacing.
     const rewritten = found === undefined || isCommitted ? undefined : { ...found, term };
     return { result, record: rewritten, changes: "none" };
   }

@@ -8,7 +8,7 @@
  * acknowledged.
  *
  * Under overload calls wait here, and not at the backend, where a slow write would end the term.
- * Only so many calls use the backend at once. One that waits for a holder does not count.
+ * The calls that use the backend at once are limited. One that waits for a holder does not count.
  */
 import { laterStamp, noStamp } from "../../../runtime/pure/stamp.ts";
 import { partitionOf } from "../../ring/engine/index.ts";
@@ -22,7 +22,7 @@ import { type Plan, planCall } from "./plan-call.ts";
 /** The settings that may change while a pod runs. */
 export interface PrimarySettings {
   readonly life: RecordContext["life"];
-  /** So many calls use the backend at once. @default no limit */
+  /** The limit of calls that use the backend at once. @default no limit */
   readonly maxInFlight?: number;
 }
 
@@ -79,7 +79,7 @@ export class Primary implements BackendClient {
   readonly #resignations = new Set<Resignation>();
   /** The keys whose next call waits for the backend, the oldest first. */
   readonly #blocked = new Set<string>();
-  /** Of the channels that have calls. */
+  /** The memory of each channel that has calls. */
   readonly #channelBytes = new Map<number, number>();
   #allBytes = 0;
   #inFlight = 0;
@@ -168,7 +168,7 @@ export class Primary implements BackendClient {
     const running = this.#running.get(key);
     if (running === undefined) return;
     running.stored = result;
-    // The backend may now have a record of the current term that nobody may be shown.
+    // The backend may now have a record of the current term that must not be served.
     if (result === "unknown")
       this.#options.election.endTerm(running.partition, running.term, nowMs);
     this.#leaveBackend(nowMs);

@@ -15,7 +15,7 @@
  * seen, and ignores reads and writes of lower ones. So the order of writes does not depend on
  * clocks. A record of the current term is served from the primary's own store. Any other is read
  * from a majority and written again under the current term before it is shown, because a write that
- * failed in an earlier term may lie at one owner. A write that fails ends the term for that reason.
+ * failed in an earlier term may remain at one owner. So a write that fails ends the term.
  *
  * **Leases.** A *front* caches the sessions that its programs use (router.ts). The primary knows
  * the *holders* of each key, and invalidates them before it acknowledges a write (leases.ts). So
@@ -34,7 +34,7 @@
  *   over when the votes have expired, within 4 s. Calls wait meanwhile.
  * - A primary stops in order: it recalls its entries and releases its votes, which takes a few
  *   round trips.
- * - An owner restarts: with a kept store it votes again one vote time later. A new store first
+ * - An owner restarts: with its old store it votes again one vote time later. A new store first
  *   copies records and terms from all other owners. ring/engine/owner.ts explains both, and how a
  *   pod that has been replaced is kept out.
  * - No majority is left: calls fail, and never say "not found".
@@ -72,7 +72,7 @@ import { serverCacheMs } from "./timing.ts";
 /** Between relief pods. Messages may be lost, but none is delivered to a later process. */
 export type PeerMessage =
   | { readonly type: "election"; readonly view: View; readonly message: ElectionMessage }
-  /** `by` names the part of the asking pod that gets the response. */
+  /** `by` names the part of the requesting pod that gets the response. */
   | { readonly type: "request"; readonly by: RingPart; readonly request: Request }
   | { readonly type: "response"; readonly by: RingPart; readonly answer: Answer };
 
@@ -107,7 +107,7 @@ export interface ReliefOptions
   readonly hasServer?: boolean;
 }
 
-/** What a relief pod reports of its part in the protocol. */
+/** The statistics of a relief pod. */
 export interface ReliefFigures extends ElectionFigures, LeaseFigures {}
 
 type Step = ElectionEffect | BackendRequest | ReliefEffect;

@@ -31,8 +31,8 @@ export interface RingBackendOptions {
   /** Whether this pod knows the time on which the others agree. @default it does */
   readonly knowsTime?: (() => boolean) | undefined;
   /**
-   * Whether the owners of a key lack the room for a value that grows by so many bytes. Infinity: a
-   * new record. @default they have room
+   * Whether the owners of a key lack the space for a value that grows by `moreBytes`, which is
+   * Infinity for a new record. @default they have space
    */
   readonly isFullFor?: ((key: string, moreBytes: number) => boolean) | undefined;
   readonly send: (to: NodeId, request: Request) => void;
@@ -153,7 +153,7 @@ export class RingBackend implements Backend {
   }
 }
 
-/** Infinity for a new session, and for the tombstone of an unknown id, which takes room too. */
+/** Infinity for a new session, and for the tombstone of an unknown id, which takes space too. */
 function growthOf(before: SessionRecord | undefined, { value }: SessionRecord): number {
   if (before === undefined) return Infinity;
   if (value === undefined) return 0;

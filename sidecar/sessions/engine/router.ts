@@ -75,7 +75,7 @@ const renewMs = 400;
 const silenceMs = 1_500;
 /** Longer than a failover. */
 export const callMs = 6_000;
-/** After all pods have said "moved". */
+/** The pause after all pods have responded with "moved". */
 const retryMs = 25;
 /** The entries whose time limits fall into one such interval are dropped together. */
 const limitStepMs = 250;

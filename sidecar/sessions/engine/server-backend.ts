@@ -12,14 +12,14 @@
  * - A write whose outcome is unknown ends the term, so no delayed write belongs to a current one.
  *
  * **Terms** start above the server's time in ms. The records outlive the relief pods: if all of
- * these lose their stores, a term that a record still bears must not be used again.
+ * these lose their stores, a term that a record still has must not be used again.
  *
  * **Failures.**
  * - A pod loses the server: it ends its terms and does not stand. It still votes, so a pod that
  *   reaches the server takes over.
  * - The server restarts or fails over, and may have lost acknowledged writes: its `run_id` changes,
  *   which ends the terms and so recalls all cache entries.
- * - The server loses records without a sign, by eviction or FLUSHALL: a cache entry is used for 5 s
+ * - The server loses records silently, by eviction or FLUSHALL: a cache entry is used for 5 s
  *   at most, counted from the front's request.
  *
  * So 5 s after a loss no pod serves a value that the server no longer has, and calls are

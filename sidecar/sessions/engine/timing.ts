@@ -12,8 +12,8 @@ export const driftFactor = 1.025;
 /** A vote outlasts the lead that it gives, and the last lease that is granted in that lead. */
 export const voteMs = (leadMs + leaseMs) * driftFactor;
 
-/** Between two requests for votes. */
+/** The time between two requests for votes. */
 export const heartbeatMs = 250;
 
-/** An external server may lose a record without a sign, so its cache entry is used this long. */
+/** An external server may silently lose a record, so a cache entry is only used for this long. */
 export const serverCacheMs = 5_000;

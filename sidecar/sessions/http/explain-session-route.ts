@@ -1,4 +1,7 @@
-/** Why a program gets a session, or does not, at this pod: without its value. */
+/**
+ * The route that explains why programs of this pod can or cannot read a session. It returns no
+ * value.
+ */
 import type { FastifyInstance } from "fastify";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
 import { sendProblem } from "../../http/problem.ts";
@@ -19,7 +22,7 @@ const sources: Readonly<Record<SessionView["source"], string>> = {
 };
 const unshared = "The session is in the table of this pod. Other pods do not have it.";
 
-/** Adds the route. The id is in the body: paths stand in logs. */
+/** The id is in the body, because paths appear in logs. */
 export function explainSessionRoute(app: FastifyInstance, { node }: SessionContext): void {
   app.route<{ Params: { tier: string }; Body: { readonly id: string } }>({
     method: "POST",

@@ -1,4 +1,4 @@
-/** The sessions that bear a tag, such as those of one user. */
+/** The route that lists the sessions with a tag, such as those of one user. */
 import type { FastifyInstance } from "fastify";
 import { jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
 import { untilClientGone } from "../../http/client-gone.ts";
@@ -50,7 +50,7 @@ interface ListQuery extends PageQuery {
   readonly values?: boolean;
 }
 
-/** Lists sessions. @param tellsValues whether whoever calls may read them. */
+/** @param allowsValues Whether the clients of this listener may read the sessions' values. */
 export function listSessionsRoute(
   app: FastifyInstance,
   { node }: SessionContext,

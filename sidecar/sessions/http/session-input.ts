@@ -1,4 +1,4 @@
-/** The headers of calls about a session, checked. */
+/** Validates the headers of session requests. */
 import { durationOf } from "../../http/duration-field.ts";
 import type { Result, Refusal } from "../../http/refusal.ts";
 import { expectedVersionOf, lifetimeOf, sessionTagsOf } from "../session-checks.ts";
@@ -11,7 +11,7 @@ const ttl = {
     "The session ends after this time without use, for example 30m. Default: `ttl.idle` of the SessionTier.",
 } as const;
 
-/** Schema of whose sessions an answer is about. */
+/** The schema of `scope`, which says whether a response covers one pod or all. */
 export const scopeSchema = {
   type: "string",
   enum: ["this pod only", "every pod"],
@@ -19,10 +19,8 @@ export const scopeSchema = {
     "`this pod only`: pods do not share their sessions, so the answer covers one pod. Ask each of them.",
 } as const;
 
-/** Schema of the headers of a touch. */
 export const touchHeadersSchema = { type: "object", properties: { "spillway-ttl": ttl } } as const;
 
-/** Schema of the headers of a write. */
 export const writeHeadersSchema = {
   type: "object",
   properties: {
@@ -50,7 +48,6 @@ export const writeHeadersSchema = {
   },
 } as const;
 
-/** Schema of the query of a write. */
 export const writeQuerySchema = {
   type: "object",
   additionalProperties: false,
@@ -64,7 +61,7 @@ export const writeQuerySchema = {
   },
 } as const;
 
-/** Headers of a write after their schema was applied. */
+/** The headers of a write, after schema validation. */
 export interface WriteHeaders {
   readonly "spillway-ttl"?: string;
   readonly "spillway-max-age"?: string;
@@ -73,7 +70,7 @@ export interface WriteHeaders {
   readonly "if-none-match"?: "*";
 }
 
-/** A session that is written, but its value. Refusal: INVALID_ARGUMENT. */
+/** Parses everything about a write except its value. Refusal: INVALID_ARGUMENT. */
 export function sessionOfHeaders(
   headers: WriteHeaders,
   tagsOfQuery: string | readonly string[] | undefined,
@@ -100,7 +97,7 @@ export function sessionOfHeaders(
   };
 }
 
-/** An optional time that a session is to live, ms, more than 0. Refusal: INVALID_ARGUMENT. */
+/** Parses an optional positive duration into ms. Refusal: INVALID_ARGUMENT. */
 export function timeOf(text: string | undefined, fieldPath: string): Result<number | undefined> {
   const parsed = durationOf(text, fieldPath);
   return parsed.ok ? lifetimeOf(parsed.value, fieldPath, text) : parsed;
@@ -109,12 +106,12 @@ export function timeOf(text: string | undefined, fieldPath: string): Result<numb
 function tagsOf(list: string | undefined): Result<readonly string[] | undefined> {
   if (list === undefined) return { ok: true, value: undefined };
   const fieldPath = "headers.Spillway-Tags";
-  // Other characters would reach us as bytes of some encoding, and a revocation would miss them.
+  // Other characters would arrive in an unknown encoding, and a revocation would not match them.
   if (!/^[\t -~]*$/.test(list)) {
     const detail = `${fieldPath} has other characters than ASCII; tag by an id, or by a hash.`;
     return refused({ code: "INVALID_ARGUMENT", detail, fieldPath });
   }
-  // Empty elements of a list mean nothing: RFC 9110, section 5.6.1.2.
+  // Empty list elements are ignored: RFC 9110, section 5.6.1.2.
   return sessionTagsOf(
     list.split(",").map((tag) => tag.trim()),
     fieldPath,

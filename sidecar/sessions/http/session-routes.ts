@@ -1,4 +1,4 @@
-/** Sessions of a tier: write, read, touch, delete. */
+/** The routes that write, read, touch and delete a session. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
 import { emptyAnswer, problemAnswers } from "../../http/answer-schemas.ts";
@@ -24,7 +24,7 @@ const tag = { tags: ["Sessions"] } as const;
 const path = "/v1/tiers/:tier/sessions/:id";
 const text = { type: "string" } as const;
 
-// The id is checked by hand, since a breach of a schema repeats the value.
+// The id is validated by hand, because a schema error would repeat it.
 const params = closedObject(
   { tier: nameSchema, id: { ...text, description: "Percent-encoded UTF-8, 1 to 255 bytes." } },
   ["tier", "id"],
@@ -39,7 +39,7 @@ interface Place {
   readonly id: string;
 }
 
-/** The tier's sessions, and which of them is meant. */
+/** Validates the id and looks up the tier. */
 function placeOf(
   { node }: SessionContext,
   { tier, id }: Place,
@@ -50,7 +50,7 @@ function placeOf(
   return found.ok ? { ok: true, value: { sessions: found.value, id } } : found;
 }
 
-/** The only body that is too large here is a session. */
+/** Reports a body that is too large as SESSION_TOO_LARGE. */
 function refuseTooLarge(error: Error, request: FastifyRequest, reply: FastifyReply): void {
   const refusal = refusalOfError(error, request);
   if (refusal.code !== "PAYLOAD_TOO_LARGE") throw error;
@@ -64,7 +64,7 @@ function refuseTooLarge(error: Error, request: FastifyRequest, reply: FastifyRep
   void sendProblem(reply, { code: "SESSION_TOO_LARGE", detail, bound, ...value });
 }
 
-/** Writes a session. Registered where bodies are bytes. */
+/** Register it in a scope that parses bodies as bytes. */
 export function writeSessionRoute(app: FastifyInstance, context: SessionContext): void {
   app.route<{ Params: Place; Headers: WriteHeaders; Querystring: { tag?: string | string[] } }>({
     method: "PUT",
@@ -109,7 +109,7 @@ export function writeSessionRoute(app: FastifyInstance, context: SessionContext)
   });
 }
 
-/** A large session that does not fit into the budget now is read again when it does. */
+/** If a large session does not fit into the budget, it is dropped and read again when it does. */
 async function readWithinBudget(
   reply: FastifyReply,
   { budget }: SessionContext,
@@ -228,7 +228,7 @@ function deleteRoute(app: FastifyInstance, context: SessionContext): void {
   });
 }
 
-/** Reads, touches and deletes sessions. */
+/** Adds the routes that read, touch and delete sessions. */
 export function sessionRoutes(app: FastifyInstance, context: SessionContext): void {
   readRoute(app, context);
   touchRoute(app, context);

@@ -1,4 +1,4 @@
-/** The tiers whose front is here, and the revocation of their sessions. */
+/** The routes that show this pod's tiers and revoke their sessions. */
 import type { FastifyInstance } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
@@ -61,7 +61,6 @@ function tierJson({ ttlMs, maxAgeMs, ...view }: TierView): object {
 
 const params = closedObject({ tier: nameSchema }, ["tier"]);
 
-/** Lists tiers. */
 export function listTiersRoute(app: FastifyInstance, context: SessionContext): void {
   app.route<{ Querystring: PageQuery }>({
     method: "GET",
@@ -176,7 +175,6 @@ function revokeRoute(app: FastifyInstance, context: SessionContext): void {
   });
 }
 
-/** Looks at tiers, revokes their sessions. */
 export function tierRoutes(app: FastifyInstance, context: SessionContext): void {
   listTiersRoute(app, context);
   oneRoute(app, context);

@@ -1,6 +1,6 @@
 /**
- * The wire format of a channel between a front and a relief pod. A channel is a link of the service
- * `sessions`. Its first link message is the tier's name. Each later one is a sequence of the
+ * The wire format of a channel between a front and a relief pod. The channel has the service
+ * `sessions`. Its first message is the tier's name. Each later one is a batch of the
  * messages below, usually all that one tick of the event loop has produced.
  *
  * The format is fixed and not protobuf, because every read miss and every write passes through it.
@@ -26,7 +26,7 @@ import { keyBytes } from "../../store/record-bytes.ts";
 import type { Call, CallResult, FrontMessage, ReliefMessage } from "../engine/messages.ts";
 import { decodeAll, malformed, type Reader, tagBytes, Writer } from "./wire.ts";
 
-/** The service whose links are channels. */
+/** The service of the channels between fronts and relief pods. */
 export const channelService = "sessions";
 
 /** No message is longer, without its value and its list of keys or partitions. */
@@ -60,7 +60,7 @@ const reliefCodes = {
 
 const reasons = ["none", "ended", "revoked", "conflict", "full"] as const;
 
-/** @returns bytes that nobody else holds. */
+/** Returns a new buffer, which the caller owns. */
 export function encodeFrontMessages(messages: readonly FrontMessage[]): Uint8Array {
   let maxBytes = messages.length * maxFixedBytes;
   for (const message of messages) {
@@ -84,7 +84,7 @@ export function decodeFrontMessages(bytes: Uint8Array): FrontMessage[] | undefin
   return decodeAll(bytes, readFrontMessage);
 }
 
-/** @returns bytes that nobody else holds. */
+/** Returns a new buffer, which the caller owns. */
 export function encodeReliefMessages(messages: readonly ReliefMessage[]): Uint8Array {
   let maxBytes = 0;
   for (const message of messages) maxBytes += maxFixedBytes + variableBytesOf(message);
@@ -112,7 +112,7 @@ export function decodeReliefMessages(bytes: Uint8Array): ReliefMessage[] | undef
   return decodeAll(bytes, readReliefMessage);
 }
 
-/** The bytes of its value or list. */
+/** The size of a message's value or list. */
 export function variableBytesOf(message: ReliefMessage): number {
   if (message.type === "invalidate") return message.keys.length * keyBytes;
   if (message.type === "recall") return message.partitions.length * 2;

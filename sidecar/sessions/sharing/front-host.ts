@@ -39,7 +39,7 @@ export interface FrontComponents extends KeptLinkComponents {
   readonly machineClock: Clock;
 }
 
-/** One opening of a link. Its queued messages must not be sent on the next one. */
+/** One opening of a channel. Its queued messages must not be sent after a reconnect. */
 interface Channel {
   readonly pod: string;
   hasResponded: boolean;
@@ -138,8 +138,8 @@ export class FrontHost {
   }
 
   /**
-   * Ends within 6 s, and never rejects.
-   * @param sessionId the id of the call's key. Without it the response is not cached.
+   * Resolves within 6 s, and never rejects.
+   * @param sessionId The id of the call's key. Without it the response is not cached.
    */
   call(call: Call, sessionId?: string): Promise<RouterResult> {
     if (this.#isClosed) return Promise.resolve({ type: "unavailable" });
@@ -287,7 +287,7 @@ export class FrontHost {
   #done(id: number, result: RouterResult): void {
     if (result.type === "unavailable") this.#failedAtMs = this.#components.machineClock.nowMs();
     else if (result.type !== "unknown") this.#failedAtMs = -Infinity;
-    // A decoded value is a view of the link's buffer, which is used again.
+    // A decoded value is a view of the channel's buffer, which is reused.
     const value = result.type === "session" && result.value && Buffer.from(result.value);
     this.#callers.get(id)?.resolve(value ? { ...result, value } : result);
     this.#callers.delete(id);

@@ -1,7 +1,7 @@
 /**
- * Another system that may know a session which nobody has here, such as the one that signed the
- * user in. Its answer has the form in which sessions are written: the value as the body, what else
- * there is as headers.
+ * A gateway is another system that may have a session which the tier lacks, such as the one that
+ * signed the user in. Its response has the form of a write: the value in the body, and the timeouts
+ * and tags in headers.
  */
 import { type Result, refusal } from "../../http/refusal.ts";
 import { type Logger, realClock, realTimers } from "../../../runtime/index.ts";
@@ -21,7 +21,7 @@ const maxCalls = 64;
  */
 const maxWaitingWhileDown = 256;
 const callMs = 3_000;
-/** Headers that say the same as those of a write. */
+/** The headers that mean the same as in a write. */
 const told = ["spillway-ttl", "spillway-max-age", "spillway-tags"] as const;
 
 /** RFC 3339. `Date.parse` alone would read other forms in the local time zone. */
@@ -37,7 +37,7 @@ export interface GatewaySession extends SessionToWrite {
 export class Gateway {
   readonly #logger: Logger;
   readonly url: string;
-  /** Anybody can have it asked, by inventing ids. */
+  /** Anyone can cause requests to the gateway by inventing ids, so warnings are rate-limited. */
   readonly #logGap = new LogThrottle(realClock);
   readonly #asked = new Map<string, Promise<Result<SessionView>>>();
   readonly #calls = new Semaphore({
@@ -54,8 +54,8 @@ export class Gateway {
   }
 
   /**
-   * Asks for a session, once for all who want it meanwhile.
-   * @param keep what is done with it; its answer is that of all.
+   * Fetches a session. Concurrent calls for one id share one request.
+   * @param store Stores the fetched session. All callers get its result.
    */
   async admit(
     id: string,
@@ -88,7 +88,7 @@ export class Gateway {
     return running;
   }
 
-  /** @returns undefined: there is none. Refusal: SESSIONS_AWAY. */
+  /** Returns undefined if the gateway does not have the session. Refusal: SESSIONS_AWAY. */
   async #ask(id: string): Promise<Result<GatewaySession | undefined>> {
     try {
       const called = await this.#calls.run(() => this.#call(id));
@@ -108,7 +108,7 @@ export class Gateway {
   async #call(id: string): Promise<Result<GatewaySession | undefined>> {
     const answer = await fetch(this.url, {
       method: "POST",
-      // In the body: paths stand in access logs.
+      // The id is in the body, because paths appear in access logs.
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ id }),
       redirect: "error",
@@ -145,7 +145,7 @@ function headersOf({ headers }: Response): WriteHeaders {
   }, {});
 }
 
-/** @returns undefined: there are too many. */
+/** Returns undefined if the body is larger than a session may be. */
 async function bytesOf({ body }: Response): Promise<Uint8Array | undefined> {
   const joined = new ByteBuffer();
   const parts: AsyncIterable<Uint8Array> | readonly Uint8Array[] = body ?? [];

@@ -1,13 +1,11 @@
-/**
- * Collects the messages of one turn of the event loop, so that each link gets them in one piece.
- */
+/** Batches the messages of one tick of the event loop, so that each channel gets them together. */
 
-/** A batch ends after this. Its receiver can begin while the next one is on its way. */
+/** A batch ends at this size, so that its receiver can start while the next one is in flight. */
 const batchBytes = 262_144;
 
-/** The codec of an outbox, and its way out. */
+/** How an outbox encodes and sends its batches. */
 export interface OutboxOptions<Target, Message> {
-  /** About the encoded size. */
+  /** An estimate of the encoded size. */
   readonly bytesOf: (message: Message) => number;
   readonly encode: (messages: readonly Message[]) => Uint8Array;
   readonly send: (target: Target, bytes: Uint8Array) => void;

@@ -1,20 +1,20 @@
 /**
- * The wire format between the relief pods of a tier. A link of the service `ring` begins with the
- * tier's name. Each later link message is a sequence of the messages below. The fields are those of
+ * The wire format between the relief pods of a tier. A channel of the service `ring` begins with
+ * the tier's name. Each later message is a batch of the messages below. The fields are those of
  * channel-codec.ts. A record is a value in the layout of record-bytes.ts, a name is a value in
- * UTF-8, and `x…` is a 32-bit count and so many x.
+ * UTF-8, and `x…` is a 32-bit count and that many x.
  *
- *     from the pod that opened the link                  back on the same link
+ *     from the pod that opened the channel               back on the same channel
  *     0 ping       sentAt                                7 pong      sentAt time growth
  *     1 heartbeat  view status round claim…              8 votes     view status round
  *     2 release    view status claim…                    9 written   by call inSync
  *     3 write      by call view [term] entry             10 found    by call inSync [record]
  *     4 read       by call view term key                 11 searched by call inSync isWhole entry…
- *     5 search     by call view tag partition [after]    12 copied   by call inSync view [place]
- *     6 copy       by call view place endsAfter sums                 (partition term)… entry…
+ *     5 search     by call view tag partition [after]    12 copied   by call inSync view [cursor]
+ *     6 copy       by call view cursor cutoff digests                (partition term)… entry…
  *                                                        13 outdated by call view
  *
- *     entry   key record              place   partition [after]
+ *     entry   key record              cursor  partition [after]
  *     claim   partition term isWon    status  highestTerm flags
  *     view    a value: epoch member… next… (name generation)…, where a member is two names
  */
@@ -33,21 +33,21 @@ import type { Claim, ElectionMessage } from "../engine/election.ts";
 import type { PeerMessage } from "../engine/relief-engine.ts";
 import { decodeAll, malformed, Reader, tagBytes, Writer } from "./wire.ts";
 
-/** The service whose links join relief pods. */
+/** The service of the channels between relief pods. */
 export const peerService = "ring";
 
 /** The state of a pod that the engine does not know. */
 export interface Pong {
   readonly type: "pong";
-  /** Of the ping, on the clock of its sender. */
+  /** When the ping was sent, on the clock of its sender. */
   readonly sentAtMs: number;
-  /** The wall clock of the machine, ms since 1970. */
+  /** The host's wall clock, in ms since 1970. */
   readonly epochMs: number;
   /** By how much a value may grow in its store. Infinity: new records fit too. */
   readonly growthBytes: number;
 }
 
-/** A message on a link between relief pods. */
+/** A message on a channel between relief pods. */
 export type LinkMessage = PeerMessage | { readonly type: "ping"; readonly sentAtMs: number } | Pong;
 
 const kinds = [
@@ -58,7 +58,10 @@ const codes = new Map<string, number>(kinds.map((kind, code) => [kind, code]));
 
 /** No message is longer, without its view, lists and records. */
 const maxFixedBytes = 80;
-/** Each pod works out the owners of all partitions, which takes a minute for thousands. */
+/**
+ * Each pod computes the owners of all partitions, which would take a minute for thousands of
+ * members.
+ */
 const maxMembers = 128;
 /** The last time that a `Date` can have. */
 const maxEpochMs = 8.64e15;
@@ -68,7 +71,7 @@ export function maxBytesOf(message: LinkMessage): number {
   return maxFixedBytes + variableBytesOf(message);
 }
 
-/** @returns bytes that nobody else holds. */
+/** Returns a new buffer, which the caller owns. */
 export function encodeLinkMessages(messages: readonly LinkMessage[]): Uint8Array {
   const writer = new Writer(messages.reduce((sum, it) => sum + maxBytesOf(it), 0));
   for (const message of messages) {
@@ -323,7 +326,7 @@ function bytesOfView(view: View): Uint8Array {
     writer.value(Buffer.from(nodeId));
     writer.double(generation);
   }
-  // Not a part of Node's pool, which it would keep alive.
+  // Copied out of Node's buffer pool, which it would otherwise keep alive.
   const bytes = new Uint8Array(writer.written);
   encodedViews.set(view, bytes);
   return bytes;

@@ -1,12 +1,12 @@
 /**
- * The links of a relief pod to the other relief pods of its tier.
+ * The channels of a relief pod to the other relief pods of its tier.
  *
- * A pod opens two links to each other member: one for elections and pings, and one for records, so
- * that a heartbeat never waits behind megabytes. A response goes back on the link of its request.
- * It can therefore never reach a later process, whose requests have the same numbers.
+ * A pod opens two channels to each other member: one for elections and pings, and one for records,
+ * so that a heartbeat never waits behind megabytes. A response goes back on the channel of its
+ * request. It can therefore never reach a later process, whose requests have the same numbers.
  *
- * Pings carry the two facts that the engine does not know: the other pod's wall clock, and the room
- * in its store.
+ * Pings carry the two facts that the engine does not know: the other pod's wall clock, and the free
+ * space in its store.
  */
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { LinkId, LinkOwner } from "../../peers/links.ts";
@@ -22,12 +22,12 @@ import {
   type Pong,
 } from "./peer-codec.ts";
 
-/** One end of a link. */
+/** One end of a channel. */
 export type PeerLink = Pick<KeptLink, "send" | "refuse">;
 
-/** The pod that owns the links. */
+/** The pod that owns the channels. */
 export interface PeerLinksClient {
-  /** @param link for the response. */
+  /** @param channel Carries the response. */
   readonly onMessage: (from: NodeId, message: PeerMessage, link: PeerLink) => void;
   readonly onPong: (from: NodeId, pong: Pong) => void;
   readonly ownState: () => Pick<Pong, "epochMs" | "growthBytes">;
@@ -38,7 +38,10 @@ interface Peer {
   readonly records: KeptLink;
 }
 
-/** Sends and receives the messages between relief pods. Those of a link that is down are lost. */
+/**
+ * Sends and receives the messages between relief pods. Messages for a channel that is down are
+ * lost.
+ */
 export class PeerLinks {
   readonly #tier: string;
   readonly #client: PeerLinksClient;
@@ -50,7 +53,7 @@ export class PeerLinks {
     send: (link, bytes) => void link.send(bytes),
   });
 
-  /** @param components its links lead to members by their names. */
+  /** @param components Its channels must be addressed by member names. */
   constructor(
     tier: string,
     client: PeerLinksClient,
@@ -61,7 +64,7 @@ export class PeerLinks {
     this.#components = components;
   }
 
-  /** Keeps links to these members, and to no others. */
+  /** Keeps channels open to these members, and closes all others. */
   keep(members: ReadonlySet<NodeId>): void {
     for (const [member, { election, records }] of this.#peers) {
       if (members.has(member)) continue;
@@ -76,7 +79,7 @@ export class PeerLinks {
     }
   }
 
-  /** Takes a link that a member has opened. */
+  /** Accepts a channel that a member has opened. */
   accept(id: LinkId, member: NodeId): LinkOwner {
     const { links } = this.#components;
     const link: PeerLink = {
@@ -92,7 +95,10 @@ export class PeerLinks {
     };
   }
 
-  /** Queues a message until `flush`. @param requestLink of the request that it may respond to. */
+  /**
+   * Queues a message until `flush`.
+   * @param requestChannel The channel of the request, if the message is a response.
+   */
   send(to: NodeId, message: PeerMessage, requestLink: PeerLink | undefined): void {
     const isElection = message.type === "election";
     const isResponse = isElection ? message.message.type === "votes" : message.type === "response";

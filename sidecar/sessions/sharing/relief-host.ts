@@ -1,10 +1,10 @@
 /**
- * Runs a `ReliefEngine` with real links, time and files.
+ * Runs a `ReliefEngine` with real channels, time and files.
  *
- * The engine gets all inputs of a turn of the event loop together. Then the file commits, and only
- * then do the turn's messages leave: no vote or acknowledgement is sent before it is stored. If the
- * engine or the file fails, the engine's state can no longer be trusted, and the host stops as if
- * its process had been killed.
+ * The engine gets all inputs of a tick of the event loop as one batch. Then the file commits, and
+ * only then are the batch's messages sent: no vote or acknowledgement leaves before it is stored.
+ * If the engine or the file fails, the engine's state can no longer be trusted, and the host stops
+ * as if its process had been killed.
  */
 import type { Clock, NodeId, Random } from "../../../runtime/pure/ports.ts";
 import type { WallClock } from "../../../runtime/index.ts";
@@ -62,7 +62,7 @@ export interface ReliefHostOptions {
   /** The node id of this pod. */
   readonly pod: string;
   readonly file: RecordFile;
-  /** Called once. The host has closed its links by then, but not the file. */
+  /** Called once. The host has closed its channels by then, but not the file. */
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -71,11 +71,11 @@ export interface ReliefHostComponents extends KeptLinkComponents {
   readonly links: KeptLinkComponents["links"] & Pick<Links, "flush">;
   readonly clock: Clock;
   readonly random: Random;
-  /** Of this machine. */
+  /** This machine's own clock. */
   readonly wallClock: WallClock;
   /** Undefined: the relief pods store the records. */
   readonly openServer: OpenServer | undefined;
-  /** The links that relief pods and fronts open. */
+  /** The channels that relief pods and fronts open. */
   readonly served: { readonly peers: NamedLinks; readonly fronts: NamedLinks };
 }
 
@@ -89,11 +89,13 @@ const generationsPerMs = 1_024;
 const maxHeldKeys = 200_000;
 /** The calls at the backend, and the bytes of their values. More would not end within a second. */
 const inFlight = { calls: 256, bytes: 4 * 1_048_576 } as const;
-/** A turn's messages wait for its commit, so a long turn would let the other pods idle. */
+/** A batch's messages wait for its commit, so a long batch would leave the other pods idle. */
 const maxInputs = 256;
-/** Between two pings, and between two looks for expired records. */
+/** The period of pings, and of the sweep for expired records. */
 const periodMs = 500;
-/** So many records are looked at each time. While some are expired, the next look comes soon. */
+/**
+ * Each sweep scans `count` records. While it finds expired ones, the next follows after `soonMs`.
+ */
 const sweep = { count: 500, soonMs: 25 } as const;
 
 /** The running engine of one tier. */
@@ -154,7 +156,7 @@ export class ReliefHost {
       this.#pump.later({ type: "server", runId });
     });
     this.#repeat("ping", () => this.#ping());
-    // Before it says what it has, so that it copies no expired records.
+    // The first sweep runs before any digest is sent, so that no expired records are copied.
     this.#repeat("sweep", () => this.#sweep());
     this.configure(tier);
   }
@@ -174,7 +176,10 @@ export class ReliefHost {
     return this.#engine.isReplaced;
   }
 
-  /** The epoch in which it has all that it is to have, and no more. Undefined: in none yet. */
+  /**
+   * The epoch in which this pod has all of its records and no others. Undefined if there is none
+   * yet.
+   */
   get wholeEpoch(): number | undefined {
     const engine = this.#engine;
     const isWhole = engine.isReady(this.#components.clock.nowMs()) && !engine.owner.hasOthers;
@@ -215,7 +220,7 @@ export class ReliefHost {
     return promise;
   }
 
-  /** Ends at once, and leaves the file open. */
+  /** Stops at once, and leaves the file open. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -338,7 +343,7 @@ export class ReliefHost {
     this.#agreedClock.heard(from, pong.epochMs, (atMs - pong.sentAtMs) / 2);
   }
 
-  /** A write needs room in this pod's store, and in those of a majority. */
+  /** A write needs space in this pod's store, and in those of a majority. */
   #isFullFor(key: string, moreBytes: number): boolean {
     if (this.#options.file.growthBytes < moreBytes) return true;
     const isFull = (it: NodeId): boolean =>
@@ -346,7 +351,10 @@ export class ReliefHost {
     return isMajority(ringOf(this.#engine.epoch).ownersOf(partitionOf(key)).now, isFull);
   }
 
-  /** A message whose records do not fit is dropped, so that nothing counts that is not stored. */
+  /**
+   * A message whose records do not fit is dropped, so that nothing is acknowledged without being
+   * stored.
+   */
   #fits(message: PeerMessage): boolean {
     const { file } = this.#options;
     if (message.type === "request" && message.request.type === "write") {
@@ -356,12 +364,12 @@ export class ReliefHost {
     return file.hasRoomFor(message.answer.entries);
   }
 
-  /** Deletes expired records, and those that other pods own now. @returns the pause, ms. */
+  /** Deletes expired records, and those that other pods own now. Returns the pause in ms. */
   #sweep(): number {
     const { file, tier } = this.#options;
     const { owner } = this.#engine;
     try {
-      // By a wrong clock, records would be expired that are not.
+      // With a wrong clock, live records could be deleted as expired.
       const count = this.#knowsTime ? sweep.count : 0;
       const expired = file.forgetEnded(count, this.#agreedClock.nowEpochMs());
       owner.forgetOthers(sweep.count);

@@ -6,10 +6,10 @@ import { RecordFile } from "../../store/record-file.ts";
 import { memberAt, type SharedTierResource, type TierState } from "../tier-state.ts";
 import { ReliefHost, type ReliefHostComponents } from "./relief-host.ts";
 
-/** The node, and its folders. */
+/** The node, and the folder of its store. */
 export interface ReliefPlace {
   readonly nodeId: string;
-  /** For the store. It outlives the process. */
+  /** It outlives the process. */
   readonly folder: string;
 }
 
@@ -18,9 +18,9 @@ export interface ReliefComponents extends ReliefHostComponents {
   readonly health: Pick<Health, "set">;
 }
 
-/** Between two checks of the health. */
+/** The period of the health check. */
 const checkMs = 250;
-/** After a failure. */
+/** The delay of a restart after a failure. */
 const restartMs = 1_000;
 
 /** Keeps a host running for a tier, and starts another after a failure. */
@@ -45,7 +45,7 @@ export class Relief {
     this.#check();
   }
 
-  /** Takes over the members, the fronts and the timeouts. */
+  /** Applies new members, fronts and timeouts. */
   configure(tier: SharedTierResource): void {
     this.#tier = tier;
     this.#running?.host.configure(tier);
@@ -70,7 +70,7 @@ export class Relief {
     await this.#running?.host.stop();
   }
 
-  /** The file stays. */
+  /** Stops the host. The file is not deleted. */
   async close(): Promise<void> {
     this.#cancelCheck();
     this.#stop();
@@ -83,7 +83,7 @@ export class Relief {
     const tier = this.#tier;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const file = new RecordFile(join(folder, `${tier.name}.mdb`));
-    // Later, because it may come before the constructor has returned.
+    // Deferred, because it may be called before the constructor has returned.
     const onFailure = (error: unknown): void => queueMicrotask(() => this.#fail(error));
     const options = { tier, self: memberAt(nodeId, tier.sharing), pod: nodeId, file, onFailure };
     this.#running = { host: new ReliefHost(options, this.#components), file };

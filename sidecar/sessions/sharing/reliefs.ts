@@ -1,4 +1,7 @@
-/** Tiers whose sessions this node keeps, and its connections to others of such tiers. */
+/**
+ * The tiers of which this node is a relief pod, and its connections to the relief pods of all its
+ * tiers.
+ */
 import { join } from "node:path";
 import type { Clock, Random } from "../../../runtime/pure/ports.ts";
 import type { Health, Logger, Timers, WallClock } from "../../../runtime/index.ts";
@@ -10,10 +13,10 @@ import { channelService } from "./channel-codec.ts";
 import { peerService } from "./peer-codec.ts";
 import type { Relief, ReliefComponents } from "./relief.ts";
 
-/** This node among others. */
+/** This node's identity, connections and clocks. */
 export interface SharingNetwork {
   readonly nodeId: string;
-  /** For what outlives the process. */
+  /** A folder that outlives the process. */
   readonly stateFolder: string;
   readonly neighbourhood: Pick<Neighbourhood, "links" | "want">;
   readonly clock: Clock;
@@ -34,7 +37,7 @@ export class Reliefs {
   readonly #components: ReliefsComponents;
   readonly #served: ReliefComponents["served"];
   #reliefs = new Map<string, Relief>();
-  /** Names of tiers whose sessions cannot be kept. */
+  /** The names of the tiers whose relief pod could not be started. */
   #failed: readonly string[] = [];
   #configuring: Promise<void> = Promise.resolve();
 
@@ -47,10 +50,10 @@ export class Reliefs {
     };
   }
 
-  /** Takes over all tiers that pods share and this node takes part in. */
+  /** Applies the list of all shared tiers in which this node takes part. */
   configure(tiers: readonly SharedTierResource[]): Promise<void> {
     const { neighbourhood, nodeId } = this.#components.network;
-    // Whoever uses a tier asks those who keep it, and these ask each other.
+    // Fronts connect to the relief pods, and those connect to each other.
     neighbourhood.want(
       channelService,
       new Set(tiers.flatMap((tier) => [...ownersOf(tier.sharing)])),
@@ -60,12 +63,12 @@ export class Reliefs {
     return this.#configuring;
   }
 
-  /** What is kept of each tier. */
+  /** The state of each tier's store. */
   states(): readonly TierState[] {
     return [...this.#reliefs.values()].map(({ state }) => state);
   }
 
-  /** Hands all partitions over, before this node ends. */
+  /** Hands all partitions over, before this node shuts down. */
   async leave(): Promise<void> {
     await Promise.all([...this.#reliefs.values()].map((relief) => relief.leave()));
   }
@@ -96,7 +99,7 @@ export class Reliefs {
         if (relief === undefined) this.#reliefs.set(name, await this.#open(tier));
         else relief.configure(tier);
       } catch (error) {
-        // Other tiers go on. It is tried again with the next configuration.
+        // Other tiers continue. This one is retried with the next configuration.
         logger.error({ err: error, tier: name }, "cannot keep the sessions of a SessionTier");
         health.set(
           `keeping ${name}`,

@@ -34,11 +34,11 @@ import { tagBytes } from "./wire.ts";
 
 /** The settings of a shared tier that its front needs. */
 export interface SharedTierOptions extends FrontOptions {
-  /** Of the tables, the same in every pod: 16 hex digits. */
+  /** The seed of the tables' hash, the same in every pod: 16 hex digits. */
   readonly hashSeed: string;
   /** After a failed call, an entry may be used whose lease ended at most this long ago. */
   readonly maxStalenessMs: number;
-  /** Of another system that may know sessions; undefined: nobody else does. */
+  /** The URL of another system that may have sessions, if there is one. */
   readonly gatewayUrl: string | undefined;
 }
 
@@ -164,7 +164,7 @@ export class SharedTier implements TierSessions {
     return ended.ok ? { ok: true, value: { revokedAtMs: Date.now() } } : ended;
   }
 
-  /** Call it while the table and the links are still open. */
+  /** Call it while the table and the channels are still open. */
   close(): void {
     this.#front.close();
   }

@@ -18,7 +18,7 @@ const inFlight = { calls: 32, bytes: 1_048_576 } as const;
 const listFailed = sessionsAway("The list may be incomplete, so none is returned.");
 const revocationFailed = sessionsAway("Some sessions of the tag may have been revoked.");
 
-/** @param which its tag and cursor as the relief pods have them. */
+/** @param which Its tag and cursor must be in the form that the relief pods use. */
 export async function listTagged(
   front: FrontHost,
   { tag, limit, cursor, withValues: withValue, signal }: SessionsToList,

@@ -186,12 +186,12 @@ export class Reader {
     return Number.isInteger(value) && value >= 0 && value <= max ? value : malformed();
   }
 
-  /** A 32-bit count, and so many items. */
+  /** A 32-bit count, followed by that many items. */
   list<T>(read: () => T): T[] {
     return this.#list(this.word() >>> 0, read);
   }
 
-  /** Grows with what is really there, whatever `count` claims. */
+  /** The list grows with the items that are really there, whatever `count` claims. */
   #list<T>(count: number, read: () => T): T[] {
     const items: T[] = [];
     while (items.length < count) items.push(read());

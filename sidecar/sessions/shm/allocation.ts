@@ -1,25 +1,25 @@
 /**
- * Gives a table's file its memory. A file that is only made long enough costs nothing and ends
- * whoever touches it when there is none left; so each part is asked for, and room is looked for
- * before.
+ * Allocates the memory of a table's file. A sparse file would be free at first, but touching it
+ * would kill the process (SIGBUS) once memory runs out. So the file is allocated in steps, and the
+ * free space is checked before each step.
  */
 import { statfsSync } from "node:fs";
 import { allocate, refused } from "./libc.ts";
 import { memoryRoom } from "./memory-room.ts";
 import { NoRoomError } from "./shm-error.ts";
 
-/** How much is asked for at once. */
+/** The size of one step. */
 const stepBytes = 16 * 1_048_576;
-/** What is left to others of the memory that the container may use. */
+/** This much of the container's memory limit must stay free. */
 const marginBytes = 4 * 1_048_576;
 /** `ENOSPC` of Linux. */
 const noSpace = 28;
 
-/** What a table may take. */
+/** Measures the space that is available for a table. */
 export interface Rooms {
-  /** Free bytes of the file's volume. */
+  /** The free bytes of the file's volume. */
   volumeBytes(descriptor: number): number;
-  /** Bytes that the container may still use. */
+  /** The bytes that the container may still use. */
   memoryBytes(): number;
 }
 
@@ -33,8 +33,8 @@ const realRooms: Rooms = {
 
 /**
  * Allocates all bytes of a new file.
- * @throws {ShmError} `VOLUME_TOO_SMALL`, `MEMORY_LIMIT_TOO_SMALL`, with both numbers; the caller
- *   removes the file.
+ * @throws {ShmError} `VOLUME_TOO_SMALL`, `MEMORY_LIMIT_TOO_SMALL`. The caller must remove the file
+ *   then.
  */
 export async function allocateFile(
   descriptor: number,
@@ -42,7 +42,7 @@ export async function allocateFile(
   rooms: Rooms = realRooms,
 ): Promise<void> {
   for (let offset = 0; offset < totalBytes; offset += stepBytes) {
-    // All that is still to come, so that a table that cannot be does not crowd out others first.
+    // Check the whole remainder, so that a table that cannot fit fails before it uses up memory.
     const missing = totalBytes - offset;
     const volumeBytes = rooms.volumeBytes(descriptor);
     if (volumeBytes < missing) throw volumeTooSmall(totalBytes, volumeBytes + offset);

@@ -1,4 +1,3 @@
-/** One generation of a table in this process's memory. */
 import { closeSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { markAsUntransferable } from "node:worker_threads";
@@ -20,24 +19,27 @@ import { mapFile, type Mapping } from "./libc.ts";
 import type { ProcessSlot } from "./process-slots.ts";
 import type { OpenGeneration } from "./table-files.ts";
 
-/** Locks that are looked at in one go, to free what nobody holds in truth. */
+/** The locks that one `check` scans for stale owners. */
 const locksInOneGo = 16_384;
 
-/** See the head of the file. */
+/** One generation of a table, mapped into this process. */
 export class Attachment {
   readonly table: SessionTable<Buffer>;
   readonly header: TableHeader;
   readonly layout: Layout;
-  /** The key that is worked with; the next `take` overwrites it. */
+  /** The key of the current operation. The next `load` overwrites it. */
   readonly key: TableKey;
-  /** The same for tags, whose hash alone is used. */
+  /** The same for tags, of which only the hash is used. */
   readonly tag: TableKey;
   readonly #memory: TableMemory;
   readonly #mapping: Mapping;
   readonly #isReader: boolean;
   #nextLock = 0;
 
-  /** @param slot undefined: it only reads. @throws {ShmError} `FILE_REFUSED`. */
+  /**
+   * @param slot Undefined for a read-only process.
+   * @throws {ShmError} `FILE_REFUSED`.
+   */
   constructor(
     generation: OpenGeneration,
     slot: ProcessSlot | undefined,
@@ -50,7 +52,7 @@ export class Attachment {
     try {
       this.#mapping = mapFile(descriptor, this.layout.fileBytes, !this.#isReader);
     } finally {
-      // The mapping stays without it.
+      // The mapping outlives the descriptor.
       closeSync(descriptor);
     }
     const keepsOrder = process.arch === "x64" || process.arch === "ia32";
@@ -61,7 +63,7 @@ export class Attachment {
       memory: this.#memory,
       layout: this.layout,
       slot: slot?.number ?? -1,
-      // Who only reads repairs nothing: for them whoever holds a set lives.
+      // A read-only process cannot repair, so it assumes that every lock holder is alive.
       liveness: slot ?? { isAlive: () => true },
       newBytes,
       machineClock,
@@ -75,7 +77,7 @@ export class Attachment {
     this.table.counters.begin(process.pid);
   }
 
-  /** Whether it is the table still, as far as its state says. */
+  /** Whether this generation is neither retired nor corrupt. */
   get isReady(): boolean {
     return isReady(this.#memory);
   }
@@ -85,37 +87,37 @@ export class Attachment {
     return this.isReady && isFrozen(this.#memory);
   }
 
-  /** Stops all writes. Only with the table's file lock. */
+  /** Stops all writes. Call it only with the table's file lock held. */
   freeze(): void {
     setFrozen(this.#memory, true);
   }
 
-  /** Allows writes again, unless the table was retired. Only with the table's file lock. */
+  /** Allows writes again, unless the table was retired. Call it only with the file lock held. */
   thaw(): void {
     if (this.isReady) setFrozen(this.#memory, false);
   }
 
   /**
-   * Looks whether header and locks are what processes write; called from time to time, between
-   * operations. What is in this process's name then was written by none, and is freed.
+   * Validates the header, and repairs the next batch of locks that name this process's slot. Call
+   * it periodically between operations, when this process holds no lock.
    */
   check(): void {
     if (this.#isReader || !this.isReady) return;
     const read = readHeader(this.#memory, this.layout.fileBytes);
-    // Geometry, seed and id never change: who attaches later would look in other places.
+    // Geometry, seed and id must never change: a process that attached later would miss entries.
     if (!read.ok || !isDeepStrictEqual(read.header, this.header)) markCorrupt(this.#memory);
     this.table.repairOwn(this.#nextLock, locksInOneGo);
     this.#nextLock += locksInOneGo;
     if (this.#nextLock >= this.layout.sets + 1) this.#nextLock = 0;
   }
 
-  /** Ends the mapping. */
+  /** Unmaps the table. */
   close(): void {
     this.#mapping.close();
   }
 }
 
-/** Values lie side by side in it: who transfers one, to a stream or a thread, takes none along. */
+/** Values share a slab, so transferring one to a stream or thread must not detach the others. */
 function newBytes(byteLength: number): Buffer {
   const bytes = Buffer.allocUnsafeSlow(byteLength);
   markAsUntransferable(bytes.buffer);

@@ -1,7 +1,9 @@
 /**
- * Tables in shared memory: files, mapping, who is attached, and a table as a process uses it.
- * Invariant: nobody maps a table that is not whole, or touches memory that was not given; what a
- * killed process leaves is freed by those who live.
+ * Tables in shared memory: their files, mappings and attached processes. table-opener.ts explains
+ * how a process attaches.
+ *
+ * Invariant: no process maps an incomplete table, or touches memory that was not allocated. Live
+ * processes clean up what a killed one leaves behind.
  */
 export { tryLockFile } from "./libc.ts";
 export {

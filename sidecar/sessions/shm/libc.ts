@@ -1,13 +1,13 @@
 /**
- * The few calls of the operating system that Node does not have, on descriptors that Node opened:
- * those are closed when a process runs another program, and when a worker thread ends.
+ * The few system calls that Node lacks. They work on descriptors that Node has opened, because Node
+ * closes those on exec and when a worker thread ends.
  */
 import { getSystemErrorMap } from "node:util";
 import { isMainThread } from "node:worker_threads";
 import koffi from "koffi";
 import { ShmError } from "./shm-error.ts";
 
-/** A lock on one byte, as `fcntl` reads and writes it. */
+/** The `struct flock` of `fcntl`. */
 interface ByteLock {
   l_type: number;
   l_whence: number;
@@ -15,9 +15,9 @@ interface ByteLock {
   l_len: number;
   l_pid: number;
 }
-/** Address that would suit (null: any), length, protection, flags, descriptor, offset. */
+/** The arguments of `mmap`: address hint or null, length, protection, flags, descriptor, offset. */
 type MapCall = (...arguments_: [bigint | null, number, number, number, number, number]) => bigint;
-/** Works on a thread of its own. */
+/** A call that runs on another thread. */
 type AsyncCall<First> = (
   first: First,
   second: number,
@@ -25,11 +25,11 @@ type AsyncCall<First> = (
   done: (error: unknown, result: number) => void,
 ) => void;
 
-/** The calls, found in the C library that the process has loaded, whichever it is. */
+/** The functions, from whichever C library the process has loaded. */
 interface Calls {
   /** Descriptor, offset, length. */
   readonly allocate: AsyncCall<number>;
-  /** Address, length, what is wanted of it. */
+  /** Address, length, advice. */
   readonly advise: AsyncCall<bigint>;
   readonly map: MapCall;
   readonly unmap: (at: bigint, length: number) => number;
@@ -39,17 +39,17 @@ interface Calls {
 }
 
 let found: Calls | undefined;
-/** What this thread has mapped. */
+/** The mappings of this thread. */
 const mappings = new Set<Mapping>();
 
-/** Looked for at the first call: whoever only names this room needs none of them. */
+/** Resolves the functions on first use, so that importing this module has no effect. */
 function calls(): Calls {
   found ??= findCalls();
   return found;
 }
 
 function findCalls(): Calls {
-  // The system unmaps when a process ends, and does not when one of its threads does.
+  // The kernel unmaps when a process exits, but not when one of its threads does.
   if (!isMainThread) process.on("exit", () => mappings.forEach((mapping) => mapping.close()));
   const libc = koffi.load(null);
   const fields = koffi.struct({
@@ -78,30 +78,30 @@ const lockType = { write: 1, none: 2 } as const;
 const protection = { read: 1, readWrite: 3 } as const;
 const mapShared = 1;
 const lockExclusiveNow = 2 | 4;
-/** `EAGAIN` and `EACCES`, as POSIX leaves it to the system. */
+/** `EAGAIN` and `EACCES`. POSIX allows either. */
 const lockedByOther = { again: 11, denied: 13 } as const;
 const mapFailed = 0xffff_ffff_ffff_ffffn;
 const collapse = 25;
-/** What the system calls huge: a page that spares the processor 511 others, bytes. */
+/** A huge page replaces 512 normal ones. */
 const largePageBytes = 2_097_152;
 
-/** A file in this process's memory. */
+/** A memory-mapped file. */
 export interface Mapping {
   readonly buffer: ArrayBuffer;
   /**
-   * Moves the file's memory into large pages, for all who map it, as far as the system has any
-   * (Linux 6.1): whoever reads here and there waits less for where a page is. What is in it stays.
+   * Moves the file into huge pages for all processes, if the kernel has any (`MADV_COLLAPSE`, Linux
+   * 6.1). Random reads then have fewer TLB misses. The content is unchanged.
    */
   useLargePages(): Promise<void>;
-  /** Ends it: no view of the buffer has bytes any more. */
+  /** Unmaps the file, and detaches all views of the buffer. */
   close(): void;
 }
 
 /**
- * Maps a file, shared with every process that maps it. It ends with the thread at the latest; after
- * `terminate()`, which lets a thread do nothing more, with the process.
- * @param length of the file, bytes; what is beyond its end cannot be touched.
- * @param isWritten a store into one that is not would end the process.
+ * Maps a file as shared memory. It is unmapped when the thread exits. After `terminate()`, which
+ * runs no exit handlers, it stays mapped until the process exits.
+ * @param length The file's length in bytes.
+ * @param isWritable If false, a store into the mapping kills the process.
  * @throws {ShmError} `FILE_REFUSED`.
  */
 export function mapFile(descriptor: number, length: number, isWritten: boolean): Mapping {
@@ -111,14 +111,14 @@ export function mapFile(descriptor: number, length: number, isWritten: boolean):
     buffer,
     useLargePages: () =>
       new Promise((resolve) => {
-        // Refused or not, the memory is there.
+        // Errors are ignored: the memory works without huge pages.
         calls().advise(at, length - (length % largePageBytes), collapse, () => {
           resolve();
         });
       }),
     close: () => {
       if (!mappings.delete(mapping)) return;
-      // Views are detached first: a load behind the mapping's end would end the process.
+      // Detach the views first, because an access after `munmap` would kill the process.
       buffer.transfer(0);
       calls().unmap(at, length);
     },
@@ -127,7 +127,7 @@ export function mapFile(descriptor: number, length: number, isWritten: boolean):
   return mapping;
 }
 
-/** Large pages are used only where an address is a multiple of theirs. */
+/** Huge pages are only used at addresses that are aligned to their size. */
 function mapAligned(descriptor: number, length: number, rights: number): bigint {
   const { map, unmap } = calls();
   const mapAt = (wanted: bigint | null): bigint => {
@@ -139,13 +139,13 @@ function mapAligned(descriptor: number, length: number, rights: number): bigint 
   const excess = at % BigInt(largePageBytes);
   if (length < largePageBytes || excess === 0n) return at;
   unmap(at, length);
-  // Somebody else may have taken it meanwhile: then it is mapped elsewhere.
+  // This is only a hint. If the address is taken, the kernel chooses another.
   return mapAt(at - excess);
 }
 
 /**
- * Gives a part of a file its bytes. It works on a thread of its own.
- * @returns the error's number; 0: done.
+ * Allocates a range of a file, on another thread.
+ * @returns The errno, or 0 on success.
  */
 export function allocate(descriptor: number, offset: number, length: number): Promise<number> {
   return new Promise((resolve, reject) => {
@@ -157,21 +157,24 @@ export function allocate(descriptor: number, offset: number, length: number): Pr
 }
 
 /**
- * Locks a whole file for this descriptor; never waits.
- * @returns false: another one has it.
+ * Takes an exclusive `flock` without waiting.
+ * @returns false if another descriptor holds it.
  * @throws {ShmError} `FILE_REFUSED`.
  */
 export function tryLockFile(descriptor: number): boolean {
   return isLockGiven(calls().lockFile(descriptor, lockExclusiveNow));
 }
 
-/** Locks a byte for this open file, until it is closed. @returns and throws as `tryLockFile`. */
+/**
+ * Locks one byte until the descriptor is closed (an OFD lock). Returns and throws like
+ * `tryLockFile`.
+ */
 export function tryLockByte(descriptor: number, byte: number): boolean {
   const { control, byteLock } = calls();
   return isLockGiven(control(descriptor, command.setLock, byteLock, lockOn(byte)));
 }
 
-/** Where there are no locks at all nobody has one. */
+/** Other errors, such as a file system without locks, do not mean that the lock is held. */
 function isLockGiven(result: number): boolean {
   if (result === 0) return true;
   const errno = koffi.errno();
@@ -179,7 +182,9 @@ function isLockGiven(result: number): boolean {
   throw refused("locking", errno);
 }
 
-/** Whether another open file has locked a byte; this one's own lock is not seen. */
+/**
+ * Whether another open file description has locked a byte. This descriptor's own lock is not seen.
+ */
 export function isByteLocked(descriptor: number, byte: number): boolean {
   const { control, byteLock } = calls();
   const lock = lockOn(byte);
@@ -193,7 +198,10 @@ function lockOn(byte: number): ByteLock {
   return { l_type: lockType.write, l_whence: 0, l_start: byte, l_len: 1, l_pid: 0 };
 }
 
-/** The operating system's refusal in words. @param errno as the C library has it. */
+/**
+ * Describes a failed system call.
+ * @param errno Positive, as in the C library.
+ */
 export function refused(what: string, errno: number | undefined, cause?: unknown): ShmError {
   const known = errno === undefined ? undefined : getSystemErrorMap().get(-errno);
   const why = known === undefined ? `error ${String(errno ?? "unknown")}` : known[1];

@@ -1,17 +1,18 @@
 /**
- * How much memory this process's container may still use. A page that is touched beyond the limit
- * ends a process, so a table asks first.
+ * Measures how much memory this process's container may still use. Touching a page beyond the limit
+ * gets a process killed, so a table checks this first.
+ *
  * Source: Linux, `cgroup-v2.rst` (memory.max, memory.stat) and `cgroup-v1/memory.rst`.
  */
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-/** Files of one version of control groups. */
+/** The file names of one cgroup version. */
 interface Files {
   readonly mount: string;
   readonly limit: string;
   readonly usage: string;
-  /** In `memory.stat`: file pages that are given back when memory is short. */
+  /** The key in `memory.stat` for page cache that the kernel can reclaim. */
   readonly inactive: string;
 }
 
@@ -32,13 +33,13 @@ const versions: readonly (Files & { readonly isNamed: (controllers: string) => b
   },
 ];
 
-/** Reads a file; undefined: it is not there, or not for this process. */
+/** Reads a file. Returns undefined if it is missing or unreadable. */
 export type ReadText = (path: string) => string | undefined;
 
 /**
- * Bytes that may still be used, by the strictest limit of the process's group and those above it.
- * @param read of the files of /proc and /sys.
- * @returns Infinity where nothing limits it.
+ * The bytes that are left under the strictest limit of the process's cgroup and its ancestors.
+ * @param read Reads files in /proc and /sys.
+ * @returns Infinity if there is no limit.
  */
 export function memoryRoom(read: ReadText = readText): number {
   const groups = (read("/proc/self/cgroup") ?? "").split("\n").map((line) => line.split(":"));
@@ -46,7 +47,7 @@ export function memoryRoom(read: ReadText = readText): number {
   for (const files of versions) {
     const group = groups.find(([, controllers = "-"]) => files.isNamed(controllers));
     if (group === undefined) continue;
-    // In a container the path may be the host's, and what is mounted is the container's own group.
+    // In a container the path may be the host's, while the mount shows the container's own cgroup.
     for (let path = group.slice(2).join(":"); ; path = dirname(path)) {
       room = Math.min(room, roomIn(join(files.mount, path), files, read));
       if (path === "/" || path === "." || path === "") break;
@@ -58,7 +59,7 @@ export function memoryRoom(read: ReadText = readText): number {
 function roomIn(folder: string, files: Files, read: ReadText): number {
   const limit = Number.parseInt(read(join(folder, files.limit)) ?? "", 10);
   const usage = Number.parseInt(read(join(folder, files.usage)) ?? "", 10);
-  // "max", or no such file. Version 1 has no word for none: a number close to 2^63.
+  // No limit: "max", a missing file, or in cgroup v1 a number close to 2^63.
   if (Number.isNaN(limit) || Number.isNaN(usage) || limit > Number.MAX_SAFE_INTEGER) {
     return Number.POSITIVE_INFINITY;
   }

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Attachment } from "./attachment.ts";
 import { ShmError } from "./shm-error.ts";
 
-/** How long a process that is paused in the middle of a write is waited for, ms. */
+/** How long to wait for a process that is paused in the middle of a write. */
 const drainWaitMs = 2_000;
 /** The event loop runs after about this many bytes of slots were copied. */
 const batchBytes = 1_048_576;

@@ -1,4 +1,4 @@
-/** Files that all programs of a pod use, whoever was first. */
+/** Opens and creates the files that all programs of a pod share, with checks of their ownership. */
 import {
   closeSync,
   constants,
@@ -11,21 +11,21 @@ import {
 import { dirname } from "node:path";
 import { ShmError } from "./shm-error.ts";
 
-/** Of everybody who is of the files' group. */
+/** For the user and the group. */
 const sharedMode = 0o660;
-/** In a folder that everybody may write to: its users have nothing in common but some group. */
+/** Used in a world-writable folder, where a common group does not imply trust. */
 const privateMode = 0o600;
 
-/** A link may lead to any file, and a pipe would be waited for. */
+/** A symbolic link could lead to any file, and opening a pipe would block. */
 const asItIs = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 /**
- * Opens a file to read and write, and makes it where it is not there.
- * It goes through `node:fs`, whose descriptors are closed with a worker thread and not inherited by
- * children: a lock on one that stays open would be held for ever.
- * @param isAnybodys another user's is taken too.
- * @returns its descriptor.
- * @throws {ShmError} `FILE_REFUSED`: another user made it. Node's errors of the file system.
+ * Opens a file for reading and writing, and creates it if it is missing. It uses `node:fs`, whose
+ * descriptors are closed with a worker thread and are not inherited by children. A leaked
+ * descriptor would hold its locks forever.
+ * @param allowsAnyOwner Accepts another user's file too.
+ * @returns The descriptor.
+ * @throws {ShmError} `FILE_REFUSED` if another user owns it. Also Node's file system errors.
  */
 export function openShared(file: string, isAnybodys = false): number {
   try {
@@ -46,58 +46,64 @@ export function openShared(file: string, isAnybodys = false): number {
   );
 }
 
-/** Opens a file that is there. @throws Node's errors, `ELOOP` where it is a link. */
+/**
+ * Opens an existing file.
+ * @throws Node's errors, `ELOOP` for a symbolic link.
+ */
 export function openAsItIs(file: string, isWritable: boolean): number {
   return openSync(file, (isWritable ? constants.O_RDWR : constants.O_RDONLY) | asItIs);
 }
 
 /**
- * Whether a file is this user's, or a group's that it is in. In a folder that is everybody's,
- * somebody else may have been there first: only this user's own files count there.
+ * Whether a file belongs to this user or to one of its groups. In a world-writable folder anyone
+ * could have planted it, so only this user's own files are trusted there.
  */
 export function isOurs({ uid, gid }: Stats, file: string): boolean {
   if (uid === process.geteuid?.()) return true;
   return !isInEverybodys(file) && process.getgroups?.().includes(gid) === true;
 }
 
-/** Whether everybody may make files beside this one, as in /dev/shm itself. */
+/** Whether the file's folder is world-writable, as /dev/shm is. */
 function isInEverybodys(file: string): boolean {
   const folder = statSync(dirname(file), { throwIfNoEntry: false });
   return folder !== undefined && (folder.mode & 0o002) !== 0;
 }
 
-/** Whether more than its user and its group may open a file. */
+/** Whether users outside its owner and group have any permission on a file. */
 export function isOpenToOthers({ mode }: Stats): boolean {
   return (mode & 0o007) !== 0;
 }
 
-/** Makes a file that is not there. @throws Node's errors, `EEXIST` where it is. */
+/**
+ * Creates a file.
+ * @throws Node's errors, `EEXIST` if it exists.
+ */
 export function makeShared(file: string): number {
   const { O_CREAT, O_EXCL, O_RDWR } = constants;
   const mode = isInEverybodys(file) ? privateMode : sharedMode;
   const descriptor = openSync(file, O_CREAT | O_EXCL | O_RDWR, mode);
-  // Once more: the mode of `open` goes through the umask.
+  // The mode of `open` was reduced by the umask.
   fchmodSync(descriptor, mode);
   return descriptor;
 }
 
 const ownFolder = "use a folder that belongs to the user or group of the programs";
 
-/** What helps where the file system refuses, by Node's code. */
+/** The remedy for each of Node's error codes. */
 const remedies: Readonly<Record<string, string>> = {
   ENOENT: "create the folder first",
   EACCES: ownFolder,
   EPERM: ownFolder,
 };
 
-/** @returns Node's error of the file system as this room's `FILE_REFUSED`; any other as it is. */
+/** Converts a file system error to `FILE_REFUSED`. Other errors are returned unchanged. */
 export function fileRefused(error: unknown): unknown {
   if (!(error instanceof Error && "syscall" in error && "code" in error)) return error;
   const remedy = remedies[String(error.code)] ?? "correct that, or use another path";
   return new ShmError("FILE_REFUSED", `${error.message}; ${remedy}`, { cause: error });
 }
 
-/** Whether it is Node's error of this code. */
+/** Whether `error` is a Node error with this code. */
 export function isCode(error: unknown, code: string): boolean {
   return error instanceof Error && "code" in error && error.code === code;
 }

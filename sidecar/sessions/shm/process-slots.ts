@@ -1,7 +1,7 @@
 /**
- * Who is attached to a table: one byte of a file for each process or worker thread, locked by its
- * open file. The kernel takes the lock back the moment that the process ends, however it ends, and
- * whatever process ids mean where it runs.
+ * Tracks which processes are attached to a table. Each process or worker thread locks one byte of a
+ * file. The kernel releases that lock as soon as the process dies, and this works across PID
+ * namespaces.
  */
 import { closeSync, existsSync } from "node:fs";
 import { type Liveness, processSlots } from "../table/index.ts";
@@ -9,7 +9,7 @@ import { isByteLocked, tryLockByte } from "./libc.ts";
 import { openAsItIs, openShared } from "./open-shared.ts";
 import { ShmError } from "./shm-error.ts";
 
-/** @returns the slots that are held now; none, where nobody was ever attached. */
+/** Returns the slots that are held now. */
 export function heldSlots(file: string): number[] {
   if (!existsSync(file)) return [];
   const descriptor = openAsItIs(file, false);
@@ -34,8 +34,8 @@ export class ProcessSlot implements Liveness {
 
   /**
    * Takes the first free slot.
-   * @param file is made if it is not there.
-   * @throws {ShmError} `NO_SLOT_FREE`, `FILE_REFUSED`. Node's errors of the file system.
+   * @param file Is created if it is missing.
+   * @throws {ShmError} `NO_SLOT_FREE`, `FILE_REFUSED`. Also Node's file system errors.
    */
   static take(file: string): ProcessSlot {
     const descriptor = openShared(file);
@@ -54,12 +54,11 @@ export class ProcessSlot implements Liveness {
     }
   }
 
-  /** Whether the process of a slot is attached. Cost: a call of the operating system. */
+  /** Whether a process holds a slot. This costs a system call. */
   isAlive(slot: number): boolean {
     return slot === this.number || isByteLocked(this.#descriptor, slot);
   }
 
-  /** Gives the slot back. */
   release(): void {
     closeSync(this.#descriptor);
   }

@@ -1,8 +1,3 @@
-/**
- * A table as a process uses it: ids and tags as text, times from now on, and the next generation
- * when there is one. A call may answer `busy`: somebody who holds a part of the table does not run
- * just now; `whenFree` tries again.
- */
 import {
   busy,
   type Cache,
@@ -29,23 +24,26 @@ import type { Attachment } from "./attachment.ts";
 import { ShmError } from "./shm-error.ts";
 import { type Outdated, type SharedTableOptions, TableOpener } from "./table-opener.ts";
 
-/** What is written under an id. */
+/** A session to be written. */
 export interface SessionToWrite extends WrittenLife {
   readonly value: Uint8Array;
-  /** What it may be revoked by, 0 … 4 texts; absent: by what the one in its place is. */
+  /** The tags by which it can be revoked, 0 … 4. Absent: those of the session that it replaces. */
   readonly tags?: readonly string[] | undefined;
-  /** Written only over this version; `noStamp`: where there is none; `anyStamp`: over any. */
+  /**
+   * Writes only over this version. `noStamp`: only if there is no session. `anyStamp`: only if
+   * there is one.
+   */
   readonly expected?: Stamp | undefined;
 }
 
-/** Told of an entry that left the table by this process's doing; must not throw. */
+/** Called for each entry that this process removes. It must not throw. */
 export type DepartureListener = (id: string, reason: Departure) => void;
 
-/** How often the clock is read for reads, and the table looked at, ms. */
+/** How often the cached time is refreshed and the table is checked. */
 const tickMs = 500;
-/** Sets that the table's maker looks through with each tick, for entries whose end has come. */
+/** The sets that the table's creator sweeps in each tick. */
 const setsOfTick = 1_024;
-/** An end that is further away than this needs no look at the clock: four ticks. */
+/** For an expiry that is further away than this, the cached time is exact enough. */
 const farMs = 4 * tickMs;
 
 /** A touch of a cached session. */
@@ -57,7 +55,11 @@ export interface CachedTouch {
   readonly staleMs?: number;
 }
 
-/** See the head of the file. */
+/**
+ * A table as a process uses it: with ids and tags as strings, and with durations instead of times.
+ * It follows the table to its next generation. A call may return `busy` if a paused process holds a
+ * lock, or while the table is being replaced. `retryWhileBusy` retries it.
+ */
 export class SharedTable {
   readonly #opener: TableOpener;
   readonly #tick: NodeJS.Timeout;
@@ -81,35 +83,35 @@ export class SharedTable {
   }
 
   /**
-   * Opens a table, and makes it where that is asked for.
-   * @throws {ShmError} everything but `READ_ONLY` and `TABLE_BUSY`. {TableError} `OUT_OF_BOUNDS`.
+   * Opens a table, and creates it if the options say so.
+   * @throws {ShmError} Any code but `READ_ONLY` and `TABLE_BUSY`. {TableError} `OUT_OF_BOUNDS`.
    */
   static async open(options: SharedTableOptions): Promise<SharedTable> {
     const opener = new TableOpener(options);
     return new SharedTable(options, opener, await opener.open());
   }
 
-  /** Entries that it keeps at least. */
+  /** The guaranteed capacity, in entries. */
   get capacity(): number {
     return capacityOf(this.#attachment.layout);
   }
 
-  /** Of id, value, 8 for each tag, and 32. */
+  /** Covers the id, the value, 8 bytes for each tag and a header of 32 bytes. */
   get entrySizeBytes(): number {
     return this.#attachment.layout.slotBytes;
   }
 
-  /** Why the table is not the one that was asked for, though it is used; undefined: it is. */
+  /** Why the table in use is not the requested one. Undefined if it is. */
   get outdated(): Outdated | undefined {
     return this.#opener.outdated;
   }
 
-  /** Makes the table that was asked for in the place of an outdated one, if there is room now. */
+  /** Replaces an outdated table with the requested one, if there is enough memory now. */
   async makeWanted(): Promise<void> {
     if (this.outdated !== undefined && !this.#isClosed) await this.#opener.makeWanted();
   }
 
-  /** Why there is no table any more, while calls answer `busy`; undefined: there is one. */
+  /** Why the table is gone and could not be reopened. Calls return `busy` meanwhile. */
   get refusal(): Error | undefined {
     return this.#opener.refusal;
   }
@@ -119,20 +121,20 @@ export class SharedTable {
     return this.#attachment.isFrozen;
   }
 
-  /** What all processes did to it since it was made. */
+  /** The counts of all processes since the table was created. */
   get counts(): Counts {
     return this.#attachment.table.counters.total;
   }
 
-  /** Entries, as its maker has last counted them; it takes half a second for each 16,384. */
+  /** The number of entries at the creator's last sweep, which covers 16,384 slots every 500 ms. */
   get entryCount(): number {
     return this.#attachment.table.sweep.entryCount;
   }
 
   /**
-   * Reads a session. Its end may be seen late, by as long as this process was paused.
-   * @param isView whether the value need only be right until the next call.
-   * @returns a copy of the value.
+   * Returns a copy of a session's value. Its expiry may be noticed late, by as long as this process
+   * was paused.
+   * @param isView If true, the value is only valid until the next call.
    */
   get(id: string, isView = false): Found<Buffer> {
     const attachment = this.#attachment;
@@ -141,32 +143,32 @@ export class SharedTable {
     key.take(id);
     const askedMs = this.#nowMs;
     const value = table.get(key, askedMs, isView);
-    // A clock that was set back makes new sessions look as if they had ended long ago.
+    // If the clock was set back, the cached time makes new sessions look expired.
     const isSetBack = value === undefined && this.#readClock() < askedMs;
     if (isSetBack) return table.get(key, this.#nowMs, isView);
     if (typeof value !== "object" || table.endRead - this.#nowMs > farMs) return value;
     return table.endRead > this.#readClock() ? value : undefined;
   }
 
-  /** Whether what `set` wrote last took the place of no entry. */
+  /** Whether the last `set` created a session, and did not replace one. */
   get isNew(): boolean {
     return this.#attachment.table.isNew;
   }
 
-  /** The version of what `get` returned last. */
+  /** The version of the session that was read last. */
   get versionRead(): Stamp {
     return this.#attachment.table.versionRead;
   }
 
-  /** How long what `get` returned last lives if nobody touches it, ms; 100 years at most. */
+  /** The remaining lifetime of the session that `get` returned last, at most 100 years. */
   get ttlReadMs(): number {
     const restMs = this.#attachment.table.endRead - this.#readClock();
     return Math.min(Math.max(0, restMs), maxDurationMs);
   }
 
   /**
-   * Writes an entry, in the place of the one of its id.
-   * @returns its version.
+   * Inserts or replaces a session.
+   * @returns The new version.
    * @throws {TableError} `KEY_REFUSED`, `ENTRY_TOO_LARGE`, `TOO_MANY_TAGS`. {ShmError} `READ_ONLY`.
    */
   set(id: string, session: SessionToWrite): Written {
@@ -188,7 +190,7 @@ export class SharedTable {
     });
   }
 
-  /** @returns whether it was there. @throws as `set`. */
+  /** Returns whether the session existed. Throws like `set`. */
   delete(id: string): boolean | typeof busy {
     return this.#write(({ table, key }, nowMs) => {
       key.take(id);
@@ -197,10 +199,9 @@ export class SharedTable {
   }
 
   /**
-   * Lets an entry live on.
-   * @param keepsTtl one with a ttl of its own lives on for that, and not for `ttlMs`.
-   * @returns whether it was there.
-   * @throws as `set`.
+   * Extends a session. Throws like `set`.
+   * @param keepsTtl If true, a session with its own TTL uses that instead of `ttlMs`.
+   * @returns Whether the session existed.
    */
   touch(id: string, ttlMs: number, keepsTtl = false): boolean | typeof busy {
     return this.#write(({ table, key }, nowMs) => {
@@ -210,9 +211,9 @@ export class SharedTable {
   }
 
   /**
-   * Revokes an id: it is gone, and nothing is written under it for as long as it could have lived.
-   * @param maxAgeMs the longest life of an entry.
-   * @throws as `set`.
+   * Removes a session, and refuses writes to its id for as long as it could have lived. Throws like
+   * `set`.
+   * @param maxAgeMs The table's absolute timeout.
    */
   revoke(id: string, maxAgeMs: number): number | typeof busy | typeof full {
     return this.#write(({ table, key }, nowMs) => {
@@ -222,8 +223,8 @@ export class SharedTable {
   }
 
   /**
-   * Revokes every entry that is there now and bears a tag.
-   * @returns `full`: there are too many revoked tags to remember one more. @throws as `set`.
+   * Revokes all existing sessions that have a tag. Throws like `set`.
+   * @returns `full` if there is no capacity for another revoked tag.
    */
   revokeTag(text: string): number | typeof busy | typeof full {
     return this.#write(({ table, tag }, nowMs) => {
@@ -232,7 +233,7 @@ export class SharedTable {
     });
   }
 
-  /** Entries that bear a tag, some thousands of the table's sets at a time. */
+  /** Lists a page of the entries that have a tag. One call scans a few thousand sets. */
   tagged(text: string, wanted: WantedEntries): EntriesPart<Buffer> | typeof busy {
     const { isReady, table, tag } = this.#attachment;
     if (!isReady) return this.#busySince();
@@ -240,7 +241,7 @@ export class SharedTable {
     return table.search.tagged(tag.asTag, wanted, this.#readClock()) ?? busy;
   }
 
-  /** Ids with this hash by the table's seed: one, or hardly ever another besides. */
+  /** The ids that match this hash under the table's seed. There is very rarely more than one. */
   idsWithHash(hash: HashSeed): readonly string[] | typeof busy {
     const { isReady, table, key } = this.#attachment;
     if (!isReady) return this.#busySince();
@@ -249,7 +250,7 @@ export class SharedTable {
     return keys?.map((bytes) => Buffer.from(bytes).toString("utf8")) ?? busy;
   }
 
-  /** What ids and tags are hashed with. */
+  /** The seed with which ids and tags are hashed. */
   get hashSeed(): HashSeed {
     return this.#attachment.header.seed;
   }
@@ -268,11 +269,13 @@ export class SharedTable {
 
   /** About how long the session that `getCached` returned last lives if nobody touches it. */
   get cachedTtlReadMs(): number {
-    // An entry expires early, in case this machine's clock is slow.
+    // An entry expires early, in case this host's clock is slow.
     return Math.min(this.#attachment.table.restReadMs * driftFactor, maxDurationMs);
   }
 
-  /** Whether a shared session is cached, and a touch would add less than a tenth to its life. */
+  /**
+   * Whether a shared session is cached, and a touch would add less than a tenth to its lifetime.
+   */
   isSmallTouch(id: string, { ttlMs, tierTtlMs, staleMs = 0 }: CachedTouch): boolean {
     if (!this.#isReady()) return false;
     const { table, key } = this.#attachment;
@@ -281,18 +284,18 @@ export class SharedTable {
     if (life === undefined) return false;
     const wantedMs = ttlMs ?? life.ownTtlMs ?? tierTtlMs;
     const gainMs = Math.min(wantedMs - life.restMs * driftFactor, life.slackMs * driftFactor);
-    // A touch that shortens a life is a write. One millisecond covers rounding.
+    // A touch that shortens the lifetime is a write. One millisecond covers rounding.
     return gainMs > -1 && gainMs < wantedMs * touchedPart;
   }
 
-  /** Counts what came of a call about a session that is kept elsewhere. */
+  /** Counts the result of a call about a shared session. */
   count(what: Counted): void {
     this.#write(({ table }) => {
       table.counters.add(counter[what]);
     });
   }
 
-  /** @throws {TableError} as `set`, for what it would refuse. */
+  /** @throws {TableError} If `set` would refuse this session. */
   checkSession(id: string, value: Uint8Array, tags: readonly string[]): void {
     for (const text of tags) this.checkTag(text);
     this.checkId(id);
@@ -315,30 +318,33 @@ export class SharedTable {
     return this.#isReady() ? this.#attachment.table.cache : undefined;
   }
 
-  /** Caches a shared session, if it can be written just now. */
+  /** Caches a shared session, unless its set is busy. */
   putCached(id: string, session: SessionToCache): void {
     const { key } = this.#attachment;
     key.take(id);
     this.cache?.put(key, session);
   }
 
-  /** Drops a cache entry. It never fails. @param hash of the id, by this table's seed. */
+  /**
+   * Drops a cache entry. It never fails.
+   * @param hash The id's hash under this table's seed.
+   */
   dropCached(hash: HashSeed, partition: number): void {
     const { key } = this.#attachment;
     key.takeHash(hash);
     this.cache?.drop(key, partition);
   }
 
-  /** Tells who leaves by this process's doing from now on; undefined: nobody wants to know. */
+  /** Sets or clears the listener for entries that this process removes. */
   tellDepartures(listener: DepartureListener | undefined): void {
     this.#listener = listener;
     this.#attachment.table.departures.isNoted = listener !== undefined;
   }
 
   /**
-   * Ends the mapping and gives the process's slot back; extra calls are harmless. A worker thread
-   * that ends does both by itself, but not one that is ended by `terminate()`: the table's memory
-   * stays taken until the process ends. Close it there before.
+   * Unmaps the table and releases the process slot. It may be called twice. A worker thread that
+   * exits does both automatically. After `terminate()`, however, the table stays mapped until the
+   * process exits, so close it first.
    */
   async close(): Promise<void> {
     if (this.#isClosed) return;
@@ -350,17 +356,18 @@ export class SharedTable {
   }
 
   /**
-   * Closes it, and takes it from everybody else: its memory is free once nobody has it mapped.
-   * @throws {ShmError} `TABLE_MISSING` when another process does not get through making it.
+   * Closes the table and retires it for all processes. Its memory is freed when the last one has
+   * unmapped it.
+   * @throws {ShmError} `TABLE_MISSING` if another process is stuck creating it.
    */
   async remove(): Promise<void> {
     await this.close();
     await this.#opener.remove();
   }
 
-  /** A maker frees what nobody asks for any more; it also counts what is there. */
+  /** The creator frees expired entries, and counts the live ones. */
   #sweep(): void {
-    // Who wants to know each that goes is told after every other set: no more are noted at once.
+    // The removal log only holds two sets' entries, so a listener is notified every two sets.
     const step = this.#listener === undefined ? setsOfTick : 2;
     const sets = Math.min(setsOfTick, this.#attachment.layout.sets);
     for (let swept = 0; swept < sets; swept += step) {
@@ -406,7 +413,7 @@ export class SharedTable {
     return busy;
   }
 
-  /** The next generation takes the place of this one as soon as it is there. */
+  /** Starts attaching to the next generation, unless that is already in progress. */
   #reopenSoon(): void {
     if (this.#isClosed) return;
     this.#reopening ??= this.#reopen().finally(() => {
@@ -418,7 +425,7 @@ export class SharedTable {
     const next = await this.#opener.reopen();
     const before = this.#attachment;
     if (next === undefined) {
-      // Its memory is free when the last process has let go; nobody looks into it again.
+      // The memory is only freed when all processes have unmapped it, and it is never read again.
       before.close();
       return;
     }

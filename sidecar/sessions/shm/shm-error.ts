@@ -2,32 +2,32 @@ import { CodedError } from "../../../runtime/pure/coded-error.ts";
 
 /** Why a table cannot be opened or written. */
 export type ShmErrorCode =
-  /** Nobody made the table in time. */
+  /** No process created the table in time. */
   | "TABLE_MISSING"
-  /** What is there was damaged, or is another release's or somebody else's; says what was found. */
+  /** The existing file is damaged, or belongs to another release or user. */
   | "TABLE_CORRUPT"
-  /** The table that is there has other sizes than were asked for. */
+  /** The existing table does not have the requested sizes. */
   | "GEOMETRY_DIFFERS"
-  /** The file system has no room for the table. */
+  /** The file system has no space for the table. */
   | "VOLUME_TOO_SMALL"
-  /** The memory that this container may use has no room for the table. */
+  /** The table does not fit into this container's memory limit. */
   | "MEMORY_LIMIT_TOO_SMALL"
   /** 255 processes and worker threads are attached. */
   | "NO_SLOT_FREE"
-  /** A part of the table stayed busy: somebody who holds it does not run. */
+  /** A paused process has held a lock for too long. */
   | "TABLE_BUSY"
-  /** Opened for reading only. */
+  /** The table was opened read-only. */
   | "READ_ONLY"
-  /** The operating system refused something; the cause says what. */
+  /** A system call failed. See the error's cause. */
   | "FILE_REFUSED";
 
-/** A refusal: what, the values, and what to do. */
+/** The message gives the values and the remedy. */
 export class ShmError extends CodedError<ShmErrorCode> {
   /** Subclasses keep this name, because the SDK recognizes the error without loading the class. */
   override readonly name = "ShmError";
 }
 
-/** There is no room for a table; everything is as it was. */
+/** There is not enough memory for a new table. Nothing was changed. */
 export class NoRoomError extends ShmError {
   readonly missingBytes: number;
 

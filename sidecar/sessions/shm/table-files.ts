@@ -1,9 +1,3 @@
-/**
- * The files of one table `T`: `T.lock` is held by who makes a generation, `T.live` has a byte for
- * each process that is attached, `T.1`, `T.2` … are the generations. The table is the highest one
- * with a good header. A generation is made under another name and renamed when it is whole, so that
- * nobody sees a part of one; none is changed in length or place afterwards.
- */
 import {
   closeSync,
   existsSync,
@@ -38,45 +32,46 @@ import {
 } from "./open-shared.ts";
 import { ShmError } from "./shm-error.ts";
 
-/** How long a removal waits for who makes a generation, ms. */
+/** How long a removal waits for a process that is creating a generation. */
 const removalWaitMs = 10_000;
-/** Of a generation; its file's name has no more digits. */
+/** The highest generation number. File names with more digits are ignored. */
 const lastNumber = 999_999_999_999_999;
-/** How often a lock is tried that another process holds, ms. */
+/** How often the file lock is tried while another process holds it. */
 const lockPeriodMs = 10;
 
-/** Of `Stats.blocks`, whatever the file system's own are. */
+/** The unit of `Stats.blocks`, whatever the file system's block size. */
 const blockBytes = 512;
-/** What opening a link, a folder, a socket or another user's file ends with. */
+/** The errors from opening a link, a folder, a socket or another user's file. */
 const oddFileCodes = ["ELOOP", "EISDIR", "ENXIO", "EACCES"] as const;
 
-/** A generation that is open. */
+/** An open generation file with a valid header. */
 export interface OpenGeneration {
   readonly descriptor: number;
   readonly number: number;
   readonly header: TableHeader;
 }
 
-/** Why a file is not the table, though it has a generation's name. */
+/** Why a file with the name of a generation cannot be used. */
 export interface Obstacle {
-  /** What was found, and what would be right. */
+  /** The actual and the expected value. */
   readonly problem: string;
-  /** It says that it is laid out in another way, as another release's is. */
+  /** Its header has the layout version of another release. */
   readonly isOtherLayout: boolean;
-  /** Of the generation. */
+  /** The generation number. */
   readonly number: number;
 }
 
-/** See the head of the file. */
+/** The lock file, the slot file and the generations of one table. table-opener.ts explains them. */
 export class TableFiles {
   readonly #file: string;
   readonly #isAnybodys: boolean;
   #obstacle: Obstacle | undefined;
 
   /**
-   * @param file path `T`, without any ending.
-   * @param options.isAnybodys other users' tables are taken too, by who believes nothing in them.
-   * @throws {ShmError} `FILE_REFUSED`: it names no file.
+   * @param file The table's path, without a suffix.
+   * @param options.allowsAnyOwner Accepts other users' tables too. The caller must not trust their
+   *   content.
+   * @throws {ShmError} `FILE_REFUSED` if the path names a folder.
    */
   constructor(file: string, { isAnybodys = false }: { readonly isAnybodys?: boolean } = {}) {
     if (file === "" || file.endsWith("/")) {
@@ -98,19 +93,22 @@ export class TableFiles {
     return `${this.#file}.live`;
   }
 
-  /** Whether there ever was a table: if not, files with numbers are others', such as logs. */
+  /**
+   * Whether a table ever had this path. If not, numbered files belong to something else, such as
+   * logs.
+   */
   get isUsed(): boolean {
     return existsSync(this.#lock) || existsSync(this.live);
   }
 
-  /** What the last call of `current` met before it found a table, or none. */
+  /** The first unusable file that the last call of `current` skipped. */
   get obstacle(): Obstacle | undefined {
     return this.#obstacle;
   }
 
   /**
-   * Opens the table as it is now.
-   * @returns undefined: there is none, or none that can be used; see `obstacle`.
+   * Opens the current generation.
+   * @returns undefined if there is no usable one. `unusableFile` may say why.
    */
   current(isWritable: boolean): OpenGeneration | undefined {
     this.#obstacle = undefined;
@@ -122,10 +120,10 @@ export class TableFiles {
   }
 
   /**
-   * Makes the next generation and retires those before it.
-   * Only with the lock of `locked`.
-   * @param fill gets the new generation before anybody else can see it, and closes its descriptor.
-   * @throws {ShmError} `VOLUME_TOO_SMALL`, `MEMORY_LIMIT_TOO_SMALL`: everything is as it was.
+   * Creates the next generation and retires the earlier ones. Call it only inside `locked`.
+   * @param fill Gets the new generation before other processes can see it, and must close its
+   *   descriptor.
+   * @throws {ShmError} `VOLUME_TOO_SMALL`, `MEMORY_LIMIT_TOO_SMALL`. Nothing was changed then.
    */
   async make(header: TableHeader, fill?: (made: OpenGeneration) => Promise<void>): Promise<void> {
     const number = (this.#generations()[0] ?? 0) + 1;
@@ -136,7 +134,7 @@ export class TableFiles {
       );
     }
     const unfinished = `${this.#file}.tmp`;
-    // Of a process that ended while it made one.
+    // A process that died while creating a generation may have left it.
     rmSync(unfinished, { force: true });
     const descriptor = makeShared(unfinished);
     try {
@@ -147,7 +145,7 @@ export class TableFiles {
       writeHeader(new TableMemory(mapping.buffer), header);
       mapping.close();
       await fill?.({ descriptor: openAsItIs(unfinished, true), number, header });
-      // In this order, nobody reads an old generation after the new one was written to.
+      // In this order, no process reads an old generation after the new one was written to.
       this.retireBefore(number);
       renameSync(unfinished, this.#pathOf(number));
     } catch (error) {
@@ -159,10 +157,10 @@ export class TableFiles {
   }
 
   /**
-   * Acts while no other process makes a generation.
-   * @param waitMs how long it waits for others.
-   * @param signal ends the waiting.
-   * @throws {ShmError} `TABLE_MISSING` when that was not enough.
+   * Runs `action` under the file lock, so that no other process creates a generation meanwhile.
+   * @param waitMs How long to wait for the lock.
+   * @param signal Aborts the wait.
+   * @throws {ShmError} `TABLE_MISSING` if the wait times out.
    */
   async locked<T>(waitMs: number, act: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const descriptor = openShared(this.#lock, this.#isAnybodys);
@@ -184,27 +182,26 @@ export class TableFiles {
     }
   }
 
-  /** Whether there are generations before one. */
+  /** Whether a generation with a lower number exists. */
   hasBefore(number: number): boolean {
     return this.#generations().some((each) => each < number);
   }
 
   /**
-   * Retires every generation before one: whoever made that may have ended too soon to do it. Only
-   * with the lock of `locked`.
-   * @returns how long their files were, bytes.
+   * Retires all generations with a lower number. Call it only inside `locked`.
+   * @returns The total size of their files, in bytes.
    */
   retireBefore(number: number): number {
     const before = this.#generations().filter((each) => each < number);
     return before.reduce((bytes, each) => bytes + this.#retire(each), 0);
   }
 
-  /** Retires every generation. @returns and throws as `retireBefore` and `locked`. */
+  /** Retires all generations. Returns like `retireBefore`, and throws like `locked`. */
   remove(): Promise<number> {
     return this.locked(removalWaitMs, async () => this.retireBefore(Number.POSITIVE_INFINITY));
   }
 
-  /** Numbers of the generations that are there, the newest first. */
+  /** The numbers of the existing generations, the newest first. */
   #generations(): number[] {
     const name = basename(this.#file);
     return namesIn(dirname(this.#file))
@@ -248,12 +245,12 @@ export class TableFiles {
     return readHeader(new TableMemory(page), stats.size);
   }
 
-  /** Who is attached to it looks for the next one; its memory is free when the last has. */
+  /** Attached processes move to the new table. The old one is freed when the last has left. */
   #retire(number: number): number {
     const descriptor = this.#descriptorOf(number, true);
     if (descriptor === undefined) return 0;
     const stats = fstatSync(descriptor);
-    // Whoever planted a file here could cut it while it is mapped, which ends this process.
+    // The owner of a planted file could truncate it while it is mapped, which kills this process.
     if (stats.size >= headerBytes && isWhole(stats) && this.#mayUse(stats)) {
       const mapping = mapFile(descriptor, headerBytes, true);
       retire(new TableMemory(mapping.buffer));
@@ -263,7 +260,7 @@ export class TableFiles {
     try {
       rmSync(this.#pathOf(number), { force: true });
     } catch (error) {
-      // In /dev/shm itself each user removes their own files. Its state tells who looks at it.
+      // In /dev/shm only a file's owner can remove it. Its header still says that it is retired.
       if (!isCode(error, "EPERM") && !isCode(error, "EACCES")) throw error;
     }
     return stats.size;
@@ -273,7 +270,7 @@ export class TableFiles {
     return this.#isAnybodys || isOurs(stats, this.#file);
   }
 
-  /** Undefined: it was retired meanwhile, or is an `obstacle`. */
+  /** Returns undefined if the file was removed meanwhile, or is unusable. */
   #descriptorOf(number: number, isWritable: boolean): number | undefined {
     try {
       return openAsItIs(this.#pathOf(number), isWritable);
@@ -288,14 +285,14 @@ export class TableFiles {
 }
 
 /**
- * Whether all memory of a file was given to it. A touch of the rest asks for it, and ends the
- * process where there is none left.
+ * Whether a file has no holes. Touching a hole allocates memory, and kills the process if there is
+ * none left.
  */
 function isWhole(stats: Stats): boolean {
   return stats.isFile() && stats.blocks * blockBytes >= stats.size;
 }
 
-/** A folder that is not there has none: whoever makes its table may make it too. */
+/** A missing folder counts as empty, because the table's creator may still create it. */
 function namesIn(folder: string): string[] {
   try {
     return readdirSync(folder);
@@ -305,7 +302,6 @@ function namesIn(folder: string): string[] {
   }
 }
 
-/** What is there is no table that this process could use. */
 export function unusable(file: string, { problem, isOtherLayout }: Obstacle): ShmError {
   const whose = isOtherLayout ? ", because another version of Spillway created it" : "";
   return new ShmError("TABLE_CORRUPT", `${file} cannot be used as a table: ${problem}${whose}`);

@@ -1,4 +1,35 @@
-/** Finds the generation of a table that a process is to use; who makes tables makes it. */
+/**
+ * How a process attaches to a table, and how it moves to a new one.
+ *
+ * **The problem.** The processes of a pod start in any order and may be killed at any time. A
+ * mapped file cannot be resized or repaired safely, so a table is only ever replaced as a whole.
+ *
+ * **Files.** A table with the path `T` has *generations* `T.1`, `T.2` and so on. The current one is
+ * the highest with a valid header that is not retired. `T.lock` is locked while a generation is
+ * created. In `T.live`, each attached process that may write locks one byte, its process slot.
+ *
+ * **Attaching.** A process polls for a current generation, validates its owner and header, takes a
+ * slot, maps the file, and repairs the locks that the slot's previous user has left.
+ *
+ * **Creating.** Only a *creator*, usually the sidecar, creates generations: when there is no usable
+ * one, or when it opens a table and finds other sizes or another seed. It takes the file lock and
+ * checks again. Then it allocates `T.tmp`, writes the header, copies the sessions
+ * (table/migration.ts), retires and unlinks the older generations, and renames the file. So no
+ * process ever sees an incomplete table, and at most one generation is in use.
+ *
+ * **Moving.** Every operation first loads the header's state. If the table is retired or corrupt,
+ * the operation returns `busy` and the process attaches to the next generation in the background
+ * (shared-table.ts). It accepts any sizes then, or two creators would keep replacing each other's
+ * table. For the same reason it does not replace a newer generation of another release. The kernel
+ * frees the old table when the last process has unmapped it.
+ *
+ * **Failures.**
+ * - The creator dies: the kernel releases the file lock, and the next creator removes `T.tmp`. Any
+ *   writer thaws a table that was left frozen.
+ * - The new table does not fit beside the old one: the old one stays in use, and is reported as
+ *   `outdated`.
+ * - A generation is corrupt: a creator replaces it with an empty one.
+ */
 import { randomBytes } from "node:crypto";
 import { closeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -20,43 +51,42 @@ import { fileRefused } from "./open-shared.ts";
 import { NoRoomError, ShmError } from "./shm-error.ts";
 import { type OpenGeneration, TableFiles, unusable } from "./table-files.ts";
 
-/** Which table, and how it is used. */
+/** Which table to open, and how. */
 export interface SharedTableOptions {
-  /** Path without an ending, in a folder that is memory; its processes add theirs. */
+  /** The table's path without a suffix, in a memory-backed folder. */
   readonly file: string;
-  /** What the table holds. @default for each part: as it is there; `newTable` where none is */
+  /** The table's sizes. @default each as in the existing table, or else as in `defaultRequest` */
   readonly request?: { readonly [Part in keyof TableRequest]?: TableRequest[Part] | undefined };
   /** Key of the hash. @default as the existing table, or random */
   readonly hashSeed?: HashSeed;
   /**
-   * Makes the table where it is not there, is corrupt or is another than was asked for.
-   * @default attaches to one that another process makes
+   * Creates the table if it is missing, corrupt, or not the requested one.
+   * @default false: waits for another process to create it
    */
   readonly isMaker?: boolean;
-  /** Maps it so that nothing can be written. @default false */
+  /** Maps the table read-only. @default false */
   readonly isReader?: boolean;
-  /** How long to wait for one that is not there, ms. @default 10,000 */
+  /** How long to wait for a missing table. @default 10,000 */
   readonly waitMs?: number;
-  /** Ends the waiting: `open` rejects then. @default none */
+  /** Aborts the wait, so that `open` rejects. @default none */
   readonly signal?: AbortSignal;
-  /** Cache entries and their leases end by it. @default `realHostClock` */
+  /** The clock by which cache entries and their leases expire. @default `realHostClock` */
   readonly machineClock?: Clock | undefined;
 }
 
-/** Why another table is used than was asked for: there is no room beside it. */
+/** The requested table does not fit beside the existing one, which stays in use. */
 export interface Outdated {
   readonly message: string;
-  /** Whether there is room once everybody has let go of the one that is there. */
+  /** Whether it would fit once all processes have released the existing one. */
   readonly fitsInItsPlace: boolean;
 }
 
 const defaultWaitMs = 10_000;
-/** What a new table holds where nobody says it. */
 const newTable = { entryCount: 10_000, entrySizeBytes: 1_024 } as const;
-/** How often a table that is not there is looked for, ms. */
+/** How often to look for a missing table. */
 const lookPeriodMs = 20;
 
-/** See the head of the file. */
+/** Finds or creates the generation that this process is to use. */
 export class TableOpener {
   readonly isReader: boolean;
   readonly #options: SharedTableOptions;
@@ -64,7 +94,7 @@ export class TableOpener {
   #slot: ProcessSlot | undefined;
   #outdated: Outdated | undefined;
   #refusal: Error | undefined;
-  /** Of the generation that was attached last. */
+  /** The number of the generation that was attached last. */
   #lastNumber = 0;
   #lastGeometry: Geometry | undefined;
 
@@ -76,17 +106,17 @@ export class TableOpener {
     geometryOf(this.#wantedAfter(undefined));
   }
 
-  /** Why another table is used than was asked for; undefined: it is the one. */
+  /** Why the table in use is not the requested one. Undefined if it is. */
   get outdated(): Outdated | undefined {
     return this.#outdated;
   }
 
-  /** Why the last `reopen` found no table; undefined: it did. */
+  /** Why the last `reopen` failed. Undefined if it succeeded. */
   get refusal(): Error | undefined {
     return this.#refusal;
   }
 
-  /** @throws {ShmError} as `SharedTable.open`. */
+  /** @throws {ShmError} Like `SharedTable.open`. */
   async open(): Promise<Attachment> {
     try {
       return this.#attach(await this.#find(this.#options.waitMs ?? defaultWaitMs, true));
@@ -97,8 +127,8 @@ export class TableOpener {
   }
 
   /**
-   * The table that takes the place of one that was given up; whoever makes tables makes it.
-   * @returns undefined: not now, see `refusal`; ask again.
+   * Attaches to the successor of a retired or corrupt table. A creator creates it if necessary.
+   * @returns undefined if that failed. `refusal` says why, and the caller should retry.
    */
   async reopen(): Promise<Attachment | undefined> {
     try {
@@ -112,12 +142,13 @@ export class TableOpener {
     }
   }
 
-  /** Tries to make the one that was asked for. Whoever uses an older one finds it then. */
+  /** Tries to create the requested table. All attached processes, this one too, then move to it. */
   async makeWanted(): Promise<void> {
     try {
       closeSync((await this.#make(lookPeriodMs, true)).descriptor);
     } catch (error) {
-      // Somebody else is making one, or the file system refuses: the one that is there is used on.
+      // Another process is creating one, or the file system refuses. The existing table stays in
+      // use.
       if (!(fileRefused(error) instanceof ShmError)) throw error;
     }
   }
@@ -129,12 +160,12 @@ export class TableOpener {
         attachment.thaw();
       });
     } catch (error) {
-      // The migration is still running, or the file system refuses. The next tick asks again.
+      // The migration is still running, or the file system refuses. The next tick tries again.
       if (!(fileRefused(error) instanceof ShmError)) throw error;
     }
   }
 
-  /** Gives the process's slot back. */
+  /** Releases the process slot. */
   close(): void {
     this.#slot?.release();
     this.#slot = undefined;
@@ -149,7 +180,7 @@ export class TableOpener {
     }
   }
 
-  /** @param isFirst another table than was asked for is refused, or made anew. */
+  /** @param isFirst True for the first open, which refuses or replaces a table with other sizes. */
   async #find(waitMs: number, isFirst: boolean): Promise<OpenGeneration> {
     const endMs = performance.now() + waitMs;
     const { isMaker = false, file, signal } = this.#options;
@@ -160,8 +191,8 @@ export class TableOpener {
       if (isRight && !(isMaker && this.#files.hasBefore(found.number))) return found;
       if (found !== undefined) closeSync(found.descriptor);
       const { obstacle } = this.#files;
-      // Two releases that run side by side would take the table from each other for ever. The one
-      // that was used until now is damaged, whatever it says.
+      // Two releases that run side by side would replace each other's table forever. But if the
+      // generation that was in use here claims another layout, it is damaged.
       const isTaken =
         !isFirst && obstacle?.isOtherLayout === true && obstacle.number > this.#lastNumber;
       const isForeign = obstacle?.isOtherLayout === false && !this.#files.isUsed;
@@ -179,7 +210,7 @@ export class TableOpener {
     }
   }
 
-  /** Makes the table that was asked for, unless somebody else did meanwhile. */
+  /** Creates the requested table, unless another process has done so meanwhile. */
   #make(waitMs: number, isFirst: boolean): Promise<OpenGeneration> {
     const act = async (): Promise<OpenGeneration> => {
       const before = this.#files.current(true);
@@ -193,12 +224,12 @@ export class TableOpener {
     return this.#files.locked(waitMs, act, this.#options.signal);
   }
 
-  /** @param before the table that is there. @returns it, if it is the one that is wanted. */
+  /** @param before The current generation. It is returned if it stays in use. */
   async #makeAfter(before: OpenGeneration | undefined, isFirst: boolean): Promise<OpenGeneration> {
     const difference = before === undefined ? undefined : this.#differenceOf(before.header);
     if (before !== undefined && (difference === undefined || !isFirst)) {
       this.#files.retireBefore(before.number);
-      // Another process may have made it.
+      // Another process may have created the requested table.
       if (difference === undefined) this.#outdated = undefined;
       return before;
     }
@@ -207,7 +238,7 @@ export class TableOpener {
     } catch (error) {
       const isKept = before !== undefined && difference !== undefined;
       if (!isKept || !(error instanceof NoRoomError)) throw error;
-      // What is there works; it makes room when everybody who uses it has ended.
+      // The existing table still works. Its memory is only freed when all its users have exited.
       this.#outdated = {
         message: `${difference}; beside the existing one ${error.message}`,
         fitsInItsPlace: error.missingBytes <= layoutOf(before.header.geometry).fileBytes,
@@ -247,7 +278,7 @@ export class TableOpener {
     }
   }
 
-  /** What was asked for; the rest is right as it is in a table that is there. */
+  /** The requested sizes, with absent ones taken from the existing table. */
   #wantedAfter(there: Geometry | undefined): TableRequest {
     const { entryCount, entrySizeBytes } = this.#options.request ?? {};
     const other = there === undefined ? newTable : requestOf(there);
@@ -285,7 +316,6 @@ export class TableOpener {
   }
 }
 
-/** Nobody made it in time, or again. */
 function missing(file: string, when: string): ShmError {
   return new ShmError(
     "TABLE_MISSING",

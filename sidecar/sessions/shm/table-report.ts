@@ -1,4 +1,7 @@
-/** What a person does with a table that others use: looks at it, without a lock, or removes it. */
+/**
+ * Administration of a table that other processes use: inspecting it without a lock, and removing
+ * it.
+ */
 import { closeSync } from "node:fs";
 import {
   capacityOf,
@@ -17,30 +20,29 @@ import { TableFiles, unusable } from "./table-files.ts";
 export interface AttachedProcess {
   /** 0 … 254. */
   readonly slot: number;
-  /** As the process itself knows it: containers have their own. */
+  /** In the process's own PID namespace. */
   readonly processId: number;
   readonly isAttached: boolean;
-  /** Of everybody who had the slot. */
+  /** The sum over all processes that have had the slot. */
   readonly counts: Counts;
 }
 
-/** A table in numbers. */
+/** The statistics of a table. */
 export interface TableReport extends Survey {
-  /** Which generation of its file it is. */
   readonly generation: number;
   readonly geometry: Geometry;
   readonly fileBytes: number;
-  /** Entries that it keeps at least. */
+  /** The guaranteed capacity, in entries. */
   readonly capacity: number;
   readonly revokedTags: number;
-  /** Of all processes that ever were. */
+  /** The sum over all processes, past and present. */
   readonly counts: Counts;
   readonly processes: readonly AttachedProcess[];
 }
 
 /**
- * Looks at a table.
- * @param file its path, with or without the number of a generation.
+ * Inspects a table.
+ * @param file Its path, with or without a generation number.
  * @throws {ShmError} `TABLE_MISSING`, `TABLE_CORRUPT`, `FILE_REFUSED`.
  */
 export function reportTable(file: string, nowMs: number): TableReport {
@@ -51,7 +53,6 @@ export function reportTable(file: string, nowMs: number): TableReport {
   }
 }
 
-/** What was removed. */
 export interface RemovedTable {
   readonly fileBytes: number;
   /** Processes and worker threads that had it open. */
@@ -59,17 +60,16 @@ export interface RemovedTable {
 }
 
 /**
- * Takes a table from everybody, also one of another release. Who has it open is told by its state,
- * and looks for the next one or makes it.
- * @param file as for `reportTable`.
- * @throws {ShmError} as `reportTable`.
+ * Removes a table, also one of another release. Attached processes see that it is retired, and wait
+ * for the next generation or create it. Takes the same path and throws the same errors as
+ * `reportTable`.
  */
 export async function removeTable(file: string): Promise<RemovedTable> {
   try {
     const files = filesOf(file);
     const generation = files.current(false);
     if (generation !== undefined) closeSync(generation.descriptor);
-    // Other programs number their files too, such as logs.
+    // Other programs also have numbered files, such as logs, which must not be removed.
     else if (files.obstacle?.isOtherLayout !== true) throw whyNone(files, file);
     const attachedCount = heldSlots(files.live).length;
     return { fileBytes: await files.remove(), attachedCount };
@@ -78,9 +78,9 @@ export async function removeTable(file: string): Promise<RemovedTable> {
   }
 }
 
-/** A table's own name may end in a number too, and goes before a generation's. */
+/** A table's own name may end in a number, so that reading of the path is tried first. */
 function filesOf(file: string): TableFiles {
-  // Root sees to the tables of all users, such as those of pods.
+  // Root may manage the tables of all users, such as those of pods.
   const options = { isAnybodys: process.geteuid?.() === 0 };
   const files = new TableFiles(file, options);
   const isTable = files.hasBefore(Number.POSITIVE_INFINITY);

@@ -2,20 +2,21 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { busy } from "../table/index.ts";
 import { ShmError } from "./shm-error.ts";
 
-/** How long a busy part of a table is tried again, ms. */
+/** How long a busy operation is retried. */
 export const busyWaitMs = 100;
-/** How long a write waits for a migration, ms. */
+/** How long a write waits for a migration. */
 const migrationWaitMs = 10_000;
-/** How often at least, however long this process was paused meanwhile. */
+/** The minimum number of attempts, in case this process was paused itself. */
 const minTries = 20;
-/** Between two tries others have their turn, ms. */
+/** The pause between two attempts. */
 const pauseMs = 1;
 
 /**
- * Does something with a table, again a little later while it is busy.
- * @param refusalOf why there is no table any more, such as `SharedTable.refusal`.
- * @param isMigrating such as `SharedTable.isMigrating`. The tries are counted from its end.
- * @throws {ShmError} `TABLE_BUSY` after 100 ms and 20 tries, which is no miss; that refusal.
+ * Runs a table operation, and retries it while it returns `busy`.
+ * @param refusalOf Why the table is gone, such as `SharedTable.refusal`.
+ * @param isMigrating Such as `SharedTable.isMigrating`. Attempts are counted from the migration's
+ *   end.
+ * @throws {ShmError} `TABLE_BUSY` after 100 ms and 20 attempts, or the error of `refusalOf`.
  */
 export async function whenFree<T>(
   act: () => T | typeof busy,

@@ -42,7 +42,7 @@ import {
 } from "../session-checks.ts";
 import type { SessionService, SessionToWrite, TierSessions } from "../session-service.ts";
 
-/** What the handler of a `Sessions` stream works with. */
+/** The dependencies of a `Sessions` stream's handler. */
 export interface SessionsContext {
   readonly sessions: SessionService;
   readonly logger: Logger;
@@ -58,7 +58,6 @@ const smallValueBytes = apiLimits.windowBytes / apiLimits.windowCommands;
 
 const done: EventKind = { case: "done", value: { existed: true } };
 
-/** Makes the handler of a `Sessions` stream. */
 export function sessionsHandler(
   stream: ServerStream<SessionEvent>,
   context: SessionsContext,

@@ -4,7 +4,7 @@
  * protocol that this serves.
  *
  * **Leases.** The table has a *lease word* for each relief pod: the time until which that pod's
- * entries may be used. All times of the cache are on the machine's monotonic clock, which a reader
+ * entries may be used. All times of the cache are on the host's monotonic clock, which a reader
  * reads for every hit. A lapsed lease only hides entries, and a renewal shows them again.
  *
  * **Grants.** The table has a word for each partition, its *grant*: the pod whose entries count,
@@ -33,21 +33,20 @@ import type { TableKey } from "./table-key.ts";
 import { ways } from "./table-limits.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** A session to be cached. Times are on the machine's monotonic clock. */
+/** A session to be cached. Times are on the host's monotonic clock. */
 export interface SessionToCache {
   readonly value: Uint8Array;
   readonly version: Stamp;
   readonly expiresAtMs: number;
   readonly hardExpiresAtMs: number;
-  /** Undefined: the tier's. */
+  /** Undefined if the session uses the tier's TTL. */
   readonly ownTtlMs: number | undefined;
-  /** The number of its pod's lease word, 1 … 255. */
+  /** The index of its relief pod's lease word, 1 … 255. */
   readonly pod: number;
   /** 0 … 1,023. */
   readonly partition: number;
 }
 
-/** The parts of a table that its cache uses. */
 export interface CacheParts {
   readonly memory: TableMemory;
   readonly layout: Layout;
@@ -120,7 +119,11 @@ export class Cache {
     }
   }
 
-  /** @param key only its hash is used, so one other entry in some thousand drops goes with it. */
+  /**
+   * Drops the entry of a key.
+   * @param key Only its hash is used, so about one drop in a few thousand removes another entry
+   *   too.
+   */
   drop(key: TableKey, partition: number): void {
     const isFreed = this.#free(key.home, key.fingerprint) && this.#free(key.other, key.fingerprint);
     if (!isFreed) this.#grant(partition, 0);
@@ -135,7 +138,10 @@ export class Cache {
     }
   }
 
-  /** Drops every entry. A writer begins with it, since it does not know who numbered the pods. */
+  /**
+   * Drops every entry. A new writer starts with this, because its pod numbers may differ from those
+   * of the previous writer.
+   */
   dropAll(): void {
     for (const partition of allPartitions()) this.#grant(partition, 0);
   }

@@ -1,25 +1,26 @@
 /**
- * Copies of values. An ArrayBuffer for each costs more than the rest of a read, so they are cut
- * from slabs; and up to half a kilobyte a loop over words is faster than what copies any length.
+ * Copies values out of the table. Allocating an ArrayBuffer for each value would cost more than the
+ * rest of a read, so copies are cut from slabs. Up to 512 bytes, a loop over words is faster than
+ * `TypedArray.set`.
  */
 import type { TableMemory } from "./table-memory.ts";
 
 const slabWords = 8_192;
-/** Longer ones have a slab of their own. */
+/** A longer value gets its own slab. */
 const maxSharedWords = 1_024;
 const maxLoopWords = 64;
 
-/** Memory that values are cut from; it begins at a multiple of 8 bytes. */
+/** The memory of a slab. Its offset must be a multiple of 8 bytes. */
 export interface ValueBytes<Value extends Uint8Array> {
   readonly buffer: ArrayBufferLike;
   readonly byteOffset: number;
   subarray(begin: number, end: number): Value;
 }
 
-/** Makes it. Nobody sees what is in it before a value is. */
+/** Allocates a slab. It need not be zeroed, because only bytes that were written are handed out. */
 export type NewBytes<Value extends Uint8Array> = (byteLength: number) => ValueBytes<Value>;
 
-/** The same memory, as it is written and as it is handed out. */
+/** Two views of the same memory: words for copying, and bytes for handing out. */
 class Slab<Value extends Uint8Array> {
   readonly words: BigInt64Array;
   readonly bytes: ValueBytes<Value>;
@@ -29,7 +30,7 @@ class Slab<Value extends Uint8Array> {
     this.words = new BigInt64Array(this.bytes.buffer, this.bytes.byteOffset, words);
   }
 
-  /** Copies words, from `first` on. @param to first one of this. */
+  /** Copies `count` words from index `first` of `from` to index `to` of this slab. */
   copy(from: BigInt64Array, first: number, count: number, to: number): void {
     const { words } = this;
     if (count > maxLoopWords) words.set(from.subarray(first, first + count), to);
@@ -37,7 +38,7 @@ class Slab<Value extends Uint8Array> {
   }
 }
 
-/** Makes copies; a slab lives as long as one of its copies does. */
+/** Copies values into slabs. A slab stays in memory as long as any of its values is referenced. */
 export class Copies<Value extends Uint8Array> {
   readonly #newBytes: NewBytes<Value>;
   #slab: Slab<Value>;
@@ -51,9 +52,9 @@ export class Copies<Value extends Uint8Array> {
     this.#viewSlab = new Slab(newBytes, maxLoopWords);
   }
 
-  /** @returns the bytes from `at` up to `end`, which nobody else changes. */
+  /** Returns a private copy of the bytes from `at` up to `end`. */
   of(memory: TableMemory, at: number, end: number): Value {
-    // From the word on that they begin in: a copy begins as far behind a word as they do.
+    // Whole words are copied, so the copy has the same alignment as its source.
     const first = Math.floor(at / 8);
     const count = Math.ceil(end / 8) - first;
     const isLong = count > maxSharedWords;
@@ -69,7 +70,7 @@ export class Copies<Value extends Uint8Array> {
     return slab.bytes.subarray(begin, begin + end - at);
   }
 
-  /** The same where the next view overwrites it; it is the same object when it is as long. */
+  /** Like `copy`, but the next call overwrites the bytes, and may return the same object. */
   view(memory: TableMemory, at: number, end: number): Value {
     const first = Math.floor(at / 8);
     const count = Math.ceil(end / 8) - first;

@@ -1,18 +1,18 @@
 /**
- * What each process did to the table, in lines of its own: nobody waits for anybody to count. Read
- * by summing them up.
+ * Operation counters. Each process has its own cache lines, so counting needs no lock and causes no
+ * contention. A reader sums the lines of all processes.
  */
 import { type Layout } from "./geometry.ts";
 import { counterBytes, processSlots } from "./sizes.ts";
 import { isPlausibleMs } from "../../../runtime/pure/stamp.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** Why an entry left its slot. */
+/** Why an entry was removed from its slot. */
 export type Departure = "evict" | "expire" | "delete" | "replace" | "revoke";
 
 /**
- * Place of each counter in a line. `repair`: a lock was taken over from a process that was killed,
- * with the entry that it wrote, if any.
+ * The index of each counter in a process's line. `repair` counts locks that were taken over from a
+ * killed process. The entry that it was writing, if any, is lost.
  */
 export const counter = {
   hit: 0,
@@ -26,49 +26,54 @@ export const counter = {
   repair: 8,
 } as const;
 
-/** What is counted. */
 export type Counted = keyof typeof counter;
 
-/** Counts since the table was made. */
+/** Counts since the table was created. */
 export type Counts = Readonly<Record<Counted, number>>;
 
-/** Doubles behind the counters. */
+/** The indexes of two doubles that follow the counters. */
 const lastWriteDouble = 14;
 const processIdDouble = 15;
 
-/** The line of one process, and a look at those of all. */
+/** Writes the counters of this process, and reads those of all processes. */
 export class Counters {
   readonly #memory: TableMemory;
   readonly #first: number;
   readonly #own: number;
 
-  /** @param slot of this process; −1: it only reads the table, and is not counted. */
+  /** @param slot The process slot. -1 for a read-only process, whose operations are not counted. */
   constructor(memory: TableMemory, layout: Layout, slot: number) {
     this.#memory = memory;
     this.#first = layout.countersAt / 8;
     this.#own = slot < 0 ? -1 : this.#lineOf(slot);
   }
 
-  /** @param which of `counter`. */
+  /** @param which A value of `counter`. */
   add(which: number): void {
     if (this.#own < 0) return;
     const double = this.#own + which;
     this.#memory.setDouble(double, (this.#memory.doubles[double] ?? 0) + 1);
   }
 
-  /** Notes when this process wrote last, ms since 1970: the newest time of all who had its slot. */
+  /**
+   * Records the time of a write, in ms since 1970. The slot retains the latest time of all its
+   * users.
+   */
   wroteAt(ms: number): void {
     const double = this.#own + lastWriteDouble;
     const before = this.#memory.doubles[double] ?? 0;
     if (ms > before || !isPlausibleMs(before, ms)) this.#memory.setDouble(double, ms);
   }
 
-  /** Notes whose line it is from now on; what earlier ones counted stays in it. */
+  /** Records which process uses the slot now. The counts of earlier users stay. */
   begin(processId: number): void {
     this.#memory.setDouble(this.#own + processIdDouble, processId);
   }
 
-  /** The newest time of a write of any process, ms since 1970: clocks may have gone back. */
+  /**
+   * The latest write time of any process, in ms since 1970. It is in the future if the clock went
+   * back.
+   */
   newestWriteMs(nowMs: number): number {
     let newest = 0;
     for (let slot = 0; slot < processSlots; slot += 1) {
@@ -78,14 +83,14 @@ export class Counters {
     return newest;
   }
 
-  /** Counts and process id, as the process itself knows it, of a slot. */
+  /** The counts of a slot, and the id of its last process in that process's PID namespace. */
   of(slot: number): { readonly processId: number; readonly counts: Counts } {
     const line = this.#lineOf(slot);
     const at = (index: number): number => this.#countAt(line + index);
     return { processId: at(processIdDouble), counts: countsFrom(at) };
   }
 
-  /** Of all processes that ever were. */
+  /** The sum over all processes, past and present. */
   get total(): Counts {
     return countsFrom((index) => {
       let sum = 0;
@@ -96,7 +101,7 @@ export class Counters {
     });
   }
 
-  /** Any program of the pod can store any number there; what is not a count is read as 0. */
+  /** Any program of the pod can store any number here. An invalid count is read as 0. */
   #countAt(double: number): number {
     const count = this.#memory.doubles[double] ?? 0;
     return Number.isSafeInteger(count) && count > 0 ? count : 0;

@@ -1,25 +1,25 @@
-/**
- * Who left the table by this process's doing: counted always, and noted with its key while somebody
- * wants to be told. Noting happens inside of locks, so it neither allocates nor calls anybody.
- */
 import { counter, type Counters, type Departure } from "./counters.ts";
 import type { Slots } from "./slots.ts";
 import { maxKeyBytes } from "./table-key.ts";
 import { ways } from "./table-limits.ts";
 
-/** An entry that left. */
+/** An entry that was removed from the table. */
 export interface Departed {
   readonly reason: Departure;
   /** UTF-8. */
   readonly key: Uint8Array;
 }
 
-/** More than leave by a call for one key. Of more than that the rest is counted only. */
+/** More than one operation on a key can remove. Further removals are only counted. */
 const maxNoted = 2 * ways;
 
-/** See the head of the file. */
+/**
+ * The entries that this process has removed. Removals are always counted, and their keys are
+ * recorded while there is a listener. Recording happens under a lock, so it never allocates or
+ * calls back.
+ */
 export class Departures {
-  /** Whether keys are noted, so that somebody has to take them after each call. */
+  /** Whether keys are recorded. If so, the owner must call `drain` after each operation. */
   isNoted = false;
   readonly #slots: Slots;
   readonly #counters: Counters;
@@ -33,7 +33,7 @@ export class Departures {
     this.#counters = counters;
   }
 
-  /** @param at its slot, which is as it was still. */
+  /** @param at The entry's slot, before it is overwritten. */
   note(reason: Departure, at: number): void {
     this.#counters.add(counter[reason]);
     if (!this.isNoted || this.#count >= maxNoted) return;
@@ -46,7 +46,7 @@ export class Departures {
     this.#count += 1;
   }
 
-  /** Those since the last time. Nothing is held meanwhile. */
+  /** Returns the removals since the last call. Call it with no lock held. */
   take(): Departed[] {
     const found = Array.from({ length: this.#count }, (_, index): Departed => {
       const first = index * (maxKeyBytes + 1);

@@ -1,7 +1,3 @@
-/**
- * Entries that are looked for by something else than their key: a part of the table at a time, and
- * without a lock, so that also who may only read finds them.
- */
 import type { Copies } from "./copies.ts";
 import { maxReads } from "./key-places.ts";
 import type { TagHash } from "./revocations.ts";
@@ -12,35 +8,34 @@ import { maxKeyBytes, type TableKey } from "./table-key.ts";
 import { ways } from "./table-limits.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** An entry that was found. Times are since 1970. */
+/** An entry that a search has found. Times are in ms since 1970. */
 export interface FoundEntry<Value> {
   /** UTF-8. */
   readonly key: Uint8Array;
   readonly beganAtMs: number;
   readonly expiresAtMs: number;
-  /** What a touch prolongs it by, ms; undefined: as its table has it. */
+  /** How far a touch extends the entry. Undefined if it uses the table's TTL. */
   readonly ownTtlMs: number | undefined;
-  /** Undefined: nobody asked for it. */
+  /** Undefined if values were not requested. */
   readonly value: Value | undefined;
 }
 
-/** Which part of a list is wanted. */
+/** A request for one page of entries. */
 export interface WantedEntries {
-  /** 0, or `next` of the part before. */
+  /** 0, or `next` of the previous page. */
   readonly from: number;
-  /** At most. */
+  /** The maximum number of entries. */
   readonly count: number;
-  /** Bytes of values after which the part ends; undefined: no values are wanted. */
+  /** The page ends once its values have this size. Undefined if no values are wanted. */
   readonly valueBytes: number | undefined;
 }
 
-/** Entries, and where to go on; undefined: that was all. There may be fewer than were wanted. */
+/** A page, which may be shorter than requested. `next` is undefined on the last page. */
 export interface EntriesPart<Value> {
   readonly entries: readonly FoundEntry<Value>[];
   readonly next: number | undefined;
 }
 
-/** What a search works with. */
 export interface EntrySearchParts<Value extends Uint8Array> {
   readonly memory: TableMemory;
   readonly locks: SetLocks;
@@ -50,10 +45,10 @@ export interface EntrySearchParts<Value extends Uint8Array> {
   readonly sets: number;
 }
 
-/** Sets that are looked through in one go, in some milliseconds. */
+/** The sets that one call scans, which takes a few milliseconds. */
 const setsOfPart = 4_096;
 
-/** See the head of the file. */
+/** Finds entries by tag or by hash. It takes no lock, so it also works in a read-only process. */
 export class EntrySearch<Value extends Uint8Array> {
   readonly #parts: EntrySearchParts<Value>;
 
@@ -62,8 +57,8 @@ export class EntrySearch<Value extends Uint8Array> {
   }
 
   /**
-   * Entries that can be read and bear a tag, in the order of their places.
-   * @returns undefined: somebody who lives holds the set that comes first.
+   * Lists the live entries that have a tag, in slot order.
+   * @returns undefined if a live process holds the lock of the first set.
    */
   tagged(
     tag: TagHash,
@@ -95,8 +90,8 @@ export class EntrySearch<Value extends Uint8Array> {
   }
 
   /**
-   * Keys that have the hash of this one, which may know no more of itself.
-   * @returns undefined: somebody who lives holds a set.
+   * Returns the stored keys that have the sets and fingerprint of `key`. Only its hash is used.
+   * @returns undefined if a live process holds the lock of one of its sets.
    */
   keysLike(key: TableKey, nowMs: number): readonly Uint8Array[] | undefined {
     const { slots, ways: setWays } = this.#parts;
@@ -112,7 +107,7 @@ export class EntrySearch<Value extends Uint8Array> {
     return found.flatMap((entries = []) => entries.map(([, entry]) => entry.key));
   }
 
-  /** What was seen counts when the set's word is the same after it. */
+  /** Reads a set under its seqlock. Returns undefined if the set is busy. */
   #entriesOf(
     set: number,
     withValues: boolean,

@@ -1,6 +1,6 @@
 /**
- * The parts of a table's file: header, counters of each process, a control line for each set and
- * one more, revocations, leases and grants, slots. Lengths in bytes, all multiples of 8.
+ * The size of a table and the offsets of its regions. set-locks.ts describes the regions. All
+ * lengths are in bytes, and are multiples of 8.
  */
 import {
   cacheWords,
@@ -14,26 +14,26 @@ import {
 import { tableLimits, ways } from "./table-limits.ts";
 import { TableError } from "./table-error.ts";
 
-/** What a table is asked for. */
+/** The requested size of a table. */
 export interface TableRequest {
-  /** Entries that it keeps at least, 1 … 67,108,864. */
+  /** The minimum capacity, 1 … 67,108,864. */
   readonly entryCount: number;
-  /** Of key, value, 8 for each tag, and 32; 64 … 1,048,576. */
+  /** Covers the key, the value, 8 bytes for each tag and a header of 32 bytes. 64 … 1,048,576. */
   readonly entrySizeBytes: number;
 }
 
-/** What a table is: two tables of other geometry do not understand each other. */
+/** The actual size of a table. All processes that share a table must agree on it. */
 export interface Geometry {
   readonly sets: number;
   readonly slotBytes: number;
 }
 
-/** Where the parts begin. */
+/** The byte offset of each region. */
 export interface Layout extends Geometry {
   readonly countersAt: number;
   readonly controlsAt: number;
   readonly revocationsAt: number;
-  /** Places for revoked tags, `revocationWays` in each. */
+  /** The number of buckets for revoked tags. Each has `revocationWays` rows. */
   readonly revocationSets: number;
   readonly leasesAt: number;
   readonly grantsAt: number;
@@ -42,7 +42,8 @@ export interface Layout extends Geometry {
 }
 
 /**
- * A quarter more slots than entries: with two sets to choose from hardly any key finds both full.
+ * Allocates 25 % more slots than entries. Each key can choose between two sets, so it very rarely
+ * finds both full.
  * @throws {TableError} `OUT_OF_BOUNDS`.
  */
 export function geometryOf({ entryCount, entrySizeBytes }: TableRequest): Geometry {
@@ -56,23 +57,22 @@ export function geometryOf({ entryCount, entrySizeBytes }: TableRequest): Geomet
   };
 }
 
-/** Entries that a table of this geometry keeps at least. */
+/** The guaranteed capacity of a table, in entries. */
 export function capacityOf({ sets }: Geometry): number {
   return Math.floor((sets * ways) / 1.25);
 }
 
-/** What a table of this geometry is asked for by. */
+/** The inverse of `geometryOf`. */
 export function requestOf(geometry: Geometry): TableRequest {
   return { entryCount: capacityOf(geometry), entrySizeBytes: geometry.slotBytes };
 }
 
-/** Where the parts of a table of this geometry begin. */
 export function layoutOf(geometry: Geometry): Layout {
   const { sets, slotBytes } = geometry;
   const countersAt = headerBytes;
   const controlsAt = countersAt + processSlots * counterBytes;
   const revocationsAt = controlsAt + (sets + 1) * controlBytes;
-  // A tag for every fourth entry, 1,024 to 262,144 of them.
+  // One revoked tag for every fourth entry, between 1,024 and 262,144.
   const revocationSets = Math.min(32_768, Math.max(128, Math.ceil((sets * ways) / 40)));
   const leasesAt = revocationsAt + revocationSets * revocationWays * revocationBytes;
   const grantsAt = leasesAt + cacheWords.leases * 8;

@@ -1,6 +1,7 @@
 /**
- * HalfSipHash: a keyed hash of short texts in 32-bit words. Without its seed nobody can choose keys
- * that meet in one set.
+ * HalfSipHash: a keyed hash for short inputs that uses 32-bit words. An attacker who does not know
+ * the seed cannot choose keys that collide in one set.
+ *
  * Source: J.-P. Aumasson, SipHash reference code, `halfsiphash.c`; Linux, `lib/siphash.c`.
  */
 
@@ -10,27 +11,27 @@ export interface HashSeed {
   readonly high: number;
 }
 
-/** Rounds for each half of the hash, once all words are in; one is made for each of them. */
+/** Finalization rounds for each half of the hash. Each input word gets one compression round. */
 const finalRounds = 3;
 
-/** HalfSipHash-1-3, which is for tables: the last hash, both halves as signed 32-bit words. */
+/** HalfSipHash-1-3, the variant for hash tables. `low` and `high` hold the last result, signed. */
 export class HalfSipHash {
   low = 0;
   high = 0;
   readonly #seed: HashSeed;
 
-  /** @param seed nobody knows who chooses keys. */
+  /** @param seed Must be kept secret from anyone who can choose keys. */
   constructor(seed: HashSeed) {
     this.#seed = seed;
   }
 
   /**
-   * Hashes bytes, packed into words from the lowest byte on; in the last word zeros follow them.
-   * @param byteLength words.length * 4 at most.
+   * Hashes bytes that are packed into little-endian words. The last word is padded with zeros.
+   * @param byteLength At most `words.length * 4`.
    */
   hash(words: Int32Array, byteLength: number): void {
     const { low, high } = this.#seed;
-    // All four in one function, and the round twice in it: they are to stay in registers.
+    // The round is written out twice in one function, so that the state stays in registers.
     let v0 = low | 0;
     let v1 = high ^ 0xee;
     let v2 = 0x6c796765 ^ low;

@@ -1,6 +1,7 @@
 /**
- * The header of a table's file: what it is, so that nobody maps what they don't understand. Written
- * once, before anybody else sees the file; only its state and `frozen` change later.
+ * The header of a table's file. It describes the format, so that no process maps a file that it
+ * does not understand. It is written before the file becomes visible. Of these fields, only `state`
+ * and `frozen` change later.
  */
 import { type Geometry, geometryOf, layoutOf, requestOf, type TableRequest } from "./geometry.ts";
 import { headerBytes } from "./sizes.ts";
@@ -10,12 +11,12 @@ import type { TableMemory } from "./table-memory.ts";
 
 /** "SPWT", read as a word. */
 const magic = 0x54575053;
-/** Of everything that stands in the file. */
+/** The version of the whole file format. */
 const layoutVersion = 5;
-/** Reads as another number where the bytes of a word go the other way. */
+/** Reads as another number on a host with the other byte order. */
 const byteOrder = 0x01020304;
 
-/** Words of the header. */
+/** The word index of each field. */
 const word = {
   magic: 0,
   layoutVersion: 1,
@@ -31,32 +32,31 @@ const word = {
   seedHigh: 11,
   frozen: 12,
 } as const;
-/** Double of the header: the file's length. */
+/** The index of the double that holds the file's length. */
 const fileBytesDouble = 8;
 
-/** States of a table; a file that is being made has none. */
+/** A file that is still being created has none of these states. */
 const tableState = { ready: 1, retired: 2, corrupt: 3 } as const;
 
-/** What a header says. */
 export interface TableHeader {
   readonly geometry: Geometry;
-  /** Nobody knows it who chooses keys. */
+  /** Must be kept secret from anyone who can choose keys. */
   readonly seed: HashSeed;
-  /** Random, of this file. */
+  /** A random id of this file. */
   readonly id: { readonly low: number; readonly high: number };
 }
 
-/** A header that was read, or why not: a sentence with both values. */
+/** A valid header, or a sentence that gives the actual and the expected value. */
 export type ReadHeader =
   | { readonly ok: true; readonly header: TableHeader; readonly isRetired: boolean }
   | {
       readonly ok: false;
       readonly problem: string;
-      /** It is a table, of another release that lays it out in another way. */
+      /** The file is a table of another release, with another layout version. */
       readonly isOtherLayout: boolean;
     };
 
-/** Writes a header; the state comes last, when everything else is there. */
+/** Writes a header. The state is written last, so a ready header is complete. */
 export function writeHeader(memory: TableMemory, { geometry, seed, id }: TableHeader): void {
   memory.setWord(word.magic, magic);
   memory.setWord(word.layoutVersion, layoutVersion);
@@ -73,12 +73,14 @@ export function writeHeader(memory: TableMemory, { geometry, seed, id }: TableHe
   memory.store(word.state, tableState.ready);
 }
 
-/** Nobody attaches to it any more; who is attached looks for the next one. */
+/**
+ * Marks a table as replaced. No process attaches to it, and attached ones move to its successor.
+ */
 export function retire(memory: TableMemory): void {
   memory.store(word.state, tableState.retired);
 }
 
-/** Something stands in it that no process writes: it is given up, and the next one made. */
+/** Marks a table that contains impossible data. Processes abandon it, and a new one is created. */
 export function markCorrupt(memory: TableMemory): void {
   memory.store(word.state, tableState.corrupt);
 }
@@ -88,20 +90,20 @@ export function setFrozen(memory: TableMemory, isFrozen: boolean): void {
   memory.store(word.frozen, Number(isFrozen));
 }
 
-/** Whether writes are stopped. A writer must ask after it has taken its lock. */
+/** Whether writes are stopped. A writer must check this after it has taken its lock. */
 export function isFrozen(memory: TableMemory): boolean {
   return memory.load(word.frozen) !== 0;
 }
 
-/** Whether a table is to be used: one load of a line that hardly ever changes. */
+/** Whether a table is still in use. This is one load from a cache line that rarely changes. */
 export function isReady(memory: TableMemory): boolean {
   return memory.words[word.state] === tableState.ready;
 }
 
 /**
- * Reads a header. Nothing of the file is believed before this says so.
- * @param memory of the first `headerBytes` bytes at least.
- * @param fileBytes length of the file.
+ * Reads and validates a header. Nothing else in the file may be trusted before this succeeds.
+ * @param memory At least the first `headerBytes` bytes of the file.
+ * @param fileBytes The length of the file.
  */
 export function readHeader(memory: TableMemory, fileBytes: number): ReadHeader {
   const at = (index: number): number => memory.words[index] ?? 0;
@@ -153,7 +155,7 @@ function isPossible({ sets, slotBytes }: Geometry): boolean {
   return sets >= 2 && sets <= maxSets && isSlot;
 }
 
-/** Why a table is not the one that was asked for, in the words of who asked; undefined: it is. */
+/** Describes how a table differs from the requested one. Returns undefined if it matches. */
 export function mismatch(found: Geometry, asked: TableRequest): string | undefined {
   const wanted = geometryOf(asked);
   if (found.sets === wanted.sets && found.slotBytes === wanted.slotBytes) return undefined;

@@ -1,8 +1,10 @@
 /**
- * The session table over a given buffer: layout, keys, locks, entries, revoked tags.
- * Whoever maps the buffer is `sidecar/sessions/shm`; the buffer is shared by processes that may be
- * killed at any store. Invariant: PURE; every store goes through `TableMemory`; a process that is
- * killed costs the entry that it was writing at most, and holds up nobody.
+ * The session table over a given buffer: layout, keys, locks, entries and revoked tags.
+ * `sidecar/sessions/shm` maps the buffer. It is shared by processes that may be killed at any
+ * store.
+ *
+ * Invariant: PURE. Every store goes through `TableMemory`. A killed process loses at most the entry
+ * that it was writing, and blocks no other process. set-locks.ts explains how.
  */
 export type { Cache, SessionToCache } from "./cache.ts";
 export { counter, type Counted, type Counts, type Departure } from "./counters.ts";

@@ -1,27 +1,27 @@
 /**
- * Where a key is changed: in its home set or in its other one. Every change of a key holds the lock
- * of its home set, so that no two processes put one key into both; the lock of the other set is
- * taken besides, to write there.
+ * Locks and locates a key, which may be in its home set or in its alternate set. Every change of a
+ * key holds the lock of its home set, so two processes cannot insert one key into both sets. A
+ * write to the alternate set holds that set's lock too.
  */
 import { isLocked, type SetLocks } from "./set-locks.ts";
 import type { SetWays } from "./set-ways.ts";
 import type { TableKey } from "./table-key.ts";
 
-/** Ways of the home set that are filled before the other one is looked at. */
+/** New keys go to the home set until this many of its ways are filled. */
 const homeWays = 13;
-/** How often a set is read again while others write. */
+/** How often a read of a set is retried while other processes write to it. */
 export const maxReads = 100;
-/** How often a writer begins again because the second lock was not free. */
+/** How often a writer starts over because the second lock was taken. */
 const maxTries = 100;
 const noLine = -1;
 
 type Outcome = "held" | "busy" | "again";
 
-/** One place at a time: the next `hold` overwrites it. */
+/** The locks of one key at a time. The next `acquire` overwrites `set` and `way`. */
 export class KeyPlaces {
-  /** The set that the held key is in, or that a new one goes to. */
+  /** The set that contains the key, or into which it is to be inserted. */
   set = 0;
-  /** −1: the key is not there. */
+  /** -1 if the key is absent. */
   way = -1;
   readonly #locks: SetLocks;
   readonly #ways: SetWays;
@@ -34,16 +34,16 @@ export class KeyPlaces {
   }
 
   /**
-   * Holds a key's place until `release`.
-   * @param isNew whether a key that is not there is to be put somewhere.
-   * @returns false: somebody who lives has it, and nothing is held.
+   * Locks a key until `release`.
+   * @param mayInsert Whether to choose a set for the key if it is absent.
+   * @returns false if a live process holds one of the locks. No lock is held then.
    */
   hold(key: TableKey, isNew: boolean): boolean {
     for (let tries = 0; tries < maxTries; tries += 1) {
       const outcome = this.#tryToHold(key, isNew);
       if (outcome !== "again") return outcome === "held";
-      // Two locks are taken in the order of their sets, or the second without a wait: nobody waits
-      // in a circle. Here it was to be waited for, with nothing held.
+      // To avoid deadlock, a process waits for a second lock only in ascending order of sets.
+      // Otherwise it releases the first lock and waits here.
       if (isLocked(this.#locks.unlockedWord(this.#locks.lineOf(key.other)))) return false;
     }
     return false;
@@ -62,7 +62,8 @@ export class KeyPlaces {
     this.set = key.home;
     this.way = this.#ways.of(key.home, key);
     if (this.way >= 0) return "held";
-    // It may be evicted from the other set meanwhile, but does not come: this lock is needed.
+    // The key may be evicted from the alternate set meanwhile. It cannot be inserted there, because
+    // that needs the home lock.
     const elsewhere = this.#peek(key.other, key);
     const outcome =
       elsewhere === undefined
@@ -74,7 +75,7 @@ export class KeyPlaces {
     return outcome;
   }
 
-  /** The home set is held. */
+  /** Call it with the home lock held. */
   #holdOther(key: TableKey): Outcome {
     const other = this.#locks.lineOf(key.other);
     if (key.other > key.home) {
@@ -94,8 +95,8 @@ export class KeyPlaces {
   }
 
   /**
-   * The way of a key in a set that is not held; undefined: somebody has it. They may wait for the
-   * one that is held, so there is no wait here.
+   * Finds a key in a set that is not locked by this process. Returns undefined if the set is busy.
+   * It must not wait, because the holder may be waiting for this process's lock.
    */
   #peek(set: number, key: TableKey): number | undefined {
     const line = this.#locks.lineOf(set);

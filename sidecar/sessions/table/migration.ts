@@ -37,7 +37,6 @@ import { stampMs } from "../../../runtime/pure/stamp.ts";
 import type { TableKey } from "./table-key.ts";
 import { ways } from "./table-limits.ts";
 
-/** The parts of a table that a migration uses. */
 export interface MigrationParts {
   readonly locks: SetLocks;
   readonly slots: Slots;
@@ -50,7 +49,7 @@ export interface MigrationParts {
 /** The table that sessions move to. */
 export interface MigrationTarget {
   readonly migration: Migration;
-  /** Made with the target's seed and number of sets. */
+  /** Uses the target's seed and number of sets. */
   readonly key: TableKey;
   /** Whether both tables have the same hash seed. */
   readonly hasSameSeed: boolean;
@@ -65,8 +64,8 @@ export class Migration {
   }
 
   /**
-   * Whether nobody is writing to a set now.
-   * @param set the one after the last stands for the revoked tags.
+   * Whether no process is writing to a set now.
+   * @param set The index after the last set stands for the lock of the revoked tags.
    */
   isDrained(set: number): boolean {
     const { locks } = this.#parts;

@@ -1,13 +1,13 @@
 /**
- * A session's own ttl in the 18 bits that its slot has for it: a number of 16 bits and its unit.
- * Rounded up to whole seconds above a minute, minutes above 18 hours, days above 45 days.
+ * Packs a session's own TTL into 18 bits: a 16-bit number and its unit. The TTL is rounded up to
+ * whole seconds above one minute, to minutes above 18 hours, and to days above 45 days.
  */
 const unitsMs = [1, 1_000, 60_000, 86_400_000] as const;
 const numberBits = 16;
 const largestNumber = 2 ** numberBits - 1;
 
 /**
- * @param ttlMs above 0; undefined: the session lives as its table says.
+ * @param ttlMs Greater than 0, or undefined if the session uses the table's TTL.
  * @returns 0 for undefined.
  */
 export function packTtl(ttlMs: number | undefined): number {
@@ -18,7 +18,7 @@ export function packTtl(ttlMs: number | undefined): number {
   return number | (unit << numberBits);
 }
 
-/** @returns ms; undefined: none was packed. */
+/** Returns milliseconds, or undefined for 0. */
 export function unpackTtl(packed: number): number | undefined {
   if (packed === 0) return undefined;
   return (packed & largestNumber) * (unitsMs[packed >>> numberBits] ?? 1);

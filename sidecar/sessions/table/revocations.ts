@@ -1,34 +1,37 @@
 /**
- * Tags that were revoked, and since when: an entry that bears one and is not younger is not there
- * any more, though nobody looked for it. A tag's hash says in which eight rows it may be.
+ * The table of revoked tags. An entry is revoked if it has such a tag and was written at or before
+ * the revocation. Readers check this, so revoking needs no scan of the entries. A tag's hash
+ * selects a bucket of eight rows.
  *
- * Times are whole milliseconds since 1970, each stored at once: whoever reads sees one that was
- * written. Writers hold the region's lock. Readers take none: a row that gets another tag has none
- * meanwhile.
+ * Times are whole milliseconds since 1970. Each is written with one store, so a reader never sees a
+ * torn value. Writers hold the region's lock. Readers take no lock: a row's tag is cleared while
+ * the row is being reused for another tag.
  */
 import type { Layout } from "./geometry.ts";
 import { control, isLocked, type SetLocks } from "./set-locks.ts";
 import { revocationBytes, revocationWays } from "./sizes.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** Double of the header: the time of the newest revocation, in a cache line of its own. */
+/**
+ * The index of the header's double with the time of the latest revocation. It has its own cache
+ * line.
+ */
 const newestDouble = 16;
-/** Word of the header: the hour since 1970 in which the last entry ends that was ever written. */
+/** The index of the header's word with the latest hard expiry of any entry, in hours since 1970. */
 const lastEndHour = 48;
 const hourMs = 3_600_000;
 const lastHour = 0x7fff_ffff;
-/** Words and doubles of a row. */
+/** The offsets in a row, in words and in doubles. */
 const row = { tagLow: 0, tagHigh: 1 } as const;
 const rowDouble = { since: 1, until: 2 } as const;
 const rowWords = revocationBytes / 4;
 
-/** A tag's hash; `low` is never 0, which stands for a free row. */
+/** A tag's hash. `low` is never 0, which marks a free row. */
 export interface TagHash {
   readonly low: number;
   readonly high: number;
 }
 
-/** See the head of the file. */
 export class Revocations {
   readonly #memory: TableMemory;
   readonly #locks: SetLocks;
@@ -42,12 +45,12 @@ export class Revocations {
     this.#sets = layout.revocationSets;
   }
 
-  /** The newest revocation: entries that are younger need not be looked for. */
+  /** The time of the latest revocation. Entries that were written later need no lookup. */
   get newestMs(): number {
     return this.#memory.doubles[newestDouble] ?? 0;
   }
 
-  /** Whether an entry that was written then and bears this tag is revoked. */
+  /** Whether an entry with this tag that was written at `writtenMs` is revoked. */
   covers(tag: TagHash, writtenMs: number): boolean {
     const memory = this.#memory;
     const first = this.#placeOf(tag);
@@ -61,14 +64,14 @@ export class Revocations {
   }
 
   /**
-   * Notes until when an entry may live, so that no revocation is forgotten before. To be called
-   * before the entry's version is taken.
-   * @param endMs since 1970.
+   * Records an entry's hard expiry, so that revocations are retained at least until then. Call it
+   * before the entry's version is chosen.
+   * @param endMs In ms since 1970.
    */
   noteEnd(endMs: number): void {
-    // What is no number has no end.
+    // NaN counts as never expiring.
     const hour = endMs / hourMs < lastHour ? Math.ceil(endMs / hourMs) : lastHour;
-    // One store in an hour: all others find it noted.
+    // This needs about one store an hour. All other calls return here.
     if ((this.#memory.words[lastEndHour] ?? 0) >= hour) return;
     for (;;) {
       const noted = this.#memory.load(lastEndHour);
@@ -77,8 +80,8 @@ export class Revocations {
   }
 
   /**
-   * Waits until no revocation is under way that began before this process took its last version.
-   * @returns false: somebody who lives is in the midst of one.
+   * Waits for any revocation that started before this process chose its last version.
+   * @returns false if a live process is still in the middle of one.
    */
   isSettled(): boolean {
     this.#memory.finishStores();
@@ -86,14 +89,14 @@ export class Revocations {
   }
 
   /**
-   * Remembers a tag as revoked, for as long as an entry of today may live.
-   * @param sinceMs not before any revocation before.
-   * @returns false: there is no row for it. Throws nothing away that is to be remembered.
+   * Records a tag as revoked, for as long as any existing entry can live.
+   * @param sinceMs Not earlier than any previous revocation.
+   * @returns false if the tag's bucket is full. A revocation that is still needed is never evicted.
    */
   add(tag: TagHash, sinceMs: number, nowMs: number): boolean {
     const memory = this.#memory;
-    // Whoever takes a version from now on takes a later one. Whoever took an earlier one has noted
-    // its end before, which is read after this; the atomic store between keeps that order.
+    // From now on, writers choose later versions. A writer with an earlier version has already
+    // recorded its expiry, which is loaded below. The atomic store in between keeps that order.
     memory.setDouble(newestDouble, sinceMs);
     memory.store(this.#locks.revocationsLine + control.writing, 0);
     const untilMs = memory.load(lastEndHour) * hourMs;
@@ -108,7 +111,7 @@ export class Revocations {
     return true;
   }
 
-  /** Rows that are in use. Cost: a walk over all of them. */
+  /** Counts the rows in use, by scanning all rows. */
   count(nowMs: number): number {
     let count = 0;
     const end = this.#firstWord + this.#sets * revocationWays * rowWords;
@@ -118,7 +121,7 @@ export class Revocations {
     return count;
   }
 
-  /** Holds the region's lock while it acts. @returns undefined: somebody who lives holds it. */
+  /** Runs `action` under the region's lock. Returns undefined if a live process holds the lock. */
   locked<T>(act: () => T): T | undefined {
     const line = this.#locks.revocationsLine;
     if (!this.#locks.acquire(line)) return undefined;

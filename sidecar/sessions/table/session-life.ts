@@ -1,31 +1,29 @@
-/** How long sessions live: what holds for their table, and what a write says of one. */
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import { TableError } from "./table-error.ts";
 
-/** How long a session lives. */
+/** The two timeouts of a session. */
 export interface SessionLife {
-  /** Ends after this unless it is touched, ms. */
+  /** The idle timeout: the session expires after this time unless it is touched. */
   readonly ttlMs: number;
-  /** Ends after this, touched or not, ms. */
+  /** The absolute timeout, which no touch extends. */
   readonly maxAgeMs: number;
 }
 
-/** The life of a session as it is written. */
+/** The timeouts of one write. */
 export interface WrittenLife extends SessionLife {
-  /** One that is in its place gives it its ttl: `ttlMs` is for those that are new. */
+  /** An existing session keeps its TTL, and `ttlMs` only applies to a new one. */
   readonly keepsTtl: boolean;
-  /** One that is in its place gives it its end: `maxAgeMs` is for those that are new. */
+  /** An existing session keeps its hard expiry, and `maxAgeMs` only applies to a new one. */
   readonly keepsEnd: boolean;
 }
 
-/** Where nobody says another. */
 export const defaultLife: SessionLife = { ttlMs: 30 * 60_000, maxAgeMs: 24 * 60 * 60_000 };
 
 /**
- * What a write says of a session's life, made complete.
- * @param asked what is absent is as `life` has it. A session that is there keeps its ttl and end.
- * @param life of the sessions of its table.
- * @throws {TableError} `OUT_OF_BOUNDS`: it would live longer than any of them may.
+ * Completes the timeouts of a write. For an absent timeout, an existing session keeps its own, and
+ * a new one gets the table's.
+ * @param lifetime The table's timeouts.
+ * @throws {TableError} `OUT_OF_BOUNDS` if `maxAgeMs` exceeds the table's.
  */
 export function lifeToWrite(
   { ttlMs, maxAgeMs }: Partial<SessionLife>,

@@ -1,7 +1,3 @@
-/**
- * The table as one process works with it: entries by key, read without a lock, written under those
- * of their sets. Times are of the wall clock, ms since 1970, except those of cache entries.
- */
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { Cache } from "./cache.ts";
 import { Copies, type NewBytes } from "./copies.ts";
@@ -30,67 +26,70 @@ import type { TableKey } from "./table-key.ts";
 import { tableLimits } from "./table-limits.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** A paused process holds a set that is needed, or a write met a frozen table. Not a miss. */
+/**
+ * A paused process holds a lock that is needed, or a write met a frozen table. This is not a miss.
+ */
 export const busy = Symbol("busy");
-/** What stands there has another version than was expected. */
+/** The stored entry does not have the expected version. */
 export const conflict = Symbol("conflict");
 /** The id was revoked, and nothing may be written under it. */
 export const revoked = Symbol("revoked");
-/** There is no room for what has to be remembered: one more revoked id or tag. */
+/** The table has no capacity for another revoked id or tag. */
 export const full = Symbol("full");
 
-/** What comes to a call that finds an entry. */
 export type Found<T> = T | undefined | typeof busy | typeof revoked;
-/** What comes to a call that writes one. */
 export type Written = Stamp | typeof busy | typeof conflict | typeof revoked;
 
-/** What a read is for besides whether an entry is there. */
+/** Whether a read copies the value, returns a temporary view of it, or skips it. */
 type Wanted = "copy" | "view" | "nothing";
 
-/** How long a deleted key is remembered, against a write that was on its way, ms. */
+/** The lifetime of a deleted key's tombstone, which guards against a write that was in flight. */
 const tombstoneMs = 10_000;
-/** A touch that would move an end by less than this part of the ttl changes nothing. */
+/** A touch is skipped if it would move the expiry by less than this fraction of the TTL. */
 export const touchedPart = 0.1;
-/** Revoked ids of a set that take no more room in it from sessions, unless they had one there. */
+/** Once a set has this many revoked ids, an id that it does not contain cannot be revoked. */
 const maxRevokedIds = 4;
-/** Sets that are looked through for a tag when there is no row for it: some 20 ms. */
+/** The sets that are scanned for a tag whose bucket is full. This takes about 20 ms. */
 const maxSetsForTag = 16_384;
 
 /**
- * An entry as it is to be written. Without `ownTtlMs` it keeps the ttl of the one in its place, and
- * `expiresAtMs` is for those that have none.
+ * An entry to be written. Without `ownTtlMs` it inherits the TTL of the entry that it replaces.
+ * `expiresAtMs` applies if there is no TTL to inherit.
  */
 export interface NewEntry extends Omit<EntryToWrite, "tags"> {
-  /** What it may be revoked by, 0 … 4; undefined: by what the one in its place is. */
+  /** The tags by which it can be revoked, 0 … 4. Undefined: those of the entry that it replaces. */
   readonly tags: readonly TagHash[] | undefined;
-  /** It ends for good when the one in its place would have. */
+  /** Whether it inherits the hard expiry of the entry that it replaces. */
   readonly keepsHardEnd: boolean;
 }
 
-/** What a table works with. */
+/** The dependencies of a table. */
 export interface SessionTableOptions<Value extends Uint8Array>
   extends Omit<SetLocksOptions, "onRepaired"> {
-  /** Slot of this process, 0 … 254; −1: it only reads, and leaves no trace. */
+  /** The process slot, 0 … 254. -1 for a read-only process, which never stores to the table. */
   readonly slot: number;
-  /** Makes the memory that values are handed out in. */
+  /** Allocates the memory in which values are returned. */
   readonly newBytes: NewBytes<Value>;
-  /** The monotonic clock that all processes of the machine share. Cache entries expire by it. */
+  /** The monotonic clock that all processes of the host share. Cache entries expire by it. */
   readonly machineClock: Clock;
 }
 
-/** See the head of the file. */
+/**
+ * One process's access to a table. Reads take no lock, and writes lock the sets of their key
+ * (set-locks.ts has the protocol). Times are wall-clock ms since 1970, except those of cache
+ * entries.
+ */
 export class SessionTable<Value extends Uint8Array> {
-  /** What processes did to the table. */
   readonly counters: Counters;
-  /** Who left by this process's doing. */
+  /** The entries that this process has removed. */
   readonly departures: Departures;
-  /** Looks through the table, a part at a time. */
+  /** Frees expired entries incrementally. */
   readonly sweep: Sweep;
   /** Finds entries by their tags. */
   readonly search: EntrySearch<Value>;
   /** The entries of sessions that pods share. */
   readonly cache: Cache;
-  /** Revoked tags. */
+  /** The revoked tags. */
   readonly revocations: Revocations;
   /** Moves the entries to a table with other sizes. */
   readonly migration: Migration;
@@ -104,10 +103,12 @@ export class SessionTable<Value extends Uint8Array> {
   readonly #sets: number;
   readonly #machineClock: Clock;
   #lastVersion = noStamp;
-  /** Of the read that is under way, and of what the last one found: a read makes its value only. */
+  /**
+   * The arguments and results of the last read are fields, so that a read allocates only its value.
+   */
   #value: Value | undefined;
   #nowMs = 0;
-  /** How long ago a lease may have ended. Negative: the read is not one of the cache. */
+  /** How long ago a lease may have ended. Negative if the read is not a cache read. */
   #staleMs = -1;
   #slackRead = 0;
   #lowRead = 0;
@@ -153,8 +154,8 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /**
-   * @param isView whether the value need only be right until the next call.
-   * @returns a copy of the value.
+   * Returns a copy of a key's value.
+   * @param isView If true, the value is only valid until the next call.
    */
   get(key: TableKey, nowMs: number, isView = false): Found<Value> {
     const found = this.#read(key, nowMs, isView ? "view" : "copy");
@@ -175,7 +176,7 @@ export class SessionTable<Value extends Uint8Array> {
     return this.#value;
   }
 
-  /** How long a cache entry lives, how much touches can add, and its own ttl. */
+  /** A cache entry's remaining lifetime, how much touches can add to it, and its own TTL. */
   cachedLife(key: TableKey, staleMs: number) {
     if (this.#read(key, this.#machineClock.nowMs(), "nothing", staleMs) !== true) return undefined;
     return { restMs: this.restReadMs, slackMs: this.#slackRead, ownTtlMs: this.#ttlRead };
@@ -186,26 +187,26 @@ export class SessionTable<Value extends Uint8Array> {
     return this.#endRead - this.#nowMs;
   }
 
-  /** Whether what `set` wrote last took the place of no entry. */
+  /** Whether the last `set` created an entry, and did not replace one. */
   get isNew(): boolean {
     return this.#isNew;
   }
 
-  /** The version of what `get` returned last. */
+  /** The version of the entry that was read last. */
   get versionRead(): Stamp {
     return { low: this.#lowRead, high: this.#highRead };
   }
 
-  /** When what `get` returned last ends if nobody touches it. */
+  /** The expiry of the entry that was read last. */
   get endRead(): number {
     return this.#endRead;
   }
 
   /**
-   * Writes an entry, in the place of the one of its key.
-   * @param expected the version that is there still, or nothing is written; `noStamp`: none is;
-   *   `anyStamp`: any is.
-   * @returns its version.
+   * Inserts or replaces an entry.
+   * @param expected Writes only if the entry has this version. `noStamp`: only if there is no
+   *   entry. `anyStamp`: only if there is one.
+   * @returns The new version.
    * @throws {TableError} `ENTRY_TOO_LARGE`, `TOO_MANY_TAGS`.
    */
   set(key: TableKey, entry: NewEntry, nowMs: number, expected?: Stamp): Written {
@@ -218,8 +219,8 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /**
-   * Deletes an entry, value and all, and remembers for a while that it was deleted.
-   * @returns whether it was there.
+   * Wipes an entry and leaves a short-lived tombstone.
+   * @returns Whether the entry existed.
    */
   delete(key: TableKey, nowMs: number): boolean | typeof busy {
     if (!this.#places.hold(key, false)) return busy;
@@ -236,10 +237,10 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /**
-   * Moves an entry's end, at most to its hard one. The version stays, and so does an end that would
-   * hardly move.
-   * @param keepsTtl an entry with a ttl of its own lives on for that, and not for `ttlMs`.
-   * @returns whether it was there.
+   * Moves an entry's expiry, at most to its hard expiry. The version does not change. A very small
+   * move is skipped.
+   * @param keepsTtl If true, an entry with its own TTL uses that instead of `ttlMs`.
+   * @returns Whether the entry existed.
    */
   touch(key: TableKey, ttlMs: number, nowMs: number, keepsTtl = false): boolean | typeof busy {
     const endMs = this.#endToMove(key, ttlMs, nowMs, keepsTtl);
@@ -257,7 +258,7 @@ export class SessionTable<Value extends Uint8Array> {
     }
   }
 
-  /** Where a touch would move an entry's end to. 0: it hardly would; undefined: none is there. */
+  /** The expiry after a touch. 0 if the touch can be skipped, undefined if there is no entry. */
   #endToMove(
     key: TableKey,
     ttlMs: number,
@@ -273,9 +274,10 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /**
-   * Revokes an id: what stands there is gone, and nothing can be written until its hard end.
-   * @param untilMs where nothing stands there: nobody has a session of that id that lives longer.
-   * @returns since when, ms since 1970.
+   * Revokes an id: removes its entry, and refuses writes until that entry's hard expiry.
+   * @param untilMs Used if there is no entry: the latest time until which such a session could
+   *   live.
+   * @returns The time of the revocation, in ms since 1970.
    */
   revoke(key: TableKey, untilMs: number, nowMs: number): number | typeof busy | typeof full {
     if (!this.#places.hold(key, true)) return busy;
@@ -284,7 +286,7 @@ export class SessionTable<Value extends Uint8Array> {
       const at = this.#slots.at(set, Math.max(way, 0));
       const isAlive = way >= 0 && this.#slots.isAlive(at, nowMs);
       const end = isAlive ? this.#slots.hardExpiresAtMs(at) : untilMs;
-      // Ids come from who wants to sign out, and may be made up.
+      // Anyone who signs out can send invented ids, which must not displace all sessions.
       if (way < 0 && this.#ways.revokedIds(set, nowMs) >= maxRevokedIds) return full;
       const to = way >= 0 ? way : this.#ways.roomIn(set, nowMs);
       if (isAlive) this.departures.note("revoke", at);
@@ -295,13 +297,13 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /**
-   * Revokes every entry that is there now and bears a tag; those that are written later live.
-   * @returns since when, ms since 1970; `full`: there are too many revoked tags, and not all
-   *   entries could be looked at.
+   * Revokes all existing entries that have a tag. Entries that are written later are not affected.
+   * @returns The time of the revocation, in ms since 1970. `full` if the tag's bucket is full and
+   *   the fallback scan could not cover all entries.
    */
   revokeTag(tag: TagHash, nowMs: number): number | typeof busy | typeof full {
     const done = this.revocations.locked(() => {
-      // Another process may have written by a clock that has gone back since.
+      // Another process may have written before the clock was set back.
       const lastWriteMs = this.counters.newestWriteMs(nowMs);
       const sinceMs = Math.floor(Math.max(nowMs, lastWriteMs, this.#lastRevocationMs(nowMs)));
       return { sinceMs, isKept: this.revocations.add(tag, sinceMs, nowMs) };
@@ -311,26 +313,26 @@ export class SessionTable<Value extends Uint8Array> {
     return this.sweep.revoke(tag, maxSetsForTag) ? done.sinceMs : full;
   }
 
-  /** Looks at everything that stands in it. Cost: a walk over all slots that are in use. */
+  /** Collects statistics, by scanning all slots in use. */
   survey(nowMs: number): Survey {
     const machineMs = this.#machineClock.nowMs();
     const isCurrent = (at: number): boolean => this.cache.isCurrent(at, machineMs);
     return survey({ slots: this.#slots, setWays: this.#ways, isCurrent }, this.#sets, nowMs);
   }
 
-  /** Frees what is locked in this process's name: it writes nothing just now. */
+  /** Repairs locks that name this process's slot. Call it only between operations. */
   repairOwn(first: number, count: number): void {
     this.#locks.repairOwn(first, count);
   }
 
-  /** Whether an entry is there. Its value, as far as it is wanted, is in `#value` then. */
+  /** Looks a key up in both of its sets. On a hit, the value is in `#value` if it was requested. */
   #read(key: TableKey, nowMs: number, wants: Wanted, staleMs = -1): Found<true> {
     this.#nowMs = nowMs;
     this.#staleMs = staleMs;
     return this.#readIn(key.home, key, wants) ?? this.#readIn(key.other, key, wants);
   }
 
-  /** Readers take no lock: what they saw counts when the set's word is the same after it. */
+  /** A seqlock read: the result is only valid if the lock word is unchanged afterwards. */
   #readIn(set: number, key: TableKey, wants: Wanted): Found<true> {
     const line = this.#locks.lineOf(set);
     for (let reads = 0; reads < maxReads; reads += 1) {
@@ -373,17 +375,18 @@ export class SessionTable<Value extends Uint8Array> {
       : this.#copies.of(this.#memory, first, end);
   }
 
-  /** The key's place is held. */
+  /** Call it with the key locked. */
   #setHeld(key: TableKey, entry: NewEntry, nowMs: number, expected: Stamp | undefined): Written {
     const slots = this.#slots;
     const { set, way } = this.#places;
     const at = slots.at(set, Math.max(way, 0));
     if (way >= 0 && slots.isRevokedId(at, nowMs)) return revoked;
-    // Also after what is over or deleted: a copy of that may be on its way still.
+    // The version must also exceed that of an expired or deleted entry, which may still be in
+    // flight.
     const found = way >= 0 ? slots.versionOf(at) : noStamp;
     this.revocations.noteEnd(entry.hardExpiresAtMs);
-    // Taken before a look at what is there: a revocation that comes too late to be seen by that
-    // look sees this version, and covers what is written.
+    // The version is chosen before the existing entry is checked. A revocation that this check
+    // misses then sees the version, and covers the new entry.
     const version = this.#nextVersion(found, nowMs);
     if (way >= 0 && slots.hasTags(at) && !this.revocations.isSettled()) return busy;
     const isAlive = way >= 0 && slots.isAlive(at, nowMs);
@@ -410,7 +413,7 @@ export class SessionTable<Value extends Uint8Array> {
     return version;
   }
 
-  /** Leaves of a key what keeps it from coming back. Its place is held. */
+  /** Writes a tombstone. Call it with the key locked. */
   #bury(
     key: TableKey,
     way: number,
@@ -427,7 +430,9 @@ export class SessionTable<Value extends Uint8Array> {
     return version;
   }
 
-  /** After what stands there, after all that this process wrote, and after every revocation. */
+  /**
+   * A version above the stored one, above this process's earlier ones, and after every revocation.
+   */
   #nextVersion(found: Stamp, nowMs: number): Stamp {
     const ms = Math.max(nowMs, this.#lastRevocationMs(nowMs) + 1);
     const isPossible = isPlausibleMs(stampMs(found), nowMs);

@@ -1,7 +1,55 @@
 /**
- * The lock of each set: one word, sequence << 9 | process slot << 1 | locked. Owner and lock change
- * in one step, so that whoever finds a word locked can ask whether its owner lives. The sequence
- * tells a reader, which locks nothing, whether a writer was there meanwhile.
+ * The locks of the session table: one seqlock for each set, which survives the death of its holder.
+ *
+ * **The problem.** All processes of a pod map one table and use it directly. Reads must be nearly
+ * as fast as those of a Map, and must never return a torn value. Any process may be killed or
+ * paused between any two stores, and must not block the others. Robust mutexes and `kill(pid, 0)`
+ * do not work, because containers have separate PID namespaces. Heartbeats do not work either,
+ * because a paused process would look dead.
+ *
+ * **Memory layout.** The table is a 16-way set-associative cache in one file, with these regions
+ * (geometry.ts has the offsets):
+ * - the header, one page (header.ts);
+ * - counters for each of the 255 *process slots* (counters.ts);
+ * - one *control line* of 64 bytes for each set, and one more that locks the revoked tags;
+ * - the revoked tags (revocations.ts), then the leases and grants of the cache (cache.ts);
+ * - 16 *slots* for each set, one for each *way*, which hold the entries (slots.ts).
+ *
+ * A control line has the lock word, a `writing` word, a 16-bit *fingerprint* of each way's key (0
+ * if the way is free), and the state of CLOCK eviction. A key may be in either of two sets
+ * (key-lock.ts).
+ *
+ * **The lock word** is `sequence << 9 | process slot << 1 | locked`. One compare-and-swap sets the
+ * lock bit and the owner together, so a waiter always knows who holds the lock. Each release
+ * increments the sequence.
+ *
+ * **A writer** takes the lock, stores the number of the way plus 1 in `writing`, writes the slot,
+ * writes the fingerprint, clears `writing`, and releases the lock. A touch changes one double with
+ * one store, and so does not need `writing`.
+ *
+ * **A reader** takes no lock. It loads the word, reads the set if it is unlocked, and loads the
+ * word again. If the word has changed, it discards what it has read and retries. Until then the
+ * data may be torn, so lengths are clamped to the slot. table-memory.ts provides the memory
+ * ordering.
+ *
+ * **Failures.** A waiter that sees the same locked word 1,000 times asks whether the owner is
+ * alive. Each process holds a kernel file lock for its slot, which the kernel releases when the
+ * process dies (shm/process-slots.ts).
+ * - The owner is dead: the waiter *repairs* the set. It takes the lock over with a
+ *   compare-and-swap, frees the way that `writing` names, and releases the lock. If it dies too,
+ *   the next waiter repeats this.
+ * - The owner is alive but paused: after 1 ms the operation returns `busy`, and its caller retries
+ *   later. `busy` is never reported as a miss, which would sign a user out.
+ * - A new process has taken the dead owner's slot: the owner now looks alive. So each process
+ *   repairs the locks of its own slot when it attaches, and again periodically.
+ * - The control line has an impossible value: the table is marked corrupt, and is replaced.
+ *
+ * A read-only process cannot repair, and treats every locked set as busy.
+ *
+ * **Invariants.** A lock is never taken from a live process. A killed writer loses at most the one
+ * entry that it was writing. Every wait is bounded.
+ *
+ * Source: H.-J. Boehm, "Can Seqlocks Get Along With Programming Language Memory Models?", 2012.
  */
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type Layout } from "./geometry.ts";
@@ -10,38 +58,37 @@ import { controlBytes, processSlots } from "./sizes.ts";
 import { ways } from "./table-limits.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** Words of a control line. */
+/** The word offsets in a control line. */
 export const control = { lock: 0, writing: 1, fingerprints: 2, marks: 10, hand: 14 } as const;
 
-/** Tells whether processes live. */
 export interface Liveness {
-  /** Whether the process or worker thread of a slot is attached still. */
+  /** Whether a process or worker thread holds this slot. */
   isAlive(slot: number): boolean;
 }
 
-/** What locks work with. */
+/** The dependencies of the locks. */
 export interface SetLocksOptions {
   readonly memory: TableMemory;
   readonly layout: Layout;
-  /** Slot of this process, 0 … 254. */
+  /** The slot of this process, 0 … 254. */
   readonly slot: number;
   readonly liveness: Liveness;
   readonly clock: Clock;
-  /** A set was locked by somebody who is gone; what they were writing is gone too. */
+  /** Called after a lock was taken over from a dead process. */
   readonly onRepaired: () => void;
-  /** What stood in a lock's line was written by no process. */
+  /** Called if a control line has a value that no correct process writes. */
   readonly onCorrupt: () => void;
 }
 
-/** Looks at a locked word before its owner is asked for. */
+/** Spins on a locked word between two checks of its owner. */
 const spinsUntilAsked = 1_000;
-/** Longest wait for a set that living writers hold one after the other. */
+/** The longest wait for a lock that live processes hold. */
 const maxWaitMs = 1;
-/** After a wait that was in vain nobody waits again for this long. */
+/** After a wait has timed out, further waits give up early for this long. */
 const hurryMs = 5;
 const wordsOfControl = controlBytes / 4;
 
-/** See the head of the file. Words of a set are named by `line`, the index of its first. */
+/** The locks of all sets. A lock is identified by `line`, the word index of its control line. */
 export class SetLocks {
   readonly #options: SetLocksOptions;
   readonly #memory: TableMemory;
@@ -56,7 +103,6 @@ export class SetLocks {
     this.#firstLine = options.layout.controlsAt / 4;
   }
 
-  /** @returns index of the set's first word. */
   lineOf(set: number): number {
     return this.#firstLine + set * wordsOfControl;
   }
@@ -67,8 +113,8 @@ export class SetLocks {
   }
 
   /**
-   * Must not be called for a lock that this process holds.
-   * @returns whether it is held now; false: a live process holds it, or the table is frozen.
+   * Takes a lock. This process must not hold it already.
+   * @returns false if a live process holds it, or if the table is frozen.
    */
   acquire(line: number): boolean {
     if (!this.#lock(line)) return false;
@@ -78,7 +124,7 @@ export class SetLocks {
   }
 
   #lock(line: number): boolean {
-    // The exchange tells whether what was read is true still.
+    // A plain load is enough, because the compare-and-swap validates it.
     let word = this.#memory.words[line] ?? 0;
     for (;;) {
       if (!isLocked(word) && this.#memory.exchange(line, word, word | this.#owned)) return true;
@@ -87,7 +133,7 @@ export class SetLocks {
     }
   }
 
-  /** Takes the second lock of a write, without any wait; the dead are not looked for. */
+  /** Takes the second lock of a write. It neither waits nor repairs. */
   tryAcquire(line: number): boolean {
     const word = this.#memory.load(line);
     return !isLocked(word) && this.#memory.exchange(line, word, word | this.#owned);
@@ -98,27 +144,30 @@ export class SetLocks {
     this.#memory.storeInOrder(line, ((word >>> 9) + 1) << 9);
   }
 
-  /** A set's word as it is. */
+  /** Loads a lock word without waiting. */
   wordOf(line: number): number {
     return this.#memory.load(line);
   }
 
-  /** Waits until nobody holds a set. @returns its word; a locked one: somebody who lives has it. */
+  /**
+   * Waits until a lock is free, and returns its word. A locked word means that the wait timed out.
+   */
   unlockedWord(line: number): number {
     const word = this.#memory.load(line);
     return isLocked(word) ? this.#waited(line, word) : word;
   }
 
-  /** Whether a reader saw the set as it was when it read that word. */
+  /** Ends a seqlock read: whether no writer has locked the set since `word` was loaded. */
   isUnchanged(line: number, word: number): boolean {
     this.#memory.finishReads();
     return this.#memory.load(line) === word;
   }
 
   /**
-   * Frees what is locked in the name of this process's slot while it writes nothing: left by an
-   * earlier process of the slot, or written by none.
-   * @param first set; `count` of them, the one beyond the last is the lock of the revoked tags.
+   * Repairs the locks that name this process's slot. Call it only between operations: such a lock
+   * was then left by an earlier process in the slot, or by a stray store.
+   * @param first The first of `count` sets. The index after the last set is the lock of the revoked
+   *   tags.
    */
   repairOwn(first: number, count: number): void {
     const end = Math.min(first + count, this.#options.layout.sets + 1);
@@ -132,7 +181,7 @@ export class SetLocks {
   #waited(line: number, first: number): number {
     const { clock } = this.#options;
     const beganMs = clock.nowMs();
-    // Many calls may want what one paused process holds: one of them waits for it, not each.
+    // Many calls may need a lock that one paused process holds. Only the first waits the full time.
     const isHurried = beganMs < this.#hurriedUntilMs;
     for (let [word, same, looks] = [first, 0, 1]; ; looks += 1) {
       const now = this.#memory.load(line);
@@ -145,7 +194,7 @@ export class SetLocks {
         word = this.#memory.load(line);
         if (!isLocked(word)) return word;
       }
-      // However often the word changes: a program of the pod can store another one all the time.
+      // The timeout also applies if the word keeps changing, which a faulty program could cause.
       if (isHurried || clock.nowMs() - beganMs >= maxWaitMs) {
         this.#hurriedUntilMs = clock.nowMs() + hurryMs;
         return word;
@@ -155,14 +204,14 @@ export class SetLocks {
 
   #isGone(owner: number): boolean {
     const { slot, liveness } = this.#options;
-    // One's own: one thread writes at a time, so it is from before this process had the slot.
+    // A slot has one thread, so a lock that names this slot was left by an earlier process.
     return owner === slot || !liveness.isAlive(owner);
   }
 
-  /** Takes a set over from somebody who is gone: what they were writing is not there. */
+  /** Takes a lock over from a dead process, and discards the entry that it was writing. */
   #repair(line: number, word: number): void {
-    // Another sequence: where the dead one's slot is one's own by now, the word would be the same,
-    // and two who repair would both believe that it is theirs.
+    // The sequence must change. If this process now has the dead one's slot, the word would
+    // otherwise stay the same, and two processes could both win the compare-and-swap.
     if (!this.#memory.exchange(line, word, (((word >>> 9) + 1) << 9) | this.#owned)) return;
     const writing = this.#memory.load(line + control.writing);
     const isPossible = writing >= 0 && writing <= ways && ((word >>> 1) & 0xff) < processSlots;
@@ -176,7 +225,6 @@ export class SetLocks {
   }
 }
 
-/** Whether a word is that of a locked set. */
 export function isLocked(word: number): boolean {
   return (word & 1) === 1;
 }

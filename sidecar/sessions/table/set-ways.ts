@@ -1,7 +1,3 @@
-/**
- * The sixteen ways of a set: which has a key, which is free, and who goes when none is. Whoever
- * changes them holds the set's lock; readers look at its word again.
- */
 import type { Departures } from "./departures.ts";
 import { control, type SetLocks } from "./set-locks.ts";
 import type { SlotContent, Slots } from "./slots.ts";
@@ -9,7 +5,6 @@ import type { TableKey } from "./table-key.ts";
 import { ways } from "./table-limits.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** What the ways of all sets work with. */
 export interface SetWaysParts {
   readonly memory: TableMemory;
   readonly locks: SetLocks;
@@ -17,7 +12,10 @@ export interface SetWaysParts {
   readonly departures: Departures;
 }
 
-/** See the head of the file. */
+/**
+ * The sixteen ways of each set: lookup, allocation and eviction. A writer must hold the set's lock,
+ * and a reader must validate its seqlock afterwards.
+ */
 export class SetWays {
   readonly #memory: TableMemory;
   readonly #locks: SetLocks;
@@ -31,13 +29,13 @@ export class SetWays {
     this.#departures = parts.departures;
   }
 
-  /** Way of a key in a set, −1: it is not there. */
+  /** Returns the way that holds a key, or -1. */
   of(set: number, key: TableKey): number {
     const { words } = this.#memory;
     const first = this.#locks.lineOf(set) + control.fingerprints;
     const both = key.fingerprint | (key.fingerprint << 16);
     for (let pair = 0; pair < ways / 2; pair += 1) {
-      // Zeros where the fingerprints are the same.
+      // A half is zero where the fingerprint matches.
       const difference = (words[first + pair] ?? 0) ^ both;
       if (!hasZeroHalf(difference)) continue;
       const way = 2 * pair;
@@ -62,7 +60,7 @@ export class SetWays {
     return count;
   }
 
-  /** Ways that are kept for ids which were revoked. */
+  /** Counts the ways that hold tombstones of revoked ids. */
   revokedIds(set: number, nowMs: number): number {
     let count = 0;
     for (let way = 0; way < ways; way += 1) {
@@ -77,25 +75,28 @@ export class SetWays {
     return this.fingerprintOf(set, way) !== 0;
   }
 
-  /** 0: the way is free. */
+  /** 0 if the way is free. */
   fingerprintOf(set: number, way: number): number {
     return this.#memory.halves[this.#halfOf(set, way)] ?? 0;
   }
 
-  /** A way of a set that is held: a free one, or the one of who goes. */
+  /** Returns a free way of a locked set, or else the way of an entry to evict. */
   roomIn(set: number, nowMs: number): number {
     const free = this.#freeWay(set);
     if (free >= 0) return free;
     const way = this.#victim(set, nowMs);
     const at = this.#slots.at(set, way);
-    // What is kept of an entry that left was told when it did.
+    // A tombstone's entry was already recorded when it was removed.
     if (!this.#slots.isTombstone(at)) {
       this.#departures.note(this.#slots.isOver(at, nowMs) ? "expire" : "evict", at);
     }
     return way;
   }
 
-  /** In a set that is held. A writer that is killed leaves the way's number to whoever repairs. */
+  /**
+   * Writes a way of a locked set. If the writer is killed, `writing` tells the repair which way to
+   * free.
+   */
   write(key: TableKey, content: SlotContent, set: number, way: number): void {
     const line = this.#locks.lineOf(set);
     this.#begin(line, way);
@@ -105,7 +106,7 @@ export class SetWays {
     this.#memory.storeInOrder(line + control.writing, 0);
   }
 
-  /** Frees a way of a set that is held. */
+  /** Frees a way of a locked set. */
   free(set: number, way: number): void {
     const line = this.#locks.lineOf(set);
     this.#begin(line, way);
@@ -114,24 +115,24 @@ export class SetWays {
     this.#memory.storeInOrder(line + control.writing, 0);
   }
 
-  /** It was read. */
+  /** Sets the way's reference bit for CLOCK eviction. */
   mark(set: number, way: number): void {
     const line = this.#locks.lineOf(set);
     const byte = (line + control.marks) * 4 + way;
     if (this.#memory.bytes[byte] === 0) this.#memory.setByte(byte, 1);
   }
 
-  /** Says which way is being written, for whoever repairs it. */
+  /** Records which way is being written, for a repair. */
   #begin(line: number, way: number): void {
     this.#memory.storeInOrder(line + control.writing, way + 1);
   }
 
-  /** Where a way's fingerprint is, in halves of words; 0 there: the way is free. */
+  /** The index of a way's fingerprint, in 16-bit units. */
   #halfOf(set: number, way: number): number {
     return (this.#locks.lineOf(set) + control.fingerprints) * 2 + way;
   }
 
-  /** −1: there is none. */
+  /** Returns -1 if the set is full. */
   #freeWay(set: number): number {
     const { words } = this.#memory;
     const first = this.#locks.lineOf(set) + control.fingerprints;
@@ -143,8 +144,9 @@ export class SetWays {
   }
 
   /**
-   * CLOCK: who was not read since the hand came by. Ids that are revoked go last. Only the slot of
-   * a candidate is looked at: sixteen of them are sixteen waits for memory.
+   * CLOCK eviction: picks a way that was not read since the hand last passed it. Revoked ids are
+   * evicted last. Only a candidate's slot is read, because sixteen slots would be sixteen cache
+   * misses.
    */
   #victim(set: number, nowMs: number): number {
     const line = this.#locks.lineOf(set);

@@ -1,18 +1,18 @@
-/** Sizes of what stands in a table's file; a change of one is another layout. */
+/** The sizes in a table's file. Changing one needs a new layout version. */
 
-/** A slot's own part: lengths, flags, version, both ends. */
+/** A slot's header: lengths, flags, version, expiry and hard expiry. */
 export const slotHeaderBytes = 32;
-/** A set's lock, tags and eviction bytes: one cache line. */
+/** A set's lock, fingerprints and eviction state: one cache line. */
 export const controlBytes = 64;
-/** Processes and worker threads that may be attached at once; a lock word has 8 bits for them. */
+/** The limit of attached processes and worker threads. A lock word has 8 bits for the slot. */
 export const processSlots = 255;
-/** Counters of one process: two cache lines, since processors fetch them in pairs. */
+/** The counters of one process: two cache lines, because processors prefetch lines in pairs. */
 export const counterBytes = 128;
-/** The header, a page. */
+/** One page. */
 export const headerBytes = 4_096;
-/** A revoked tag: its hash, since when, until when it is remembered. */
+/** A revoked tag: its hash, the time of the revocation, and how long it is retained. */
 export const revocationBytes = 24;
-/** Revoked tags that share a place. */
+/** The revoked tags in one bucket. */
 export const revocationWays = 8;
 /** The words of a cache. Both counts are powers of two. */
 export const cacheWords = {

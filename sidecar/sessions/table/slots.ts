@@ -1,7 +1,3 @@
-/**
- * What stands in a slot, read and written. Whoever calls holds the set's lock, or believes nothing
- * before another look at it. Behind 32 bytes of its own follow 8 for each tag, the key, the value.
- */
 import { type Layout } from "./geometry.ts";
 import { packTtl, unpackTtl } from "./packed-ttl.ts";
 import { cacheWords, slotHeaderBytes } from "./sizes.ts";
@@ -11,7 +7,7 @@ import type { Stamp } from "../../../runtime/pure/stamp.ts";
 import type { TableKey } from "./table-key.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** Words, doubles and bytes of a slot. */
+/** The word offsets in a slot's header. */
 const field = {
   lengths: 0,
   valueLength: 1,
@@ -19,12 +15,12 @@ const field = {
   versionHigh: 3,
   hardEndLow: 6,
   hardEndHigh: 7,
-  /** In a cache entry, the partition and above it the packed time from expiry to hard end. */
+  /** In a cache entry: the partition, and above it the packed time from expiry to hard expiry. */
   partition: 6,
   grant: 7,
 } as const;
 const fieldDouble = { expiresAt: 2 } as const;
-/** Bits of `lengths`, behind the key's length; the highest 18 are the entry's own ttl. */
+/** The bits of `lengths` above the key's length. The highest 18 are the entry's own TTL. */
 const flag = {
   cached: 0x100,
   deleted: 0x200,
@@ -34,42 +30,45 @@ const flag = {
   ttlShift: 14,
 } as const;
 /**
- * The hard end has 43 bits, which last until the year 2248. The 18 above them say how long before
- * it the entry began, as a ttl is packed.
+ * The hard expiry has 43 bits, which last until the year 2248. The 18 bits above them hold the time
+ * from creation to hard expiry, packed like a TTL.
  */
 const hardEnd = { highMask: 0x7ff, lifeShift: 11, maxMs: 2 ** 43 - 1 } as const;
 
-/** Values of a word. */
 const wordSize = 2 ** 32;
 
-/** An entry to be written, besides its key. */
+/** An entry to be written, without its key. */
 export interface EntryToWrite {
   readonly value: Uint8Array;
-  /** Since 1970; touch moves it. */
+  /** In ms since 1970. A touch moves it. */
   readonly expiresAtMs: number;
-  /** Since 1970; nothing moves it. */
+  /** In ms since 1970. No touch moves it. */
   readonly hardExpiresAtMs: number;
-  /** What a touch prolongs it by, ms; undefined: as its table has it. */
+  /** How far a touch extends the entry. Undefined if it uses the table's TTL. */
   readonly ownTtlMs?: number | undefined;
-  /** What it may be revoked by, 0 … 4. */
+  /** The tags by which it can be revoked, 0 … 4. */
   readonly tags: readonly TagHash[];
 }
 
-/** What is kept of an entry that is gone: its key and version, so that it does not come back. */
+/** A tombstone retains the key and version of a removed entry, so that it cannot come back. */
 export type Tombstone = "deleted" | "revoked";
 
-/** What a slot has besides the key. */
+/** The content of a slot, without its key. */
 export interface SlotContent extends EntryToWrite {
   readonly version: Stamp;
-  /** Since 1970: when it came; a write in its place leaves that as it is. */
+  /** The creation time, in ms since 1970. Replacing the entry does not change it. */
   readonly beganAtMs: number;
-  /** The entry is gone, and this is what is kept of it; undefined: it is there. */
+  /** Undefined for a live entry. */
   readonly tombstone: Tombstone | undefined;
-  /** Makes it a cache entry (`cache.ts`), whose times are on the machine's monotonic clock. */
+  /** Makes it a cache entry (`cache.ts`), whose times are on the host's monotonic clock. */
   readonly cached?: { readonly partition: number; readonly grant: number };
 }
 
-/** See the head of the file. A slot is named by `at`, its first byte. */
+/**
+ * Reads and writes slots. A slot has a header of 32 bytes, 8 bytes for each tag, the key and the
+ * value. It is identified by `at`, its byte offset. The caller must hold the set's lock, or
+ * validate its seqlock before it trusts a result.
+ */
 export class Slots {
   readonly #memory: TableMemory;
   readonly #layout: Layout;
@@ -86,7 +85,7 @@ export class Slots {
     return slotsAt + (set * ways + way) * slotBytes;
   }
 
-  /** Bytes that a slot has for key, value and tags. */
+  /** The bytes that a slot has for key, value and tags. */
   get room(): number {
     return this.#layout.slotBytes - slotHeaderBytes;
   }
@@ -107,7 +106,7 @@ export class Slots {
     return (((words[first + whole] ?? 0) ^ (key.words[whole] ?? 0)) & mask) === 0;
   }
 
-  /** What was in the slot is gone, to the last byte. */
+  /** Overwrites a slot. No byte of the previous entry remains. */
   write(at: number, key: TableKey, content: SlotContent): void {
     const memory = this.#memory;
     const word = at / 4;
@@ -121,7 +120,7 @@ export class Slots {
       (packTtl(content.ownTtlMs) << flag.ttlShift);
     let keyAt = at + slotHeaderBytes;
     const end = keyAt + 8 * tags.length + byteLength + value.length;
-    // First of all: once the lengths are new nobody knows how far the old ones went.
+    // This comes first: once the lengths are overwritten, the extent of the old entry is unknown.
     if (at + before > end) memory.wipe(end, at + before - end);
     memory.setWord(word + field.lengths, byteLength | flags);
     memory.setWord(word + field.valueLength, value.length);
@@ -156,7 +155,7 @@ export class Slots {
     );
   }
 
-  /** Nothing of what was there can be read any more. */
+  /** Zeroes the used part of a slot. */
   wipe(at: number): void {
     const lengthBytes = 8;
     this.#memory.wipe(at + lengthBytes, this.#usedBytes(at) - lengthBytes);
@@ -167,7 +166,7 @@ export class Slots {
     this.#memory.setDouble(at / 8 + fieldDouble.expiresAt, expiresAtMs);
   }
 
-  /** Whether its end has come, be it that of an entry or of what is kept of one. */
+  /** Whether an entry or tombstone has expired. */
   isOver(at: number, nowMs: number): boolean {
     return (this.#memory.doubles[at / 8 + fieldDouble.expiresAt] ?? 0) <= nowMs;
   }
@@ -176,12 +175,12 @@ export class Slots {
     return ((this.#memory.words[at / 4] ?? 0) & flag.cached) !== 0;
   }
 
-  /** Of a cache entry. */
+  /** Only for a cache entry. */
   partitionOf(at: number): number {
     return (this.#memory.words[at / 4 + field.partition] ?? 0) & (cacheWords.grants - 1);
   }
 
-  /** Of a cache entry. */
+  /** Only for a cache entry. */
   grantOf(at: number): number {
     return this.#memory.words[at / 4 + field.grant] ?? 0;
   }
@@ -192,7 +191,7 @@ export class Slots {
     return unpackTtl(Math.floor(word / cacheWords.grants)) ?? 0;
   }
 
-  /** Whether an entry is there to be read. A cache entry is not: `Cache` decides about it. */
+  /** Whether the slot has a readable entry. False for a cache entry, which `Cache` validates. */
   isAlive(at: number, nowMs: number): boolean {
     const lengths = this.#memory.words[at / 4] ?? 0;
     const isOther = (lengths & (flag.deleted | flag.revoked | flag.cached)) !== 0;
@@ -200,20 +199,19 @@ export class Slots {
     return tagBytes(lengths) === 0 || !this.hasRevokedTag(at);
   }
 
-  /** Whether its id itself was revoked, and still is. */
+  /** Whether the slot has the unexpired tombstone of a revoked id. */
   isRevokedId(at: number, nowMs: number): boolean {
     return ((this.#memory.words[at / 4] ?? 0) & flag.revoked) !== 0 && !this.isOver(at, nowMs);
   }
 
-  /** Whether only its key is kept, so that it does not come back. */
   isTombstone(at: number): boolean {
     return ((this.#memory.words[at / 4] ?? 0) & (flag.deleted | flag.revoked)) !== 0;
   }
 
-  /** Whether it was revoked with all others that bear one of its tags. */
+  /** Whether one of the entry's tags was revoked after it was written. */
   hasRevokedTag(at: number): boolean {
     const writtenMs = this.writtenMs(at);
-    // Nothing is allocated for the many that are younger than every revocation.
+    // Most entries are newer than every revocation, and so need no allocation.
     if (writtenMs > this.#revocations.newestMs) return false;
     return this.tagsOf(at).some((tag) => this.#revocations.covers(tag, writtenMs));
   }
@@ -234,7 +232,7 @@ export class Slots {
     return this.#memory.words[at / 4 + field.versionHigh] ?? 0;
   }
 
-  /** The time of its version, ms since 1970. */
+  /** The time of the entry's version, in ms since 1970. */
   writtenMs(at: number): number {
     return (this.versionHigh(at) >>> 0) * 65_536 + (this.versionLow(at) >>> 16);
   }
@@ -243,7 +241,7 @@ export class Slots {
     return { low: this.versionLow(at), high: this.versionHigh(at) };
   }
 
-  /** What a touch prolongs it by, ms; undefined: as its table has it. */
+  /** How far a touch extends the entry. Undefined if it uses the table's TTL. */
   ownTtlMs(at: number): number | undefined {
     return unpackTtl((this.#memory.words[at / 4] ?? 0) >>> flag.ttlShift);
   }
@@ -258,27 +256,29 @@ export class Slots {
     return low + ((words[at / 4 + field.hardEndHigh] ?? 0) & hardEnd.highMask) * wordSize;
   }
 
-  /** When the entry came: of a life above a minute to the second, above 18 hours to the minute. */
+  /**
+   * The creation time. For a lifetime above a minute it is exact to the second, and above 18 hours
+   * to the minute.
+   */
   beganAtMs(at: number): number {
     const packed = (this.#memory.words[at / 4 + field.hardEndHigh] ?? 0) >>> hardEnd.lifeShift;
     return this.hardExpiresAtMs(at) - (unpackTtl(packed) ?? 0);
   }
 
-  /** First byte of its value. */
+  /** The offset of the value. */
   valueAt(at: number): number {
     return this.#keyAt(at) + this.#keyBytes(at);
   }
 
   /**
-   * Byte behind its value; lengths are held to the slot, since a reader may see those of somebody
-   * who is writing.
+   * The offset after the value. It is clamped to the slot, because a reader may see torn lengths.
    */
   valueEnd(at: number, valueAt: number): number {
     const length = (this.#memory.words[at / 4 + field.valueLength] ?? 0) >>> 0;
     return Math.max(valueAt, Math.min(valueAt + length, at + this.#layout.slotBytes));
   }
 
-  /** Copies the key without an allocation. @returns its length, bytes. */
+  /** Copies the key without allocating, and returns its length in bytes. */
   copyKey(at: number, target: Uint8Array, to: number): number {
     const keyAt = this.#keyAt(at);
     const length = this.#keyBytes(at);

@@ -1,35 +1,33 @@
-/**
- * A look at everything that stands in a table, without a lock: numbers for a person, right but for
- * what is being written just now.
- */
 import type { SetWays } from "./set-ways.ts";
 import type { Slots } from "./slots.ts";
 import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { ways } from "./table-limits.ts";
 
-/** Ages by which entries are counted, ms; what is older is `older`. */
+/** The upper bounds of the age buckets, in ms. */
 const ages = { minute: 60_000, tenMinutes: 600_000, hour: 3_600_000, day: 86_400_000 } as const;
 
-/** What stands in a table. */
+/**
+ * Statistics for people. They are collected without locks, so concurrent writes may be miscounted.
+ */
 export interface Survey {
-  /** Entries that can be read. */
+  /** Live entries. */
   readonly entries: number;
-  /** Entries that have ended or were revoked by tag, and that nobody has freed yet. */
+  /** Entries that have expired or were revoked by tag, but have not been freed yet. */
   readonly over: number;
-  /** Ids that are kept so that they do not come back. */
+  /** Deleted and revoked ids. */
   readonly tombstones: number;
-  /** Entries by the time since they were written: less than this, and counted once. */
+  /** A histogram of the time since each live entry was written. It is not cumulative. */
   readonly byAge: Readonly<Record<keyof typeof ages | "older", number>>;
 }
 
 interface SurveyParts {
   readonly slots: Slots;
   readonly setWays: SetWays;
-  /** Whether a slot has a cache entry that still counts. */
+  /** Whether a slot has a cache entry that has neither expired nor been dropped. */
   readonly isCurrent: (at: number) => boolean;
 }
 
-/** @param sets of the table. Cost: a look at every slot that is in use. */
+/** Scans every slot in use. */
 export function survey(
   { slots, setWays, isCurrent }: SurveyParts,
   sets: number,

@@ -1,7 +1,3 @@
-/**
- * Looks through the table a part at a time: entries whose end has come are freed, the others
- * counted. A set that somebody writes to just now is left for the next time.
- */
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Cache } from "./cache.ts";
 import type { Departures } from "./departures.ts";
@@ -12,10 +8,9 @@ import type { SetWays } from "./set-ways.ts";
 import type { Slots } from "./slots.ts";
 import { ways } from "./table-limits.ts";
 
-/** Some 50,000 entries: a look at them takes less than a millisecond. */
+/** About 50,000 entries. Sampling them takes less than a millisecond. */
 const maxSetsOfEstimate = 4_096;
 
-/** What a sweep works with. */
 export interface SweepParts {
   readonly layout: Layout;
   readonly locks: SetLocks;
@@ -26,7 +21,10 @@ export interface SweepParts {
   readonly machineClock: Clock;
 }
 
-/** See the head of the file. */
+/**
+ * Scans the table incrementally, frees expired entries and counts the others. A busy set is left
+ * for the next pass.
+ */
 export class Sweep {
   readonly #parts: SweepParts;
   #next = 0;
@@ -37,14 +35,14 @@ export class Sweep {
     this.#parts = parts;
   }
 
-  /** Entries, as of the last time that all were looked at; before that about as many. */
+  /** The number of entries at the last complete pass, or an estimate before the first one. */
   get entryCount(): number {
     return this.#counted ?? this.#estimate();
   }
 
   /**
-   * Goes on where the last call ended.
-   * @param sets how many are looked at, 16 entries each.
+   * Continues the scan where the last call stopped.
+   * @param sets How many sets to scan.
    */
   goOn(sets: number, nowMs: number): void {
     const { layout, machineClock } = this.#parts;
@@ -61,10 +59,10 @@ export class Sweep {
   }
 
   /**
-   * Frees every entry that bears a tag, also one that is written meanwhile: it may have taken the
-   * place of one that was to go.
-   * @param maxSets how many are looked at, at most.
-   * @returns whether that was all of them, each free to be changed.
+   * Frees every entry that has a tag. That includes entries written during the scan, because they
+   * may have replaced one that was to be revoked.
+   * @param maxSets The maximum number of sets to scan.
+   * @returns Whether all sets were scanned and none was busy.
    */
   revoke(tag: TagHash, maxSets: number): boolean {
     const { layout, slots, departures } = this.#parts;
@@ -80,7 +78,7 @@ export class Sweep {
     return isWhole;
   }
 
-  /** The hash spreads keys evenly: a part of the sets tells of all. */
+  /** The hash spreads keys evenly, so the first sets are a fair sample. */
   #estimate(): number {
     const { layout, ways: setWays } = this.#parts;
     const sets = Math.min(layout.sets, maxSetsOfEstimate);
@@ -89,7 +87,7 @@ export class Sweep {
     return Math.round((filled * layout.sets) / sets);
   }
 
-  /** @returns how many entries live there. */
+  /** Returns the number of live entries in the set. */
   #sweepSet(set: number, nowMs: number, machineMs: number): number {
     const { slots, ways: setWays, departures, cache } = this.#parts;
     const isGone = (at: number): boolean =>
@@ -113,7 +111,7 @@ export class Sweep {
     return alive;
   }
 
-  /** @returns false: somebody who lives holds the set. */
+  /** Returns false if a live process holds the set's lock. */
   #freeWhere(
     set: number,
     isToGo: (at: number) => boolean,

@@ -1,21 +1,23 @@
-/** A key as the table has it: UTF-8, packed into words, with its hash and its two sets. */
 import { HalfSipHash, type HashSeed } from "./half-sip-hash.ts";
 import type { TagHash } from "./revocations.ts";
 import { TableError } from "./table-error.ts";
 
-/** Longest key, bytes of UTF-8. */
+/** In bytes of UTF-8. */
 export const maxKeyBytes = 255;
 
-/** One key at a time: the next `take` overwrites it. */
+/**
+ * A key in the table's format: UTF-8 packed into words, with its hash and its two sets. The object
+ * is reused to avoid allocation: each `load` overwrites it.
+ */
 export class TableKey {
-  /** Behind the last byte of the key there are zeros up to the end of its word. */
+  /** The last word is padded with zeros. */
   readonly words = new Int32Array(64);
   byteLength = 0;
-  /** The set that the key's lock is of. */
+  /** The set whose lock protects the key. */
   home = 0;
-  /** The other set that it may be in; never `home`. */
+  /** The second set in which the key may be. It is never `home`. */
   other = 0;
-  /** 16 bits of the hash, 1 … 65,535; 0 stands for a free way. */
+  /** 16 bits of the hash, 1 … 65,535. 0 marks a free way. */
   fingerprint = 0;
   readonly #bytes = new Uint8Array(this.words.buffer);
   readonly #hash: HalfSipHash;
@@ -23,8 +25,8 @@ export class TableKey {
   readonly #what: string;
 
   /**
-   * @param sets 2 or more.
-   * @param what it is, for refusals.
+   * @param sets At least 2.
+   * @param kind Used in error messages.
    */
   constructor(seed: HashSeed, sets: number, what: "key" | "tag" = "key") {
     this.#hash = new HalfSipHash(seed);
@@ -34,14 +36,14 @@ export class TableKey {
 
   /** @throws {TableError} `KEY_REFUSED`. */
   take(text: string): void {
-    // Programs without types give numbers, which would all be one key.
+    // Untyped callers may pass numbers, which would all become the same key.
     if (typeof text !== "string") throw this.#refused(`is a ${typeof text}, but must be a string`);
     if (!this.#takeAscii(text)) this.#takeAny(text);
     this.#hash.hash(this.words, this.byteLength);
     this.#place();
   }
 
-  /** Takes a key as another table has stored it. */
+  /** Loads a key as another table has stored it. */
   takeBytes(bytes: Uint8Array): void {
     this.words[bytes.length >>> 2] = 0;
     this.#bytes.set(bytes);
@@ -50,13 +52,13 @@ export class TableKey {
     this.#place();
   }
 
-  /** Its hash, which another table of the same seed has too. */
+  /** The hash, which is the same in every table with this seed. */
   get hash(): HashSeed {
     const { low, high } = this.#hash;
     return { low, high };
   }
 
-  /** Takes a key of which only the hash is known: enough for where it would be. */
+  /** Loads only a key's hash, which is enough to find its sets and fingerprint. */
   takeHash({ low, high }: HashSeed): void {
     this.byteLength = 0;
     this.#hash.low = low;
@@ -74,7 +76,7 @@ export class TableKey {
     this.fingerprint = fingerprint === 0 ? 1 : fingerprint;
   }
 
-  /** The text as a tag that entries bear: its whole hash. */
+  /** The hash in the form in which entries store a tag. */
   get asTag(): TagHash {
     const { low, high } = this.#hash;
     return { low: low === 0 ? 1 : low, high };
@@ -84,7 +86,7 @@ export class TableKey {
     const { length } = text;
     if (length === 0 || length > maxKeyBytes) return false;
     const { words } = this;
-    // All characters in one number, so that one look at the end tells whether they are ASCII.
+    // The OR of all characters, so that one comparison at the end detects non-ASCII input.
     let all = 0;
     const whole = length >> 2;
     for (let word = 0; word < whole; word += 1) {
@@ -125,7 +127,7 @@ export class TableKey {
     this.byteLength = at;
   }
 
-  /** One character in UTF-8. Source: RFC 3629, section 3. */
+  /** Encodes one code point as UTF-8. Source: RFC 3629, section 3. */
   #put(code: number, at: number, length: number): void {
     if (length === 1) {
       this.#bytes[at] = code;

@@ -1,18 +1,16 @@
-/** Bounds of tables. */
-
-/** Slots of a set. */
+/** The slots in a set. */
 export const ways = 16;
 
-/** Bounds of what a table is asked for. */
+/** The limits of a table's requested size, and of its entries. */
 export const tableLimits = {
   maxEntryCount: 67_108_864,
   minEntrySizeBytes: 64,
   maxEntrySizeBytes: 1_048_576,
-  /** Tags of an entry. */
+  /** For each entry. */
   maxTags: 4,
 } as const;
 
-/** What a geometry may be, by the bounds of what a table is asked for. */
+/** The limits of a geometry that follow from `tableLimits`. */
 export const geometryLimits = {
   maxSets: Math.ceil((tableLimits.maxEntryCount * 1.25) / ways),
   maxSlotBytes: tableLimits.maxEntrySizeBytes,

@@ -1,7 +1,7 @@
 /**
- * The bytes of a table and every store into them: the one door, so that a test can stop a writer
- * between any two stores. What other processes decide by (locks, what is being written) is stored
- * and loaded atomically, the rest in the protection of a lock.
+ * The memory of a table. Every store goes through this class, so that a test can stop a writer
+ * between any two stores. Words that synchronize processes (locks, `writing`) are accessed
+ * atomically or in order. Everything else is protected by a lock.
  */
 export class TableMemory {
   readonly words: Int32Array;
@@ -11,13 +11,13 @@ export class TableMemory {
   readonly longs: BigInt64Array;
 
   readonly #keepsOrder: boolean;
-  /** Nobody else sees it. */
+  /** A private word, used only for barriers. */
   readonly #private = new Int32Array(1);
 
   /**
-   * @param buffer of the whole file, a multiple of 8 bytes.
-   * @param options `keepsOrder`: others see the processor's stores, and it makes its loads, in the
-   *   order of the program, as x86 does and arm64 does not.
+   * @param buffer The whole file, a multiple of 8 bytes.
+   * @param options `keepsOrder`: whether the processor keeps loads, and stores, in program order
+   *   (total store order). x86 does, and arm64 does not.
    */
   constructor(buffer: ArrayBufferLike, { keepsOrder = true } = {}) {
     this.#keepsOrder = keepsOrder;
@@ -28,24 +28,24 @@ export class TableMemory {
     this.longs = new BigInt64Array(buffer);
   }
 
-  /** A word that others change: read after what was read before, and before what is read next. */
+  /** Loads a word that other processes change. The load is not reordered with other reads. */
   load(word: number): number {
     if (!this.#keepsOrder) return Atomics.load(this.words, word);
-    // The processor keeps the order. V8 may merge two loads, or make one later, but not across a
-    // store: for all it knows that is to the same memory. For an atomic load it calls a function.
+    // The processor keeps the order, but V8 may merge or delay loads. It cannot move them across a
+    // store that might alias them. `Atomics.load` would be a function call.
     this.#private[0] = word;
     const value = this.words[word] ?? 0;
     this.#private[0] = value;
     return value;
   }
 
-  /** What was read until now was read before what is loaded next. */
+  /** A read barrier: earlier reads complete before the next `load`. */
   finishReads(): void {
-    // An atomic store waits for all loads before it, and an atomic load for the store.
+    // An atomic store waits for all earlier loads, and an atomic load waits for that store.
     if (!this.#keepsOrder) Atomics.store(this.#private, 0, 0);
   }
 
-  /** What was stored until now is seen by others before the next word is loaded. */
+  /** A store barrier: other processes see all earlier stores before the next `load`. */
   finishStores(): void {
     Atomics.store(this.#private, 0, 0);
   }
@@ -54,18 +54,18 @@ export class TableMemory {
     Atomics.store(this.words, word, value);
   }
 
-  /** Others see it after every store before it, and before every store after it. */
+  /** A store that other processes see after all earlier stores, and before all later ones. */
   storeInOrder(word: number, value: number): void {
     if (this.#keepsOrder) {
       this.words[word] = value;
       return;
     }
     Atomics.store(this.words, word, value);
-    // Plain stores may pass an atomic one, but not an atomic load behind it.
+    // Later plain stores may overtake an atomic store, but not an atomic load that follows it.
     Atomics.load(this.words, word);
   }
 
-  /** @returns whether it had the expected value, and has the other now. */
+  /** Returns whether the word had the expected value, and so was replaced. */
   exchange(word: number, expected: number, value: number): boolean {
     return Atomics.compareExchange(this.words, word, expected, value) === expected;
   }
@@ -86,12 +86,12 @@ export class TableMemory {
     this.doubles[double] = value;
   }
 
-  /** Copies bytes. @param at of the file. */
+  /** @param at A byte offset in the file. */
   setBytes(at: number, source: Uint8Array): void {
     this.bytes.set(source, at);
   }
 
-  /** Copies the first words; the last one may reach into what is written after them. */
+  /** Copies `count` words. The last one may overlap bytes that the caller writes next. */
   setWords(word: number, source: Int32Array, count: number): void {
     for (let index = 0; index < count; index += 1) this.words[word + index] = source[index] ?? 0;
   }
