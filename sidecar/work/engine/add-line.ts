@@ -2,7 +2,7 @@ import type { AddItemOptions } from "./demand-events.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import type { AddId } from "./receipts.ts";
 
-/** An add that waits for room. */
+/** An add that waits for capacity. */
 export interface WaitingAdd {
   /** The calls that wait for its reply: the add itself, and its repeats. */
   calls: number[];
@@ -12,7 +12,7 @@ export interface WaitingAdd {
   readonly askedAtMs: number;
 }
 
-/** Adds that wait for room, first come, first served; bounded by count and bytes. */
+/** A FIFO queue of the adds that wait for capacity, limited by count and bytes. */
 export class AddLine {
   readonly #waiting = new Set<WaitingAdd>();
   readonly #byCall = new Map<number, WaitingAdd>();
@@ -22,7 +22,7 @@ export class AddLine {
     return this.#waiting.size;
   }
 
-  /** @returns false when the line itself is full. */
+  /** @returns false if too many adds or bytes are already waiting. */
   join(add: WaitingAdd, bounds: DemandOptions["queue"]): boolean {
     if (this.#waiting.size >= bounds.maxWaiters) return false;
     if (this.#bytes + add.request.length > bounds.maxWaitingBytes) return false;
@@ -33,8 +33,8 @@ export class AddLine {
   }
 
   /**
-   * Lets a repeat share the place and the reply of its first add. Cost: a walk of the line.
-   * @returns false when that add does not wait.
+   * Lets a repeat share the position and the reply of its original add. Scans all waiting adds.
+   * @returns false if the original add is not waiting.
    */
   joinFirst(call: number, { producerId, number }: AddId): boolean {
     for (const add of this.#waiting) {
@@ -47,12 +47,11 @@ export class AddLine {
     return false;
   }
 
-  /** The add that came first. */
   first(): WaitingAdd | undefined {
     return this.#waiting.values().next().value;
   }
 
-  /** A caller has gone. Its add leaves unless another call waits for it. */
+  /** Called when a caller has gone. Its add is removed unless another call still waits for it. */
   abandon(call: number): void {
     const add = this.#byCall.get(call);
     if (add === undefined) return;
@@ -61,7 +60,6 @@ export class AddLine {
     if (add.calls.length === 0) this.leave(add);
   }
 
-  /** Takes out an add that waits. */
   leave(add: WaitingAdd): void {
     this.#waiting.delete(add);
     for (const call of add.calls) this.#byCall.delete(call);

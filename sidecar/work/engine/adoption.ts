@@ -1,4 +1,4 @@
-/** Items of another pod's queue that go on here, with what is being worked on. */
+/** Adopts items, with their leases, from another pod's queue or from the write-ahead log. */
 import { create } from "@bufbuild/protobuf";
 import {
   type Item as ItemRecord,
@@ -15,10 +15,10 @@ import { maxDurationMs } from "./option-bound.ts";
 import { leaseOf, maxNamed, toProvider } from "./messages.ts";
 import { addedTicketOf, isReceipt, type Receipts } from "./receipts.ts";
 
-/** An item as its queue told it last, and its delivery, if it is at a provider. */
+/** An item to adopt: its latest record, and its lease if a provider is working on it. */
 export interface GivenItem {
   readonly record: ItemRecord;
-  /** When that was: its durations count from then. */
+  /** The time that the record's durations are relative to. */
   readonly toldAtMs: number;
   readonly lease: RunningLease | undefined;
 }
@@ -30,7 +30,9 @@ export function inQueueOrder(items: readonly GivenItem[]): GivenItem[] {
   return items.toSorted((one, other) => one.record.position - other.record.position);
 }
 
-/** @returns the item; undefined when it is here already, or the record is only a receipt. */
+/**
+ * @returns the new item, or undefined if it was already adopted or the record is only a receipt.
+ */
 export function adoptItem(
   state: DemandState,
   { record, toldAtMs, lease }: GivenItem,
@@ -43,9 +45,9 @@ export function adoptItem(
   if (isReceipt(record)) return undefined;
   const item = itemOfRecord(record, sequence, toldAtMs);
   const readyInMs = Math.min(record.readyInMs, maxDurationMs);
-  // Only the disk records grants: a replica may have it as delayed, though it is leased by now.
+  // Only the disk records grants, so a replica may show an item as delayed that is leased by now.
   store.add(item, lease === undefined ? toldAtMs + readyInMs : nowMs, nowMs);
-  // Waiting makes it more urgent, wherever it waited.
+  // Priority aging continues from the previous queue.
   if (item.state === "ready") item.readySinceMs = readySinceOf(record, toldAtMs);
   const end = endStates.find((it) => it === record.state);
   const outcome = outcomeOfRecord(record.outcome);
@@ -60,7 +62,7 @@ export function adoptItem(
   return item;
 }
 
-/** An item may return to a queue that has only its receipt. One ticket names one record. */
+/** An item may return to a queue that has only its receipt. One ticket must identify one record. */
 function adoptReceipt(receipts: Receipts, record: ItemRecord, sequence: number, nowMs: number) {
   const earlier = receipts.detached.get(record.ticket);
   if (earlier !== undefined) receipts.remove(earlier);
@@ -70,7 +72,7 @@ function adoptReceipt(receipts: Receipts, record: ItemRecord, sequence: number, 
   receipts.add(id, addedTicketOf(record).ticket, { sequence, key }, nowMs);
 }
 
-/** What providers are working on, or are about to. */
+/** All live leases, started or not. */
 export function runningLeases({ links }: DemandState, nowMs: number): RunningLease[] {
   return [...links.providers()].flatMap(({ nodeId, incarnation, capability, leased }) =>
     [...leased.values()].flatMap(({ sequence, lease }) => {
@@ -86,7 +88,7 @@ export function runningLeases({ links }: DemandState, nowMs: number): RunningLea
   );
 }
 
-/** Tells each provider where its leases are now. */
+/** Sends each provider the new location and identifiers of its leases. */
 export function tellMoved(
   state: DemandState,
   to: { readonly nodeId: string; readonly incarnation: bigint },
@@ -107,7 +109,9 @@ export function tellMoved(
   }
 }
 
-/** The provider goes on with the item. It has as long to say so as after a lost connection. */
+/**
+ * Recreates a moved lease. The provider has one lease duration to renew it, as after a disconnect.
+ */
 function resume(state: DemandState, item: Item, running: RunningLease, nowMs: number): void {
   const { nodeId, capability, runningMs } = running;
   const incarnation = Number(running.incarnation);

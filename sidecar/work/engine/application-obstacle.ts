@@ -1,4 +1,3 @@
-/** What keeps an application from taking items, on its way from its provider to the demand. */
 import {
   type Obstacle,
   ObstacleKind,
@@ -7,19 +6,18 @@ import {
 import { toDemand } from "./messages.ts";
 import { oneLine } from "./one-line.ts";
 
-/** Characters of the detail that a demand keeps. */
+/** A demand retains at most this many characters of the detail. */
 const maxDetailLength = 256;
 
-/** Why an application that items are pushed to takes none. */
+/** Why an application with push delivery cannot accept items. Providers report this to demands. */
 export interface ApplicationObstacle {
   readonly kind: "notListening" | "notReady";
-  /** Port of the application that was asked. */
+  /** The application's port. */
   readonly port: number;
   /** One clause for a person. */
   readonly detail: string;
 }
 
-/** True when both say the same. */
 export function sameObstacle(
   left: ApplicationObstacle | undefined,
   right: ApplicationObstacle | undefined,
@@ -27,7 +25,7 @@ export function sameObstacle(
   return left?.kind === right?.kind && left?.port === right?.port && left?.detail === right?.detail;
 }
 
-/** As a provider says it; undefined: nothing any more. */
+/** Builds the provider's message. Undefined means that the application is ready again. */
 export function obstacleMessage(obstacle: ApplicationObstacle | undefined): ToDemand {
   const { port = 0, detail = "" } = obstacle ?? {};
   return toDemand({
@@ -36,7 +34,7 @@ export function obstacleMessage(obstacle: ApplicationObstacle | undefined): ToDe
   });
 }
 
-/** As a demand keeps it. A kind of a later version is one that is not ready. */
+/** Reads the message at the demand. An unknown kind from a newer version counts as `notReady`. */
 export function obstacleOf({ kind, port, detail }: Obstacle): ApplicationObstacle | undefined {
   if (kind === ObstacleKind.UNSPECIFIED) return undefined;
   return {

@@ -1,6 +1,6 @@
 /**
- * Everything a CapabilityPool may be told and everything it asks the outside to do.
- * Messages: proto/spillway/work/v1/work.proto.
+ * The inputs and effects of a CapabilityPool. The messages are in
+ * proto/spillway/work/v1/work.proto.
  */
 import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
@@ -10,38 +10,37 @@ import type { WorkContract } from "../../contract/work-contract.ts";
 import type { ApplicationErrorFacts, ItemState } from "./item.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
-/** A demand of the capability's route, as announcements tell of it. */
+/** A demand on the capability's route, as it was announced. */
 export interface Candidate {
   readonly nodeId: NodeId;
   readonly incarnation: Incarnation;
-  /** Name of the demand. */
+  /** The name of the demand. */
   readonly demand: string;
-  /** Providers wanted. */
+  /** The demand's desiredProviders. */
   readonly desired: number;
-  /** Providers admitted at most. */
+  /** The demand's maxProviders. */
   readonly max: number;
-  /** Providers connected when it was announced. */
+  /** The number of connected providers at the time of the announcement. */
   readonly connected: number;
-  /** Round trip if it is known. */
   readonly rttMs?: number;
-  /** Nobody but announcements names its node: it may not exist. */
+  /** The node is only known from announcements, so it may not exist. */
   readonly isHearsay?: boolean;
 }
 
-/** An item as the application gets it. Times are durations. */
+/** An item as the application receives it. */
 export interface PulledWork {
   readonly ticket: string;
-  /** Opaque; names the delivery in the verbs. */
+  /** The opaque lease token, which settlements and heartbeats refer to. */
   readonly lease: string;
-  /** This attempt, from 1. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number;
   readonly request: Uint8Array;
-  /** What remained of the item's deadline when it came. */
+  /** The time that remained until the item's deadline when it arrived. */
   readonly deadlineMs?: number;
   readonly traceparent?: string;
 }
 
-/** The four verbs, and the heartbeat. Byte fields are kept: the caller never changes them again. */
+/** A settlement or a heartbeat. The pool retains its bytes, so the caller must not modify them. */
 export type WorkVerb =
   | { readonly verb: "complete"; readonly result: Uint8Array }
   | { readonly verb: "fail"; readonly error: ApplicationErrorFacts; readonly delayMs?: number }
@@ -49,32 +48,36 @@ export type WorkVerb =
   | {
       readonly verb: "release";
       readonly reason: string;
-      /** Others are to be tried before it. @default 0 */
+      /** Delays the item, so that other items are granted first. @default 0 */
       readonly delayMs?: number;
     }
   | { readonly verb: "heartbeat"; readonly progress?: string };
 
 /**
- * The only way into a CapabilityPool. `call` is chosen by the caller, unique among its open calls.
+ * An input of a CapabilityPool. The caller chooses `call`, which is unique among its open calls.
  */
 export type CapabilityInput =
-  /** All demands of the route that are known now, own node included; replaces the list before. */
+  /** All known demands on the route, including this node's. Replaces the previous list. */
   | { readonly type: "candidates"; readonly candidates: readonly Candidate[] }
-  /** A session with a node is open (for the own node: always; its links are in-process). */
+  /** A connection to a node is open. The pool's own node is always connected, in process. */
   | { readonly type: "sessionUp"; readonly nodeId: NodeId; readonly incarnation: Incarnation }
-  /** It ended, and every link to that node with it (no `linkLost` is needed). */
+  /** The connection has closed, and all its channels with it. No `channelLost` is needed. */
   | { readonly type: "sessionDown"; readonly nodeId: NodeId }
-  /** A dial of a wanted node failed; the dialler goes on by its own backoff while it is wanted. */
+  /**
+   * Dialing a wanted node has failed. The dialer retries with its own backoff while it is wanted.
+   */
   | { readonly type: "dialFailed"; readonly nodeId: NodeId }
-  /** A message of an open link; bytes inside are kept: the caller never changes them again. */
+  /**
+   * A message on an open channel. The pool retains its bytes, so the caller must not modify them.
+   */
   | { readonly type: "message"; readonly link: number; readonly message: ToProvider }
-  /** The channel ended, or could not be opened. */
+  /** The channel has closed, or could not be opened. */
   | { readonly type: "linkLost"; readonly link: number }
-  /** A new EWMA of the round trip to a node. */
+  /** A new moving average of the round-trip time to a node. */
   | { readonly type: "rtt"; readonly nodeId: NodeId; readonly rttMs: number }
   /**
-   * The application asks for up to `max` items (1 … 1,000) and waits up to `waitMs` (0 … 300 s) for
-   * the first; answered by `pulled` (possibly empty) or `refused`.
+   * The application asks for up to `max` items (1 … 1,000), and waits up to `waitMs` (0 … 300 s)
+   * for the first. The reply is `pulled`, possibly with no items, or `refused`.
    */
   | {
       readonly type: "pull";
@@ -84,13 +87,13 @@ export type CapabilityInput =
       readonly presence?: string;
     }
   /**
-   * The caller of a waiting pull went away. When its reply was given already, the caller settles
-   * each of its leases with `release`: no attempt is counted.
+   * The caller of a waiting pull has gone. If the reply was already sent, the host releases each of
+   * its leases, so that no attempt is counted.
    */
   | { readonly type: "pullCancelled"; readonly call: number }
   /**
-   * A verb for a lease of this pool; answered by `settled` or `refused` once the demand recorded
-   * it.
+   * A settlement or heartbeat for a lease of this pool. The reply is `settled` or `refused`. For a
+   * settlement, `settled` only comes after the demand has recorded it.
    */
   | {
       readonly type: "verb";
@@ -99,52 +102,57 @@ export type CapabilityInput =
       readonly verb: WorkVerb;
     }
   /**
-   * A result was refused before it became a verb; the lease goes on. `reason` is a sentence or two
-   * without anything of the payload: people read it who may not see that.
+   * The host refused a result before it reached the pool. The lease stays valid. `reason` is a
+   * sentence or two, and must not contain payload, because its readers may not be allowed to see
+   * that.
    */
   | { readonly type: "resultRefused"; readonly lease: string; readonly reason: string }
-  /** An application process announced itself; the caller chose the id. */
+  /** An application process has opened its presence stream. The host chooses the id. */
   | { readonly type: "presenceOpened"; readonly presence: string }
-  /** Its stream closed: its started leases fail, what it had not got is given to others. */
+  /** The presence stream has closed. Its running leases fail, and its waiting pulls end. */
   | { readonly type: "presenceClosed"; readonly presence: string }
   /**
-   * What keeps the application from taking items, or that nothing does any more. Demands are told,
-   * so that they can explain; it changes no decision, for such an application does not pull.
+   * Why the application cannot accept items, or undefined if it can again. This is forwarded to the
+   * demands for their explanations. It affects no decision, because such an application does not
+   * pull.
    */
   | { readonly type: "obstacle"; readonly obstacle: ApplicationObstacle | undefined }
-  /** Options or contract of the running capability changed. */
+  /** The options or the contract have changed. */
   | {
       readonly type: "configure";
       readonly contract: WorkContract;
       readonly options: CapabilityOptions;
     }
   /**
-   * Take nothing new, or take items again; what is held goes on, and links stay. Once the snapshot
-   * shows no credit, nothing running and nothing unsettled, nothing is on its way either.
+   * Stops or resumes taking new items. Leases and channels are not affected. Once the snapshot
+   * shows no credit and nothing running or unsettled, no delivery is in flight either.
    */
   | { readonly type: "quiesce"; readonly quiesced: boolean }
-  /** Take nothing new; `drained` follows once nothing is held. */
+  /** Stops taking new items. `drained` follows when no lease is held. */
   | { readonly type: "drain" }
-  /** The grace is over: release the rest with this reason and leave every demand. */
+  /**
+   * The grace period is over. Releases the remaining leases with this reason and leaves all
+   * demands.
+   */
   | { readonly type: "close"; readonly reason: string };
 
-/** Why a lease ended other than by the application's own verb. */
+/** Why a lease ended without a settlement from the application. */
 export type LeaseEndReason = "CANCELLED" | "LEASE_LOST" | "QUEUE_LOST" | "DRAINING";
 
-/** Answer to a call. */
+/** The reply to a call. */
 export type CapabilityReply =
   | { readonly kind: "pulled"; readonly items: readonly PulledWork[] }
-  /** `state` is the item's after the verb; `cancelled`: stop, the producer wants it no more. */
+  /** `state` is the item's new state. `cancelled` tells the worker to stop working on it. */
   | { readonly kind: "settled"; readonly state: ItemState; readonly cancelled: boolean }
   | { readonly kind: "refused"; readonly refusal: WorkRefusal };
 
-/** The only way out of a CapabilityPool; to be carried out in the order given. */
+/** An effect of a CapabilityPool. The host must execute effects in the order given. */
 export type CapabilityEffect =
-  /** Keep (or get) sessions with exactly these nodes, as far as this pool is concerned. */
+  /** The complete set of nodes that this pool needs connections to. */
   | { readonly type: "want"; readonly nodeIds: readonly NodeId[] }
   /**
-   * Open a channel to the node for the demand; `send`s follow at once. `link` is chosen by the
-   * pool, never used again by it, and unique in it only. If it fails: `linkLost`.
+   * Open a channel to this demand on this node. `send` effects follow at once. The channel's id is
+   * unique only within the pool, and is never reused. Report a failure with `channelLost`.
    */
   | {
       readonly type: "openLink";
@@ -153,11 +161,12 @@ export type CapabilityEffect =
       readonly demand: string;
     }
   | { readonly type: "send"; readonly link: number; readonly message: ToDemand }
-  /** Close the channel; no `linkLost` is expected (one is harmless). */
+  /** Close the channel. No `channelLost` is expected afterwards, but one is harmless. */
   | { readonly type: "closeLink"; readonly link: number; readonly reason: string }
   | { readonly type: "reply"; readonly call: number; readonly reply: CapabilityReply }
   /**
-   * The application should stop working on it (`ctx.signal`). Its slot is free after its next verb.
+   * The application should stop working on the item (`ctx.signal`). The slot becomes free at its
+   * next settlement, or after one lease duration.
    */
   | {
       readonly type: "leaseEnded";
@@ -166,12 +175,12 @@ export type CapabilityEffect =
       /** One sentence for a person. */
       readonly detail: string;
     }
-  /** A demand refuses the contract; told once for each `reason`: what differs. */
+  /** A demand has refused the contract. Emitted once for each distinct `reason`. */
   | {
       readonly type: "incompatible";
       readonly nodeId: NodeId;
       readonly demand: string;
       readonly reason: string;
     }
-  /** After `drain` or `close`: nothing is held any more. */
+  /** Follows `drain` or `close` when no lease is held any more. */
   | { readonly type: "drained" };

@@ -1,5 +1,6 @@
 /**
- * From delivered items to the application: parking, pulls, and the STARTED that goes before.
+ * Passes delivered items to the application. An item is parked until a pull takes it, and Started
+ * is sent before the application gets it.
  */
 import { create } from "@bufbuild/protobuf";
 import { type Delivery, RejectSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
@@ -14,11 +15,11 @@ import { toDemand } from "./messages.ts";
 import type { WaitingPull } from "./pull-line.ts";
 import { countTry } from "./target.ts";
 
-/** Items that one pull may ask for, and how long it may wait. */
+/** The limits on a pull's number of items and on its waiting time. */
 const maxPull = 1_000;
 const maxWaitMs = 300_000;
 
-/** Takes in delivered items; `assign` hands them on. */
+/** Parks delivered items. `assign` hands them out at the end of the tick. */
 export function takeDeliveries(
   state: CapabilityState,
   link: PoolLink,
@@ -34,7 +35,7 @@ export function takeDeliveries(
   }
 }
 
-/** Hands parked items to whoever waits. */
+/** Hands parked items to waiting pulls. */
 export function assign(state: CapabilityState, nowMs: number): void {
   if (state.draining) return;
   while (state.parked.length > 0) {
@@ -44,7 +45,7 @@ export function assign(state: CapabilityState, nowMs: number): void {
   }
 }
 
-/** Takes a pull: answered at once from what is parked, else it waits. */
+/** Responds to a pull at once if items are parked. Otherwise the pull waits. */
 export function takePull(
   state: CapabilityState,
   input: Extract<CapabilityInput, { readonly type: "pull" }>,
@@ -81,14 +82,14 @@ export function takePull(
   }
 }
 
-/** Answers a pull whose time is over with nothing. */
+/** Responds to a pull that has timed out, with no items. */
 export function endPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
   state.pulls.leave(pull.call);
   linger(state, pull.max, nowMs);
   state.reply(pull.call, { kind: "pulled", items: [] });
 }
 
-/** Gives a parked item back: no attempt is counted, since it was never started. */
+/** Releases a parked item. No attempt is counted, because it was never started. */
 export function returnParked(state: CapabilityState, lease: HeldLease, reason: string): void {
   const value = { $typeName: "spillway.work.v1.Release", lease: lease.wire, reason } as const;
   state.say(lease.target, toDemand({ case: "release", value }));
@@ -103,7 +104,7 @@ function park(state: CapabilityState, link: PoolLink, delivery: Delivery, nowMs:
   link.received += 1;
   link.creditAtMs = nowMs;
   if (rejectUnfit(state, link, delivery)) return true;
-  // It becomes a header: one that no header can hold would keep the item from its application.
+  // The value becomes an HTTP header. An invalid one would make the item undeliverable.
   const traceparent = validTraceparent(delivery.traceparent);
   const item: PulledWork = {
     ticket: delivery.ticket,
@@ -135,8 +136,8 @@ function park(state: CapabilityState, link: PoolLink, delivery: Delivery, nowMs:
 }
 
 /**
- * A request was checked where it entered. This is the only other check, and it runs only if that
- * was against another contract. Parked items need none: a new contract drops them with their links.
+ * Validates a request again if the producer's sidecar checked it against another contract. Parked
+ * items need no new check, because a change of contract drops them with their channels.
  * @returns whether the item was rejected.
  */
 function rejectUnfit(state: CapabilityState, link: PoolLink, delivery: Delivery): boolean {
@@ -173,7 +174,7 @@ function start(
   state.sayStarted(lease);
 }
 
-/** An application that pulls mostly pulls again: its credit stays out for a moment. */
+/** Keeps credit on offer for a moment, because an application usually pulls again at once. */
 function linger(state: CapabilityState, slots: number, nowMs: number): void {
   if (slots <= 0 || state.options.lingerMs === 0) return;
   const still = nowMs < state.lingerUntilMs ? state.lingerSlots : 0;

@@ -1,4 +1,7 @@
-/** Links of a capability: Hello and its answers, what a lost link means for what is held. */
+/**
+ * The provider's end of a channel: Hello, the responses to it, and what happens to leases when the
+ * channel closes.
+ */
 import type { Admit, Providers, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { leaseKey, type PoolLink, type Target, type TargetRefusal } from "./held-lease.ts";
@@ -8,23 +11,24 @@ import { maxNamed, toDemand } from "./messages.ts";
 import { longestLeaseMs } from "./option-bound.ts";
 import { activeCount, countTry, forgetIfGone } from "./target.ts";
 
-/** An unanswered Hello is given up after this, ms. */
+/** How long to wait for the response to a Hello. */
 const answerTimeoutMs = 5_000;
 
-/** A demand that drains, or whose contract differs, is asked again after this, ms. */
+/** The delays before retrying a demand that is draining or has an incompatible contract. */
 const drainingRetryMs = 5_000;
 const incompatibleRetryMs = 30_000;
 
 /**
- * What a demand may ask of this side, whatever it says: no renewal or dial more often than this,
- * and no slot that stays filled for longer than the longest lease after its application is gone.
+ * Durations from a demand are clamped to these ranges. So a demand cannot cause very frequent
+ * renewals or dials, or keep a slot occupied for longer than the longest lease after the
+ * application has gone.
  */
 const leaseRangeMs = { min: 1_000, max: longestLeaseMs } as const;
 const retryRangeMs = { min: 100, max: 60_000 } as const;
 
 const nothing = new Uint8Array();
 
-/** Opens a link and says Hello, naming what is still held. */
+/** Opens a channel and sends a Hello that lists the leases still held. */
 export function openLink(state: CapabilityState, target: Target, nowMs: number): void {
   const link: PoolLink = {
     link: state.nextLink(),
@@ -47,7 +51,7 @@ export function openLink(state: CapabilityState, target: Target, nowMs: number):
   state.send(link, helloOf(state, target));
 }
 
-/** Says Leave and closes: only while nothing is held. */
+/** Sends Leave and closes the channel. The demand then ends any leases that are still held. */
 export function closeLink(state: CapabilityState, link: PoolLink, reason: string): void {
   const leave = toDemand({
     case: "leave",
@@ -58,15 +62,15 @@ export function closeLink(state: CapabilityState, link: PoolLink, reason: string
   dropLink(state, link);
 }
 
-/** Closes without a word: what is held stays held, and is named by the next Hello. */
+/** Closes the channel without Leave. The leases stay valid, and the next Hello lists them. */
 export function abandonLink(state: CapabilityState, link: PoolLink, reason: string): void {
   state.emit({ type: "closeLink", link: link.link, reason });
   dropLink(state, link);
 }
 
 /**
- * The link is gone. What the application had not got is given up: the demand was never told
- * STARTED.
+ * Removes a closed channel. Parked items are dropped: Started was never sent for them, so the
+ * demand counts no attempt.
  */
 export function dropLink(state: CapabilityState, link: PoolLink): void {
   const { target } = link;
@@ -82,7 +86,7 @@ export function dropLink(state: CapabilityState, link: PoolLink): void {
   forgetIfGone(state, target);
 }
 
-/** The demand lets the provider in, or tells it later that leases last longer or shorter. */
+/** Handles Admit, which admits the provider or later announces a new lease duration. */
 export function takeAdmit(
   state: CapabilityState,
   link: PoolLink,
@@ -93,11 +97,11 @@ export function takeAdmit(
   const leaseDurationMs = within(leaseRangeMs, admit.leaseDurationMs);
   if (link.phase === "joined" && target.leaseDurationMs !== leaseDurationMs) {
     target.leaseDurationMs = leaseDurationMs;
-    // Once, in the next turn: a few bytes must not cause a renewal of 1,000 leases each.
+    // Renew once in the next tick. Otherwise each tiny Admit could cause 1,000 renewals.
     link.renewAtMs = nowMs;
   }
   if (link.phase !== "asking") return;
-  // Asked only to settle what was held: it does not go beyond maxDemands.
+  // A channel that was only opened to settle leases must not exceed maxDemands.
   const surplus = !target.chosen && activeCount(state) >= state.options.maxDemands;
   link.phase = surplus ? "guest" : "joined";
   target.leaseDurationMs = leaseDurationMs;
@@ -121,8 +125,8 @@ export function takeAdmit(
 }
 
 /**
- * The demand does not let the provider in, or no more. What is held may still be settled over the
- * link; it is closed when nothing is.
+ * Handles a refused or revoked admission. The channel stays open as a guest until its leases are
+ * settled.
  */
 export function takeRefusal(
   state: CapabilityState,
@@ -131,14 +135,16 @@ export function takeRefusal(
     readonly kind: TargetRefusal;
     readonly reason: string;
     readonly retryAfterMs?: number;
-    /** The demand does not know the contract, or has another one since. */
+    /**
+     * The demand needs the contract's descriptors: the hash is unknown, or its contract changed.
+     */
     readonly describe?: boolean;
   },
   nowMs: number,
 ): void {
   const { target } = link;
   if (refusal.describe === true && !target.wantsDescription) {
-    // Says Hello again at once, with the descriptor set and what is held.
+    // A new Hello follows at once, with the descriptor set and the held leases.
     target.wantsDescription = true;
     target.chosenAtMs = nowMs;
     abandonLink(state, link, "the demand asks for the contract");
@@ -162,13 +168,13 @@ export function takeRefusal(
   state.placementDirty = true;
   if (wasAsking) {
     repeatHeld(state, link, nowMs);
-    // The refusal does not say which leases are kept; a Renew is answered for those that are not.
+    // Unlike Admit, a refusal does not list the valid leases. A Renew reveals the lost ones.
     renewLink(state, link, nowMs, false);
   }
   closeIfIdle(state, link);
 }
 
-/** A guest that holds nothing any more leaves. */
+/** Closes a guest channel that has no live leases left. */
 export function closeIfIdle(state: CapabilityState, link: PoolLink): void {
   if (link.phase !== "guest") return;
   for (const lease of link.target.leases.values()) {
@@ -181,7 +187,7 @@ function within({ min, max }: { readonly min: number; readonly max: number }, va
   return Math.min(max, Math.max(min, value));
 }
 
-/** Providers as the demand counts them. */
+/** Updates the target with the demand's own provider counts. */
 export function takeProviders(target: Target, providers: Providers | undefined): void {
   if (providers === undefined) return;
   target.desired = providers.desired;
@@ -191,7 +197,7 @@ export function takeProviders(target: Target, providers: Providers | undefined):
 
 function helloOf(state: CapabilityState, target: Target): ToDemand {
   const leases = [...target.leases.values()];
-  // What runs comes first: an unnamed verb costs at most a repetition, an unnamed run its work.
+  // Running leases first: omitting one loses its work, but a settlement is sent again anyway.
   const held = [
     ...leases.filter((lease) => lease.phase === "running"),
     ...leases.filter((lease) => lease.phase === "settling"),

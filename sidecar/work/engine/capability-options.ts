@@ -1,23 +1,26 @@
 import type { CapabilitySettings } from "../../../resources/settings/index.ts";
 import { largestPayloadBytes } from "./option-bound.ts";
 
-/** How a CapabilityPool behaves: what its Capability says, and what nobody sets. */
+/** The settings of a Capability, plus tuning values that users cannot configure. */
 export interface CapabilityOptions extends Pick<CapabilitySettings, "concurrency" | "maxDemands"> {
-  /** Scale of r0 = 0.2 ms × scale in the score's latency term. */
+  /** Scales the reference round-trip time in the latency term of the score (ranking.ts). */
   readonly rttScale: number;
-  /** Choose among the best k candidates by weight. */
+  /** Placement makes a weighted random choice among this many of the best candidates. */
   readonly choices: number;
-  /** A link is asked for after a random part of this, so that providers do not herd. */
+  /** The maximum random delay before a channel is opened, to avoid a thundering herd. */
   readonly joinJitterMs: number;
   /** How long an item may wait in the sidecar for the application's next pull. */
   readonly parkMs: number;
-  /** How long credit outlives an answered pull, since the next one mostly follows at once. */
+  /**
+   * How long credit stays on offer after a pull has returned. The next pull usually follows at
+   * once.
+   */
   readonly lingerMs: number;
-  /** A verb the demand has not confirmed is given up after this. */
+  /** How long to wait for the demand to confirm a settlement. */
   readonly verbTimeoutMs: number;
-  /** Waiting pulls at most. */
+  /** The maximum number of waiting pulls. */
   readonly maxPulls: number;
-  /** Bytes of one result at most. */
+  /** The maximum size of one result. */
   readonly maxResultBytes: number;
 }
 
@@ -32,7 +35,9 @@ const tuning = {
   maxResultBytes: largestPayloadBytes,
 } as const;
 
-/** The complete options. With `deliver` the sidecar pulls, so the pool sees pulls either way. */
+/**
+ * Adds the tuning values. `deliver` needs no option: the sidecar then pulls for the application.
+ */
 export function capabilityOptions({
   concurrency,
   maxDemands,

@@ -1,7 +1,7 @@
 /**
- * One Capability of the node: the demands it serves, its slots, the leases it holds. It divides its
- * free slots among the demands as credit, renews each lease, and keeps each result until its demand
- * has confirmed it.
+ * The provider's side of leases and credit, for one Capability. The pool divides its free slots
+ * among the demands as credit, renews its leases, and retains each settlement until the demand has
+ * confirmed it. demand-queue.ts explains that protocol, and placement.ts the choice of demands.
  */
 import type { ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
@@ -39,14 +39,14 @@ import type { CapabilitySnapshot } from "./snapshot.ts";
 import { countTry } from "./target.ts";
 
 /**
- * A lost link over which leases are held is opened again soon, unless their results are larger.
- * Then it may have ended because they had no room, and would do so again.
+ * A lost channel with leases is reopened after `afterMs`, unless its pending results exceed
+ * `resultBytes`. Those may have caused the loss by exceeding a buffer, and would do so again.
  */
 const heldRetry = { afterMs: 200, resultBytes: 1_048_576 } as const;
 
 /**
- * A pool. Feed it inputs in the order of time; carry out the effects in the order given.
- * Cost of an input: O(links + log leases), beside what it hands on.
+ * The pool of one Capability. Pass it inputs in time order, and execute its effects in the order
+ * given. An input costs O(channels + log leases), plus the items that it hands out.
  */
 export class CapabilityPool {
   readonly name: string;
@@ -67,7 +67,10 @@ export class CapabilityPool {
     this.#state = new CapabilityState(spec, components);
   }
 
-  /** A turn of one input. @param nowMs monotonic, never less than before. */
+  /**
+   * Runs a tick with one input.
+   * @param nowMs monotonic time.
+   */
   handle(input: CapabilityInput, nowMs: number): CapabilityEffect[] {
     this.begin(nowMs);
     this.take(input, nowMs);
@@ -75,8 +78,8 @@ export class CapabilityPool {
   }
 
   /**
-   * Begins a turn: carries out every timer that is due.
-   * @param nowMs monotonic, never less than before; the same until `finish`.
+   * Begins a tick and runs all due timers.
+   * @param nowMs monotonic time. It must stay the same until `finish`.
    */
   begin(nowMs: number): void {
     const state = this.#state;
@@ -90,7 +93,7 @@ export class CapabilityPool {
     }
     if (nowMs >= state.lingerUntilMs) state.lingerSlots = 0;
     leaveCreditKeepers(state, nowMs);
-    // Not a copy: a Map may lose members while it is walked, and here on every input.
+    // No copy: a Map allows deletion during iteration, and this runs on every tick.
     for (const link of state.links.values()) {
       if (link.renewAtMs <= nowMs) renewLink(state, link, nowMs);
       if (link.phase === "asking" && link.askedUntilMs <= nowMs) {
@@ -101,7 +104,7 @@ export class CapabilityPool {
     }
   }
 
-  /** Takes one input of the turn. */
+  /** Applies one input of the current tick. */
   take(input: CapabilityInput, nowMs: number): void {
     const state = this.#state;
     switch (input.type) {
@@ -127,7 +130,7 @@ export class CapabilityPool {
         this.#linkLost(state.links.get(input.link), nowMs);
         return;
       case "rtt":
-        // Only of nodes with a session: their number is bounded, and it is told again.
+        // Only for connected nodes, which limits the map. Other nodes are reported again later.
         if (state.sessions.has(input.nodeId)) state.rtts.set(input.nodeId, input.rttMs);
         return;
       case "pull":
@@ -168,10 +171,7 @@ export class CapabilityPool {
     }
   }
 
-  /**
-   * Ends a turn: what follows from its inputs (items handed on, credit spread, demands chosen,
-   * links left), once.
-   */
+  /** Ends a tick. Hands out items, runs placement and distributes credit, once for all inputs. */
   finish(nowMs: number): CapabilityEffect[] {
     const state = this.#state;
     if (state.quiesced) this.#returnAllParked("the capability takes no further items");
@@ -187,7 +187,7 @@ export class CapabilityPool {
     return state.takeEffects();
   }
 
-  /** @returns when `advance` is due; Infinity when idle. */
+  /** @returns when `advance` must be called next, or Infinity when idle. */
   nextDeadlineMs(): number {
     const { book, pulls, links, lingerSlots, lingerUntilMs } = this.#state;
     let deadlineMs = Math.min(book.nextDeadlineMs(), pulls.nextDeadlineMs(), this.#placeAtMs);
@@ -197,18 +197,19 @@ export class CapabilityPool {
     return deadlineMs;
   }
 
-  /** Does what is due. Extra calls are harmless. */
+  /** Runs a tick without inputs. Extra calls are harmless. */
   advance(nowMs: number): CapabilityEffect[] {
     this.begin(nowMs);
     return this.finish(nowMs);
   }
 
-  /** True while verbs for this lease belong to this pool (also a while after its end). */
+  /**
+   * Whether this pool handles calls for the lease. That stays true for a while after it has ended.
+   */
   holds(lease: string): boolean {
     return this.#state.book.get(lease) !== undefined || this.#state.remembered.has(lease);
   }
 
-  /** The pool as a whole. */
   snapshot(nowMs: number): CapabilitySnapshot {
     return capabilitySnapshot(this.#state, nowMs);
   }
@@ -288,7 +289,7 @@ export class CapabilityPool {
       target.reason = "the connection to its node was lost";
       countTry(state, target, true, nowMs);
       dropLink(state, link);
-      // It was good enough to serve: wait for its session instead of choosing anew.
+      // Keep a joined demand chosen, and wait for the reconnect instead of choosing another.
       if (!joined) continue;
       target.chosen = true;
       target.chosenAtMs = nowMs;
@@ -301,7 +302,7 @@ export class CapabilityPool {
     link.target.reason = "the link was lost";
     countTry(this.#state, link.target, true, nowMs);
     dropLink(this.#state, link);
-    // A queue that is about to go to another pod waits only briefly to say where its leases are.
+    // Reconnect soon: a queue that is being handed over waits only briefly to send Moved.
     if (link.phase === "asking" || link.target.leases.size === 0) return;
     let resultBytes = 0;
     for (const { verb } of link.target.leases.values()) {
@@ -344,7 +345,7 @@ export class CapabilityPool {
     for (const link of state.links.values()) if (link.phase === "joined") state.sendObstacle(link);
   }
 
-  /** Every link introduces itself again when the contract or the number of slots changed. */
+  /** Closes all channels, so that a new Hello reports the current contract and number of slots. */
   #configure(contract: WorkContract, options: CapabilityOptions): void {
     const state = this.#state;
     state.contract = contract;
@@ -423,7 +424,7 @@ export class CapabilityPool {
     state.emit({ type: "drained" });
   }
 
-  /** Leaves a demand for good: one that stays chosen is asked again. */
+  /** Leaves a demand for good. A demand that stayed chosen would be joined again. */
   #leave(link: PoolLink, reason: string): void {
     link.target.chosen = false;
     closeLink(this.#state, link, reason);

@@ -1,7 +1,3 @@
-/**
- * What the parts of one CapabilityPool share: the data, the effects of this turn, the ends of
- * leases.
- */
 import type { Lease, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import { type ApplicationObstacle, obstacleMessage } from "./application-obstacle.ts";
@@ -24,10 +20,10 @@ import { PullLine } from "./pull-line.ts";
 import { countRefusedResult, type RefusedResults } from "./refused-result.ts";
 import { LeaseTokenWriter } from "./ticket.ts";
 
-/** Verbs that wait for the demands' answers; at that many no new item is asked for. */
+/** The pool gives no credit while this many settlements are unconfirmed. */
 const maxUnconfirmed = 1_000;
 
-/** The shared part of a CapabilityPool. */
+/** The state that the parts of a CapabilityPool share, and the effects of the current tick. */
 export class CapabilityState {
   readonly name: string;
   readonly components: CapabilityComponents;
@@ -36,35 +32,35 @@ export class CapabilityState {
   readonly book = new LeaseBook();
   readonly pulls = new PullLine();
   readonly presences = new Set<string>();
-  /** Open sessions and the starts of their nodes. */
+  /** The connected nodes and their incarnations. */
   readonly sessions = new Map<NodeId, Incarnation>();
   readonly rtts = new Map<NodeId, number>();
   readonly remembered = new RememberedVerbs();
   readonly tokens: LeaseTokenWriter;
-  /** Something changed that `place` should look at. */
+  /** Whether something has changed that requires `place` to run. */
   placementDirty = true;
   /** Parked leases, oldest first. */
   parked: HeldLease[] = [];
   contract: WorkContract;
   options: CapabilityOptions;
   draining = false;
-  /** What keeps the application from taking items, as it was told last. */
+  /** Why the application cannot accept items, as last reported. */
   obstacle: ApplicationObstacle | undefined;
-  /** No credit is given, for as long as the operator asks for it. */
+  /** While the operator has quiesced the pool, it gives no credit. */
   quiesced = false;
-  /** When something was held last, at the latest; undefined before the first input. */
+  /** The last tick at which a lease was held, or else the first tick. Undefined before that. */
   lastBusyMs: number | undefined;
-  /** Leases that ran out because the application did not renew them. */
+  /** Recent leases that expired because the application did not renew them. */
   lapses: Lapses | undefined;
   refusedResults: RefusedResults | undefined;
-  /** Slots kept on offer for a moment after a pull was answered. */
+  /** Slots that stay on offer for a moment after a pull has returned. */
   lingerSlots = 0;
   lingerUntilMs = 0;
-  /** Nodes of which a queue kept credit, until when their queues come last. */
+  /** The nodes with a queue that hoarded credit, and until when their queues get credit last. */
   readonly creditKeepers = new Map<NodeId, number>();
   readonly #split = new CreditSplit(({ target }) => this.creditKeepers.has(target.nodeId));
   #lastLink = 0;
-  /** Leases that were started in this turn: of each link's last message. */
+  /** For each channel, the lease list of its latest Started message in this tick. */
   readonly #started = new Map<PoolLink, Lease[]>();
   #out: CapabilityEffect[] = [];
 
@@ -96,7 +92,10 @@ export class CapabilityState {
     this.#out.push({ type: "reply", call, reply });
   }
 
-  /** Says something to the demand if it can be reached now. @returns whether it could. */
+  /**
+   * Sends a message to the demand if it has a channel whose Hello has been answered.
+   * @returns whether the message was sent.
+   */
   say(target: Target, message: ToDemand): boolean {
     const { link } = target;
     if (link === undefined || link.phase === "asking") return false;
@@ -108,7 +107,7 @@ export class CapabilityState {
     this.#out.push({ type: "send", link: link.link, message });
   }
 
-  /** Says STARTED for a lease, in one message with the other ones of its link in this turn. */
+  /** Sends Started for a lease, batched with the channel's other starts in this tick. */
   sayStarted({ target: { link }, wire }: HeldLease): void {
     if (link === undefined || link.phase === "asking") return;
     const leases = this.#started.get(link);
@@ -122,7 +121,7 @@ export class CapabilityState {
     this.send(link, toDemand({ case: "started", value }));
   }
 
-  /** @returns the effects of this turn; the next turn begins with none. */
+  /** Returns and clears the effects of this tick. */
   takeEffects(): CapabilityEffect[] {
     this.#started.clear();
     const out = this.#out;
@@ -130,9 +129,7 @@ export class CapabilityState {
     return out;
   }
 
-  /**
-   * Slots that may be on offer or filled by what comes: free ones that the application asks for.
-   */
+  /** How much credit may be outstanding: the free slots that the application is pulling for. */
   freeSlots(nowMs: number): number {
     if (this.draining || this.quiesced) return 0;
     const { concurrency } = this.options;
@@ -146,12 +143,12 @@ export class CapabilityState {
     );
   }
 
-  /** Tells a demand what keeps the application from taking items. */
+  /** Reports to a demand why the application cannot accept items. */
   sendObstacle(link: PoolLink): void {
     this.send(link, obstacleMessage(this.obstacle));
   }
 
-  /** Spreads the free slots over the joined links. */
+  /** Distributes the free slots over the joined channels. */
   balance(nowMs: number): void {
     const joined: PoolLink[] = [];
     for (const link of this.links.values()) if (link.phase === "joined") joined.push(link);
@@ -161,10 +158,10 @@ export class CapabilityState {
     });
   }
 
-  /** Tells a demand how many deliveries it may make in all. */
+  /** Sends a demand its new cumulative delivery limit. */
   setLimit(link: PoolLink, limit: number, nowMs: number): void {
     const isLowered = limit < link.limit;
-    // More credit gives no more time to a demand that has some.
+    // More credit does not restart the hoarding timer of a demand that already has some.
     if (isLowered || outstandingOf(link) === 0) link.creditAtMs = nowMs;
     if (isLowered) link.loweredFrom = link.limit;
     link.limit = limit;
@@ -173,7 +170,8 @@ export class CapabilityState {
   }
 
   /**
-   * The lease is lost or withdrawn; the application, if it has it, is told and fills its slot on.
+   * Ends a lease that was lost or withdrawn. If the application has the item, it is notified, and
+   * the slot stays occupied because the work may still be running.
    */
   endLease(
     lease: HeldLease,
@@ -196,30 +194,32 @@ export class CapabilityState {
     this.emit({ type: "leaseEnded", lease: lease.token, ...end });
   }
 
-  /** The application sent a result that was refused. @param reason names nothing of its payload. */
+  /**
+   * Records that a result of the application was refused.
+   * @param reason must not contain any of the payload.
+   */
   resultRefused(lease: HeldLease | undefined, reason: string, nowMs: number): void {
     if (lease === undefined) return;
     lease.resultRefused = true;
     this.refusedResults = countRefusedResult(this.refusedResults, reason, nowMs);
   }
 
-  /** Frees the slot of an ended lease; a later verb still learns why it is stale. */
+  /** Frees the slot of an ended lease. A later settlement still learns why it is stale. */
   forgetEnded(lease: HeldLease): void {
     this.remembered.add(lease.token, staleOf(lease));
     this.book.forget(lease);
   }
 
-  /** Takes a lease out of the parked ones. */
   unpark(lease: HeldLease): void {
     this.parked = this.parked.filter((other) => other !== lease);
   }
 
-  /** Round trip to a demand's node, as far as it is known. */
+  /** The round-trip time to a demand's node, if it is known. */
   rttOf(target: Target): number | undefined {
     return this.rtts.get(target.nodeId) ?? target.announcedRttMs;
   }
 
-  /** Deliveries that may still come over all links. */
+  /** The outstanding credit of all joined channels. */
   offered(): number {
     let sum = 0;
     for (const link of this.links.values()) {

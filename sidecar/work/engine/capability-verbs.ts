@@ -1,4 +1,7 @@
-/** The four verbs and the heartbeat at the provider: kept until the demand has confirmed them. */
+/**
+ * The provider's handling of heartbeats and of the four settlements: complete, fail, reject and
+ * release. A settlement is retained until the demand has confirmed it.
+ */
 import type {
   ApplicationError,
   Settled,
@@ -17,13 +20,13 @@ import { toDemand } from "./messages.ts";
 import type { WorkRefusal } from "./refusal.ts";
 import { leaseRefusal } from "./ticket.ts";
 
-/** Calls that may wait for the answer to one verb. */
+/** The maximum number of calls that wait for the confirmation of one settlement. */
 const maxCalls = 16;
 
 type Heartbeat = Extract<WorkVerb, { readonly verb: "heartbeat" }>;
 type SettlingVerb = Exclude<WorkVerb, Heartbeat>;
 
-/** Takes a verb of the application. */
+/** Handles a settlement or a heartbeat from the application. */
 export function takeVerb(
   state: CapabilityState,
   input: Extract<CapabilityInput, { readonly type: "verb" }>,
@@ -67,7 +70,8 @@ export function takeVerb(
 }
 
 /**
- * Says a verb for the sidecar itself or for the application, and keeps it until it is confirmed.
+ * Sends a settlement for the application or for the sidecar itself, and retains it until it is
+ * confirmed.
  */
 export function settle(
   state: CapabilityState,
@@ -82,7 +86,7 @@ export function settle(
   state.say(lease.target, message);
 }
 
-/** The demand's word on leases: the answer to verbs, or the news that they are gone. */
+/** Handles Settled, which responds to settlements or reports that leases are lost. */
 export function takeSettled(
   state: CapabilityState,
   link: PoolLink,
@@ -101,7 +105,7 @@ function takeWord(state: CapabilityState, lease: HeldLease, settled: Settled, no
     answerVerb(state, lease, settled, nowMs);
     return;
   }
-  // A verb that is under way gets an answer of its own: its result may still be taken.
+  // A settlement in flight gets its own response, and its result may still be accepted.
   if (lease.verb !== undefined) return;
   const detail = "the demand has ended the lease (it was not renewed in time, or ran too long)";
   state.endLease(lease, { reason: "LEASE_LOST", detail }, nowMs);
@@ -157,7 +161,9 @@ function takeHeartbeat(
   }
 }
 
-/** A copy of the verb under way waits with it; another verb comes too late. */
+/**
+ * A duplicate of the settlement in flight waits for the same response. A different one is stale.
+ */
 function joinVerb(
   state: CapabilityState,
   lease: HeldLease,
@@ -175,8 +181,8 @@ function joinVerb(
 }
 
 /**
- * The lease is gone; a result may still be taken while nobody else has the item: the demand
- * decides.
+ * Handles a settlement of an ended lease. The result of a lost lease is still sent, because the
+ * demand accepts it if the item has not been granted again.
  */
 function takeLateVerb(
   state: CapabilityState,
@@ -254,7 +260,9 @@ function errorMessage(error: ApplicationErrorFacts): ApplicationError {
   };
 }
 
-/** A state that a later version may name is shown as `ready`: the item is no longer ours. */
+/**
+ * An unknown state from a newer version is shown as `ready`: this provider no longer has the item.
+ */
 function stateOf(text: string): ItemState {
   return itemStates.find((state) => state === text) ?? "ready";
 }

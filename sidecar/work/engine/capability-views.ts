@@ -1,4 +1,4 @@
-/** What a CapabilityPool shows of itself. */
+/** Builds the snapshot of a CapabilityPool. */
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { outstandingOf, type Target } from "./held-lease.ts";
@@ -11,7 +11,7 @@ import type {
   CapabilitySnapshot,
 } from "./snapshot.ts";
 
-/** The pool as a whole. Cost: a walk of its demands and leases. */
+/** Scans all demands and leases. */
 export function capabilitySnapshot(state: CapabilityState, nowMs: number): CapabilitySnapshot {
   let unsettled = 0;
   for (const lease of state.book.all()) if (lease.phase === "settling") unsettled += 1;
@@ -63,7 +63,7 @@ function targetSnapshot(
 
 function reasonOf(target: Target, nowMs: number): string {
   const waitMs = target.retryAtMs - nowMs;
-  // Asking again mends no contract: the reason alone says what to do.
+  // A retry does not fix a contract, so the time of the next one is not shown.
   if (waitMs <= 0 || target.refusal === "incompatible") return target.reason;
   if (target.reason === "") return "";
   return `${target.reason}; next try in ${formatSeconds(Math.max(1_000, waitMs))} or later`;
@@ -75,7 +75,7 @@ function stateOf(target: Target): CapabilityLinkState {
   return target.refusal ?? "waiting";
 }
 
-/** @param isSlow it may work on an item whose lease ran out, and pulls again after that. */
+/** @param isSlow the application may still be working on an expired lease, and pull afterwards. */
 function reasonNotDelivering(
   state: CapabilityState,
   demands: readonly CapabilityLinkSnapshot[],

@@ -1,16 +1,18 @@
-/** Asks other pods which items they have, before these go on here. */
 import type { ToQueue } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { WorkPeer } from "./demand-events.ts";
 import type { AskPod, CopyAnswer } from "./lasting-events.ts";
 
-/** Tickets of one message: 200 KB. */
+/** The number of tickets in one message, about 200 KB. */
 const ticketsAtOnce = 5_000;
-/** A pod that did not answer is asked again after this, ms. */
+/** The delay before a failed request is sent again. */
 const askAgainMs = 500;
-/** A pod that says nothing for so long has nothing to say, ms. */
+/** A pod that has not responded in this time is assumed to have none of the items. */
 const silentMs = 30_000;
-/** The same where the pod's own queue stands still meanwhile. The other one has just answered. */
+/**
+ * The timeout for a primary's claim of its own items. It is short, because all replies are held
+ * meanwhile and the other pod has just responded.
+ */
 const silentOfOwnMs = 4_000;
 
 type ClaimMessage = Extract<ToQueue["kind"], { readonly case: "claim" }>["value"];
@@ -20,19 +22,23 @@ interface Question {
   readonly tickets: string[];
 }
 
-/** See the head of the file. */
+/**
+ * Asks other pods which of a list of tickets they already have, so that an item does not end up in
+ * two queues. A backup does this before a failover, and a primary when another pod may have taken
+ * over its queue.
+ */
 export class Claim {
-  /** Items that others have. */
+  /** The tickets that other pods have. */
   readonly known = new Set<string>();
   readonly #of: Omit<ClaimMessage, "tickets">;
   readonly #untilMs: number;
-  /** Without an answer, by the number of the call that is under way. */
+  /** The requests in flight, by call. */
   readonly #asked = new Map<number, Question>();
   #unasked: Question[];
   #askAtMs = 0;
   #isOlder = false;
 
-  /** @param what.of a copy that is to go on; absent: these are the pod's own items. */
+  /** @param what.of the replica to take over. Absent if the tickets are this pod's own. */
   constructor(
     what: {
       readonly tickets: readonly string[];
@@ -55,12 +61,12 @@ export class Claim {
     );
   }
 
-  /** Another pod goes on with the queue, or has a later copy of it. */
+  /** Whether another pod has a newer replica of the queue, or has taken over from one. */
   get isOlder(): boolean {
     return this.#isOlder;
   }
 
-  /** When `ask` has something to do. */
+  /** When the next request or the timeout is due. */
   nextDeadlineMs(): number {
     return Math.min(this.#unasked.length > 0 ? this.#askAtMs : Infinity, this.#untilMs);
   }
@@ -79,7 +85,7 @@ export class Claim {
     this.#unasked = [];
   }
 
-  /** @returns whether it had asked that. */
+  /** @returns whether the call belongs to this claim. */
   answered(call: number, answer: CopyAnswer | undefined, nowMs: number): boolean {
     const question = this.#asked.get(call);
     if (question === undefined) return false;
@@ -94,7 +100,7 @@ export class Claim {
     return true;
   }
 
-  /** Only these pods are there: of others nothing is awaited. */
+  /** Stops waiting for all pods except these. */
   keepPods(nodeIds: readonly NodeId[]): void {
     this.#unasked = this.#unasked.filter(({ to }) => nodeIds.includes(to));
     for (const [call, { to }] of this.#asked) if (!nodeIds.includes(to)) this.#asked.delete(call);

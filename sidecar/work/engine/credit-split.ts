@@ -1,30 +1,31 @@
 /**
- * How the free slots of a capability are spread over its links as credit. What may still be
- * delivered, over all links, never exceeds the free slots: a limit is raised only by what is free,
- * and what a lowered limit frees counts only when the demand has confirmed it (CreditTaken).
- * Links whose demand has items waiting come first, in turn; what is left over is parked on the
- * others, and taken back from them when items wait elsewhere.
+ * Distributes the free slots of a capability over its channels as credit.
+ *
+ * Invariant: the outstanding credit of all channels never exceeds the free slots. A limit is only
+ * raised by slots that are free, and withdrawn credit only becomes free when the demand has
+ * confirmed the lower limit with CreditTaken.
+ *
+ * Channels whose demand has a backlog are served first, round-robin. If there are none, the credit
+ * goes to idle channels, and is withdrawn from them when a backlog appears elsewhere.
  */
 import { outstandingOf, type PoolLink } from "./held-lease.ts";
 
-/** Sends a limit. */
+/** Sends a channel its new limit. */
 export type SetLimit = (link: PoolLink, limit: number) => void;
 
-/** The credit of one pool. */
 export class CreditSplit {
   readonly #isLast: (link: PoolLink) => boolean;
   #turn = 0;
 
-  /** @param isLast links that get credit only while no other has items waiting. */
+  /** @param isPenalized selects channels that get credit only while no other has a backlog. */
   constructor(isLast: (link: PoolLink) => boolean = () => false) {
     this.#isLast = isLast;
   }
 
   /**
-   * Brings the limits in line with the free slots.
-   * @param joined links that may have credit.
-   * @param free slots that may be filled, 0 or more.
-   * Cost: O(links + credit given).
+   * Adjusts the limits to the free slots. Costs O(channels + credit given).
+   * @param joined the channels that may have credit.
+   * @param free the number of slots that may be filled, 0 or more.
    */
   balance(joined: readonly PoolLink[], free: number, setLimit: SetLimit): void {
     let offered = 0;
@@ -40,7 +41,7 @@ export class CreditSplit {
     else this.#moveIdle(joined, coming, setLimit);
   }
 
-  /** Lowers limits by `count` in all, first where nothing waits. */
+  /** Lowers limits by `count` in total, starting with the channels that have no backlog. */
   #takeBack(joined: readonly PoolLink[], count: number, setLimit: SetLimit): void {
     let left = count;
     for (const idleFirst of [true, false]) {
@@ -57,7 +58,9 @@ export class CreditSplit {
     }
   }
 
-  /** Raises limits by `count` in all: in turn over links with a backlog, else over all. */
+  /**
+   * Raises limits by `count` in total: round-robin over the channels with a backlog, or else all.
+   */
   #give(joined: readonly PoolLink[], count: number, setLimit: SetLimit): void {
     const open = joined.filter((link) => link.loweredFrom === undefined);
     const waiting = open.filter((link) => link.backlog > 0);
@@ -70,13 +73,13 @@ export class CreditSplit {
     for (const [index, link] of takers.entries()) {
       const place = (index - this.#turn + takers.length) % takers.length;
       const given = share + (place < extra ? 1 : 0);
-      // After a lowered limit more may have come than it allowed: count from what came.
+      // Deliveries in flight may have exceeded a lowered limit, so count from what was received.
       if (given > 0) setLimit(link, Math.max(link.limit, link.received) + given);
     }
     this.#turn = (this.#turn + extra) % takers.length;
   }
 
-  /** Takes idle credit back when a link with a backlog has none. */
+  /** Withdraws idle credit when a channel with a backlog has none. */
   #moveIdle(joined: readonly PoolLink[], coming: number, setLimit: SetLimit): void {
     let needed = -coming;
     for (const link of joined) {
@@ -93,7 +96,7 @@ export class CreditSplit {
   }
 }
 
-/** What the link keeps once its lowered limit is confirmed. */
+/** The credit that remains once the channel's lowered limit is confirmed. */
 function keptOf(link: PoolLink): number {
   return Math.max(0, link.limit - link.received);
 }

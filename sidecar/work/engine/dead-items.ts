@@ -1,4 +1,3 @@
-/** Items that died lately, and those of which nothing is left: what status tells of them. */
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { Outcome } from "./item.ts";
 import type { ItemStore } from "./item-store.ts";
@@ -6,10 +5,10 @@ import { oneLine } from "./one-line.ts";
 import { isTold } from "./past-trouble.ts";
 import type { LastDead } from "./snapshot.ts";
 
-/** Characters of an application's code that are told. */
+/** Status shows at most this many characters of an application's error code. */
 const maxCodeLength = 64;
 
-/** The item that died last; undefined when none did lately, or none of them is dead any more. */
+/** The most recent dead item. Undefined if no item that is still dead has died recently. */
 export function lastDeadOf(store: ItemStore, nowMs: number): LastDead | undefined {
   const last = store.lastDead();
   if (last === undefined || !isTold(last.atMs, nowMs)) return undefined;
@@ -17,7 +16,7 @@ export function lastDeadOf(store: ItemStore, nowMs: number): LastDead | undefine
   return { ticket, code: oneLine(codeOf(outcome), maxCodeLength), ageMs: nowMs - last.atMs };
 }
 
-/** @returns a clause and the next step; undefined when no dead item was dropped lately. */
+/** @returns a clause and advice for status, or undefined if no dead item was dropped recently. */
 export function deadDroppedText(store: ItemStore, nowMs: number): string | undefined {
   const { deadOverflowAtMs } = store;
   if (!isTold(deadOverflowAtMs, nowMs)) return undefined;

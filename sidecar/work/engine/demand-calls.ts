@@ -1,7 +1,3 @@
-/**
- * What the application asks of a queue: add, cancel, redrive, and the line of adds that wait for
- * room.
- */
 import { AddLine, type WaitingAdd } from "./add-line.ts";
 import type { AddOrigin, DeadSelection, DemandInput, DemandReply } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
@@ -13,15 +9,18 @@ import type { AddId } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
 import { droppedOutcome } from "./ticket.ts";
 
-/** When a producer should try again after QUEUE_FULL, ms. */
+/** How long a producer should wait after QUEUE_FULL. */
 const fullRetryMs = 1_000;
 
-/** What a queue may hold while memory is short, so that a full one does not stop the others. */
+/**
+ * A queue's limits while memory is short. Not zero, so that one full queue does not stop the
+ * others.
+ */
 const whileShort = { maxItems: 100, maxBytes: 1_048_576 } as const;
 
 type Call<T extends DemandInput["type"]> = Extract<DemandInput, { readonly type: T }>;
 
-/** Calls of one queue. */
+/** Handles the producer's calls to a queue: add, cancel and redrive. */
 export class DemandCalls {
   readonly #state: DemandState;
   readonly #line = new AddLine();
@@ -72,12 +71,12 @@ export class DemandCalls {
     store.receipts.add(id, ticket, { sequence, key: tickets.write(sequence) }, nowMs);
   }
 
-  /** The caller of a waiting add went away. */
+  /** Called when the caller of a waiting add has gone. */
   abandon(call: number): void {
     this.#line.abandon(call);
   }
 
-  /** Lets waiting adds in while there is room. */
+  /** Accepts waiting adds, in order, while there is capacity. */
   admitWaiting(nowMs: number): void {
     for (;;) {
       const add = this.#line.first();
@@ -92,7 +91,7 @@ export class DemandCalls {
     }
   }
 
-  /** Draining, removed or closed: nobody who waits will be let in. */
+  /** Refuses all waiting adds, because the queue is draining, removed or closed. */
   refuseWaiting(): void {
     for (let add = this.#line.first(); add !== undefined; add = this.#line.first()) {
       this.#line.leave(add);
@@ -143,7 +142,7 @@ export class DemandCalls {
     }
   }
 
-  /** Redrives no item while adds wait for room: they came first. */
+  /** Redrives nothing while adds wait for capacity, because they came first. */
   deadItems({ call, action, which }: Call<"deadItems">, nowMs: number): void {
     const { store } = this.#state;
     const closed = this.#refusesAll();
@@ -195,7 +194,7 @@ export class DemandCalls {
     this.#replyAdded(add, item, true);
   }
 
-  /** @returns true if the add was accepted before, or waits for room. */
+  /** @returns true if the original add was already accepted, or is waiting for capacity. */
   #answerRepeat(call: number, origin: AddOrigin): boolean {
     const reply = this.findAdd(origin);
     this.#state.store.receipts.confirm(origin.producerId, origin.confirmedThrough);
@@ -205,15 +204,16 @@ export class DemandCalls {
   }
 
   /**
-   * A copy of an add that was accepted before gets the same ticket.
-   * @returns true when answered.
+   * Handles an add whose idempotency key is known. It gets the existing ticket, or a conflict if
+   * its request differs.
+   * @returns true if a reply was sent.
    */
   #answerCopy(add: WaitingAdd, nowMs: number): boolean {
     const { idempotencyKey: key, origin } = add.options;
     const item = key === undefined ? undefined : this.#state.store.byKey(key);
     if (item === undefined) return false;
     if (item.digest === this.#digestOf(add)) {
-      // The key goes with the outcome and counts in one pod only, so a repeat cannot rely on it.
+      // The key expires with the outcome and is local to this pod, so a repeat needs a receipt.
       if (origin !== undefined)
         this.storeReceipt(origin, ticketOf(item, this.#state.tickets), nowMs);
       this.#replyAdded(add, item, false);
@@ -231,7 +231,7 @@ export class DemandCalls {
     return this.#state.components.digestOf(request);
   }
 
-  /** A new item needs memory too. A dead one has it already. */
+  /** A new item also needs memory. A redriven item does not, because it is already stored. */
   #canAdd(sizeBytes: number): boolean {
     const hasMemory = !this.#state.store.isShortOfMemory || this.#hasRoom(sizeBytes, whileShort);
     return hasMemory && this.#hasRoom(sizeBytes);

@@ -1,6 +1,5 @@
 /**
- * Everything a DemandQueue may be told and everything it asks the outside to do.
- * Messages: proto/spillway/work/v1/work.proto.
+ * The inputs and effects of a DemandQueue. The messages are in proto/spillway/work/v1/work.proto.
  */
 import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
@@ -9,7 +8,7 @@ import type { ItemSnapshot, ItemState, SystemCode } from "./item.ts";
 import type { WorkRefusal } from "./refusal.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 
-/** The node at the other end of a link, as the PeerSession proved it. */
+/** The node at the other end of a channel, as authenticated by the connection. */
 export interface WorkPeer {
   readonly nodeId: NodeId;
   readonly incarnation: Incarnation;
@@ -19,73 +18,74 @@ export interface WorkPeer {
 export interface AddOrigin {
   /** Random, 1 … 64 characters. */
   readonly producerId: string;
-  /** From 1. */
+  /** Starts at 1. */
   readonly number: number;
   /** The producer will repeat no add up to this number. */
   readonly confirmedThrough: number;
-  /** It may have been accepted before, also by a queue that another pod continues now. */
+  /** The add may have been accepted before, even by a queue that has since moved to another pod. */
   readonly isRepeat: boolean;
 }
 
-/** How an item is to be handled. Durations in ms from now. */
+/** The options of an add. Durations count from now. */
 export interface AddItemOptions {
   /**
-   * The same key gives the same ticket while the item or its outcome is kept. 1 … 256 characters.
+   * Adds with the same key get the same ticket while the item or its outcome is retained. 1 … 256
+   * characters.
    */
   readonly idempotencyKey?: string;
-  /** 0 … 9, 9 most urgent. Default 4. */
+  /** 0 … 9, where 9 is the most urgent. The default is 4. */
   readonly priority?: number;
-  /** Not granted before. 0 … 7 days. */
+  /** The item is not granted before this delay has passed. 0 … 7 days. */
   readonly delayMs?: number;
-  /** Ends as `expired` after. 1 ms … 7 days. */
+  /** The item ends as `expired` after this time. 1 ms … 7 days. */
   readonly deadlineMs?: number;
-  /** At most one in flight per key, in the order of becoming ready. 1 … 256 characters. */
+  /** Items with the same key run one at a time, in the order of adding. 1 … 256 characters. */
   readonly orderingKey?: string;
   /** W3C trace context, at most 256 characters. */
   readonly traceparent?: string;
-  /** Who added it, at most 256 characters; outcomes carry it. */
+  /** The name of the producer, which outcomes carry. At most 256 characters. */
   readonly submitter?: string;
-  /** Makes the add safe to repeat. Absent: each call makes an item. */
+  /** Makes the add safe to repeat. If absent, each call creates an item. */
   readonly origin?: AddOrigin;
 }
 
-/** Which dead items of a queue are meant: those for which all of it holds. */
+/** Selects the dead items of a queue that match all given conditions. */
 export interface DeadSelection {
   readonly sequences?: ReadonlySet<number>;
-  /** Of the outcome: the application's, or `ATTEMPTS_EXHAUSTED`. */
+  /** The code of the outcome: the application's own, or `ATTEMPTS_EXHAUSTED`. */
   readonly code?: string;
-  /** Dead for this long at least, ms. */
+  /** The minimum time since the item died. */
   readonly olderThanMs?: number;
-  /** At most so many, those that have been dead longest. */
+  /** The maximum number of items. Those that died first are selected. */
   readonly limit: number;
 }
 
-/** The only way into a DemandQueue. `call` is chosen by the caller, unique among its open calls. */
+/** An input of a DemandQueue. The caller chooses `call`, which is unique among its open calls. */
 export type DemandInput =
   /**
-   * Adds an item; answered by a `reply` of kind `added` or `refused` (at once, or with overflow
-   * `wait` once there is room). `request` is kept: the caller never changes it again.
+   * Adds an item. The reply is `added` or `refused`. It comes at once, or with overflow `wait` when
+   * there is capacity. The queue retains `request`, so the caller must not modify it.
    */
   | {
       readonly type: "add";
       readonly call: number;
       readonly request: Uint8Array;
       readonly options: AddItemOptions;
-      /** `contractTagOf` the contract that `request` was checked against. Absent: none. */
+      /** The `contractTagOf` the contract that `request` was checked against, if any. */
       readonly contractTag?: number;
-      /** No item may be created for this reason. A repeat still gets its first ticket. */
+      /** Refuses the add for this reason, unless it is a repeat that has a receipt. */
       readonly refusal?: WorkRefusal;
     }
-  /** The caller of a waiting `add` went away; no reply follows. Unknown calls are ignored. */
+  /** The caller of a waiting `add` has gone. No reply follows. Unknown calls are ignored. */
   | { readonly type: "addCancelled"; readonly call: number }
   /** The submitter has handled the outcome, so the item loses its submitter. No reply follows. */
   | { readonly type: "acknowledge"; readonly sequence: number }
-  /** Cancels; answered by `cancelled` (also when it was cancelled before) or `refused`. */
+  /** Cancels an item. The reply is `cancelled` (also if it already was) or `refused`. */
   | { readonly type: "cancel"; readonly call: number; readonly sequence: number }
-  /** Starts run n + 1 of a dead item; answered by `redriven` or `refused`. */
+  /** Starts run n + 1 of a dead item. The reply is `redriven` or `refused`. */
   | { readonly type: "redrive"; readonly call: number; readonly sequence: number }
   /**
-   * Redrives dead items as far as the queue has room, or forgets them; answered by `deadItems` or
+   * Redrives as many dead items as fit in the queue, or discards them. The reply is `deadItems` or
    * `refused`.
    */
   | {
@@ -95,8 +95,8 @@ export type DemandInput =
       readonly which: DeadSelection;
     }
   /**
-   * A peer opened a channel whose first message is a Hello that names this demand; that Hello
-   * follows as a `message`. `link` is chosen by the caller and never used again.
+   * A peer has opened a channel with a Hello for this demand. That Hello follows as a `message`.
+   * The caller chooses the channel's id and never reuses it.
    */
   | {
       readonly type: "linkOpened";
@@ -104,52 +104,53 @@ export type DemandInput =
       readonly peer: WorkPeer;
       readonly rttMs?: number;
     }
-  /** A message of an open link; bytes inside are kept: the caller never changes them again. */
+  /**
+   * A message on an open channel. The queue retains its bytes, so the caller must not modify them.
+   */
   | { readonly type: "message"; readonly link: number; readonly message: ToDemand }
   /**
-   * The channel or its session ended. `clean`: the peer said that it ends (SessionEnd.clean with
-   * code SHUTDOWN or DRAINING), so what it holds ends at once; false for every other code, also for
-   * DUPLICATE_SESSION and SUPERSEDED, where the leases move to the next session.
+   * The channel or its connection has closed. `clean` means that the peer announced its shutdown
+   * (close code SHUTDOWN or DRAINING), so its leases end at once. It is false for all other codes,
+   * including DUPLICATE_SESSION and SUPERSEDED, where the leases continue on the next connection.
    */
   | { readonly type: "linkLost"; readonly link: number; readonly clean: boolean }
-  /** A new EWMA of the round trip to a node. For views only. */
+  /** A new moving average of the round-trip time to a node. Only used in snapshots. */
   | { readonly type: "rtt"; readonly nodeId: NodeId; readonly rttMs: number }
   /**
-   * Whether the process is short of memory: a queue that is not nearly empty then counts as full.
-   * About `dropBytes` of the oldest outcomes or dead items are dropped, as at their own bounds.
+   * Whether the process is short of memory. If so, a queue counts as full unless it is nearly
+   * empty. About `dropBytes` of the oldest outcomes or dead items are evicted.
    */
   | { readonly type: "memory"; readonly isShort: boolean; readonly dropBytes: number }
   /** Grants nothing until `resume`. */
   | { readonly type: "pause" }
   | { readonly type: "resume" }
   /**
-   * The configuration no longer has the demand, perhaps by mistake. Until `configure`, nothing is
-   * granted or added, and what is worked on may finish. `untilMs`: when `close` will come.
+   * The demand was removed from the configuration, perhaps by mistake. Nothing is added or granted
+   * until `configure`, but leased items may finish. `close` will follow at `untilMs`.
    */
   | { readonly type: "remove"; readonly untilMs: number }
-  /**
-   * Options or contract of the running demand changed (`options.paused` is taken too), or it was
-   * removed and is back.
-   */
+  /** The options (including `paused`) or the contract have changed, or a removed demand is back. */
   | {
       readonly type: "configure";
       readonly contract: WorkContract;
       readonly options: DemandOptions;
     }
-  /** Stop accepting; `drained` follows once nothing is pending (at once if so). */
+  /** Stops accepting items. `drained` follows as soon as nothing is pending. */
   | { readonly type: "drain" }
-  /** The demand ends now: every pending item ends with the system code given, links are closed. */
+  /**
+   * Ends the demand now. All pending items end with this system code, and providers are dismissed.
+   */
   | { readonly type: "close"; readonly code: SystemCode; readonly reason: string };
 
-/** Answer to a call. */
+/** The reply to a call. */
 export type DemandReply =
   | {
       readonly kind: "added";
       readonly ticket: string;
-      /** Of a repeat whose item was dropped or is at another pod: 0, and the state is `ready`. */
+      /** 0 for a repeat whose item was evicted or is at another pod. The state is then `ready`. */
       readonly sequence: number;
       readonly state: ItemState;
-      /** False for a repeat, and when an idempotency key found an item that was there already. */
+      /** False for a repeat, and if the idempotency key matched an existing item. */
       readonly created: boolean;
     }
   | { readonly kind: "cancelled"; readonly sequence: number; readonly state: ItemState }
@@ -157,41 +158,38 @@ export type DemandReply =
   | {
       readonly kind: "deadItems";
       readonly action: "redrive" | "discard";
-      /** Those that were redriven or discarded. */
+      /** The items that were redriven or discarded. */
       readonly sequences: readonly number[];
-      /** Others of the selection, which are still dead. */
+      /** How many other matching items are still dead. */
       readonly left: number;
     }
   | { readonly kind: "refused"; readonly refusal: WorkRefusal };
 
-/** The only way out of a DemandQueue; to be carried out in the order given. */
+/** An effect of a DemandQueue. The host must execute effects in the order given. */
 export type DemandEffect =
   | { readonly type: "send"; readonly link: number; readonly message: ToProvider }
-  /** Close the channel; no `linkLost` is expected (one is harmless). */
+  /** Close the channel. No `channelLost` is expected afterwards, but one is harmless. */
   | { readonly type: "closeLink"; readonly link: number; readonly reason: string }
   | { readonly type: "reply"; readonly call: number; readonly reply: DemandReply }
   /**
-   * A run of an item ended; its outcome is recorded and `queue.item(sequence)` shows it. Comes
-   * before the `send` that acknowledges the provider.
+   * A run of an item has ended, and `queue.item(sequence)` shows its outcome. This effect precedes
+   * the `send` that confirms the settlement to the provider.
    */
   | {
       readonly type: "outcome";
-      /** Number of the outcome in this queue, from 1, no gaps. */
+      /** The number of the outcome in this queue. Numbers are consecutive from 1. */
       readonly number: number;
       readonly sequence: number;
-      /** As it is kept. */
       readonly item: ItemSnapshot;
     }
-  /**
-   * Wanted, admitted at most, or connected providers changed: announce again (rate-limited here).
-   */
+  /** The provider counts have changed and must be announced again. The queue rate-limits this. */
   | { readonly type: "providersChanged" }
-  /** A provider is refused for its contract; told once for each `reason`: what differs. */
+  /** A provider was refused because of its contract. Emitted once for each distinct `reason`. */
   | {
       readonly type: "incompatible";
       readonly nodeId: NodeId;
       readonly capability: string;
       readonly reason: string;
     }
-  /** After `drain`: nothing is pending any more. */
+  /** Follows `drain` when nothing is pending any more. */
   | { readonly type: "drained" };

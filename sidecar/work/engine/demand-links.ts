@@ -1,10 +1,11 @@
 /**
- * The links of a queue and the providers behind them: who is admitted, how much credit each link
- * has, whose turn it is. Knows nothing of items beyond the set that a provider holds.
+ * The channels of a queue and their providers: who is admitted, how much credit each channel has,
+ * and which one gets the next item.
  *
- * A link is `opened` until its Hello, then `admitted` (counts towards maxProviders, may get items)
- * or a `guest`: not admitted, but allowed to settle what it held before, so that a lease survives a
- * lost transport even when its place was taken meanwhile.
+ * A channel is `opened` until its Hello arrives. Then it is `admitted`, which counts towards
+ * maxProviders and can get items, or a `guest`. A guest gets no items, but can renew and settle the
+ * leases that it already holds. So a lease survives a lost connection even if another provider has
+ * been admitted in the meantime.
  */
 import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
 import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
@@ -12,56 +13,55 @@ import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { WorkPeer } from "./demand-events.ts";
 import type { DemandProvider } from "./item.ts";
 
-/** Links of one queue at most, admitted or not. */
+/** The maximum number of channels of one queue, admitted or not. */
 export const maxLinks = 4_096;
 
-/**
- * Credit that one link may have, whatever its provider says: the most slots a capability can have.
- */
+/** The cap on a channel's credit, whatever its provider sends. No capability has more slots. */
 export const maxLinkCredit = 1_000;
 
 /**
- * A provider that has not said STARTED for requests of so many bytes gets no further item. Its
- * leases would run out while they wait for the network. One item may go beyond the bound, so that
- * it can be of any size.
+ * A provider gets no more items while it has not sent Started for this many bytes of requests.
+ * Otherwise leases would expire while their items wait for the network. The last item may exceed
+ * the limit, so that an item of any size can be delivered.
  */
 const maxUnstartedBytes = 4 * 1_048_576;
 
-/** One link. */
+/** The queue's end of a channel. */
 export interface DemandLink {
   readonly link: number;
   readonly peer: WorkPeer;
   phase: "opened" | "admitted" | "guest";
   /** Set by Hello. */
   provider: DemandProvider | undefined;
-  /** `contractTagOf` the contract in Hello; 0 before. */
+  /** The `contractTagOf` the contract in Hello. 0 before Hello. */
   contractTag: number;
-  /** Deliveries permitted and made since Admit. Invariant: delivered grows only below limit. */
+  /**
+   * The deliveries allowed and made since Admit. Invariant: `delivered` only grows below `limit`.
+   */
   limit: number;
   delivered: number;
   revision: number;
-  /** True while the provider believes that items wait for it here. */
+  /** Whether the last Backlog message said that items are waiting. */
   backlogTold: boolean;
-  /** Deliveries of this turn that are not sent yet. */
+  /** The deliveries of this tick that have not been sent yet. */
   outbox: Delivery[];
-  /** Place in the ring of links with credit; -1 outside. */
+  /** The index in the round-robin ring, or -1. */
   ringIndex: number;
 }
 
-/** Links and providers of one queue. */
 export class DemandLinks {
   readonly #links = new Map<number, DemandLink>();
   readonly #providers = new Map<string, DemandProvider>();
-  /** Links that may get an item now; the cursor goes round. */
+  /** The channels that can get an item now, served round-robin by `#cursor`. */
   readonly #ring: DemandLink[] = [];
   #cursor = 0;
-  /** Links with credit that get nothing until their providers have started what they got. */
+  /** Channels that have credit, but whose providers have reached `maxUnstartedBytes`. */
   readonly #withEnough = new Set<DemandLink>();
-  /** Admitted links without credit that were not told of a backlog. */
+  /** Admitted channels without credit that have not been notified of a backlog. */
   readonly #untold = new Set<DemandLink>();
   #admitted = 0;
 
-  /** Providers that count towards maxProviders. */
+  /** The number of providers that count towards maxProviders. */
   get admittedCount(): number {
     return this.#admitted;
   }
@@ -82,7 +82,7 @@ export class DemandLinks {
     return this.#providers.values();
   }
 
-  /** Providers of a node, in any incarnation. Cost: a walk of all providers. */
+  /** The providers of a node, in any incarnation. Scans all providers. */
   providersOfNode(nodeId: NodeId): DemandProvider[] {
     return [...this.#providers.values()].filter((provider) => provider.nodeId === nodeId);
   }
@@ -105,7 +105,7 @@ export class DemandLinks {
     return opened;
   }
 
-  /** The provider that a Hello speaks for; made when it is new. */
+  /** Finds or creates the provider that sent a Hello. */
   provider(peer: WorkPeer, capability: string): DemandProvider {
     const key = providerKey(peer.nodeId, capability);
     const known = this.#providers.get(key);
@@ -126,16 +126,14 @@ export class DemandLinks {
     return provider;
   }
 
-  /**
-   * Binds a link to its provider, as a guest. The provider's earlier link must be detached before.
-   */
+  /** Binds a channel to its provider, as a guest. Detach the provider's previous channel first. */
   attach(link: DemandLink, provider: DemandProvider): void {
     link.provider = provider;
     link.phase = "guest";
     provider.link = link.link;
   }
 
-  /** Makes a guest an admitted provider, with credit 0. */
+  /** Admits a guest. It starts without credit. */
   admit(link: DemandLink): void {
     if (link.provider === undefined || link.phase === "admitted") return;
     link.phase = "admitted";
@@ -144,7 +142,7 @@ export class DemandLinks {
     this.#untold.add(link);
   }
 
-  /** Takes admission back; what the provider holds it may still settle. */
+  /** Revokes the admission. The provider can still settle its leases. */
   demote(link: DemandLink): void {
     if (link.phase !== "admitted" || link.provider === undefined) return;
     link.phase = "guest";
@@ -155,7 +153,7 @@ export class DemandLinks {
     this.#untold.delete(link);
   }
 
-  /** Forgets a link; its provider stays while it holds leases. @returns the provider. */
+  /** Removes a channel. Its provider is retained while it holds leases. */
   detach(link: DemandLink): DemandProvider | undefined {
     this.demote(link);
     this.#links.delete(link.link);
@@ -164,23 +162,20 @@ export class DemandLinks {
     return provider;
   }
 
-  /** Forgets a provider that has neither link nor lease. */
+  /** Removes the provider if it has neither a channel nor a lease. */
   release(provider: DemandProvider): void {
     if (provider.link !== undefined || provider.leased.size > 0) return;
     const key = providerKey(provider.nodeId, provider.capability);
     if (this.#providers.get(key) === provider) this.#providers.delete(key);
   }
 
-  /**
-   * Sets how many deliveries the link permits since Admit; at most `maxLinkCredit` beyond those
-   * made.
-   */
+  /** Sets the cumulative delivery limit, capped at `maxChannelCredit` above the deliveries made. */
   setLimit(link: DemandLink, limit: number): void {
     link.limit = Math.min(limit, link.delivered + maxLinkCredit);
     this.#placeInRing(link);
   }
 
-  /** Lets links have items again whose providers have started enough. @returns those links. */
+  /** Resumes the throttled channels whose providers have started enough items, and returns them. */
   resumeStarted(): DemandLink[] {
     if (this.#withEnough.size === 0) return [];
     const resumed = [...this.#withEnough].filter((link) => !hasEnough(link));
@@ -188,13 +183,13 @@ export class DemandLinks {
     return resumed;
   }
 
-  /** The link whose turn it is; undefined when none has credit. */
+  /** The next channel in round-robin order. Undefined if none has credit. */
   nextWithCredit(): DemandLink | undefined {
     if (this.#cursor >= this.#ring.length) this.#cursor = 0;
     return this.#ring[this.#cursor];
   }
 
-  /** Counts a delivery on the link whose turn it is, and gives the turn to the next. */
+  /** Adds a delivery to the channel from `nextWithCredit`, and advances the cursor. */
   countDelivery(link: DemandLink, delivery: Delivery): void {
     link.delivered += 1;
     link.outbox.push(delivery);
@@ -202,7 +197,7 @@ export class DemandLinks {
     this.#placeInRing(link);
   }
 
-  /** Links that should be told that items wait; each is returned once until `backlogOver`. */
+  /** The channels to notify of a backlog. Each is returned only once until `clearBacklog`. */
   takeUntold(): DemandLink[] {
     if (this.#untold.size === 0) return [];
     const links = [...this.#untold];
@@ -211,7 +206,7 @@ export class DemandLinks {
     return links;
   }
 
-  /** The link is told that nothing waits any more. */
+  /** Records that the provider is being notified that no items are waiting. */
   backlogOver(link: DemandLink): void {
     link.backlogTold = false;
     this.#placeInRing(link);
@@ -247,12 +242,12 @@ export class DemandLinks {
   }
 }
 
-/** Deliveries that the link would take now. */
+/** The number of deliveries that the channel would accept now. */
 export function creditOf(link: DemandLink): number {
   return Math.max(0, link.limit - link.delivered);
 }
 
-/** The link's provider has to start something before it gets more. */
+/** Whether the provider must start some of its items before it gets more. */
 export function hasEnough({ provider }: DemandLink): boolean {
   return provider !== undefined && provider.unstartedBytes >= maxUnstartedBytes;
 }

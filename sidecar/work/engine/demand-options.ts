@@ -1,7 +1,7 @@
 import type { DemandSettings } from "../../../resources/settings/index.ts";
 import { largestPayloadBytes } from "./option-bound.ts";
 
-/** How a DemandQueue behaves: what its Demand says, and bounds that nobody sets. */
+/** The settings of a Demand, plus limits that users cannot configure. */
 export interface DemandOptions extends DemandSettings {
   readonly queue: DemandSettings["queue"] & typeof waitingBounds;
   readonly deadLetter: Required<DemandSettings["deadLetter"]> & typeof deadLetterBounds;
@@ -10,11 +10,11 @@ export interface DemandOptions extends DemandSettings {
 const mebibyte = 1_048_576;
 
 const waitingBounds: {
-  /** Adds that may wait for room. */
+  /** The maximum number of adds that wait for capacity. */
   readonly maxWaiters: number;
-  /** Bytes of their requests. */
+  /** The maximum total size of their requests. */
   readonly maxWaitingBytes: number;
-  /** Bytes of one request, and of one result: a message holds it. */
+  /** The maximum size of one request or result, so that it fits in a message. */
   readonly maxPayloadBytes: number;
 } = {
   maxWaiters: 20_000,
@@ -22,17 +22,17 @@ const waitingBounds: {
   maxPayloadBytes: largestPayloadBytes,
 };
 
-/** Requests are kept too. */
+/** Dead items retain their requests, so they need a byte limit. */
 const deadLetterBounds: { readonly maxBytes: number } = { maxBytes: 256 * mebibyte };
 
-/** The complete options. */
+/** Adds the fixed limits and the defaults to a Demand's settings. */
 export function demandOptions(settings: DemandSettings): DemandOptions {
   return {
     ...settings,
     queue: { ...settings.queue, ...waitingBounds },
     deadLetter: {
       ...settings.deadLetter,
-      // An outage that fails a whole queue must leave every item to be redriven.
+      // If an outage fails a whole queue, every item must remain available for a redrive.
       maxItems: settings.deadLetter.maxItems ?? settings.queue.maxItems,
       ...deadLetterBounds,
     },

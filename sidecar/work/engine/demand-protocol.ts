@@ -1,4 +1,7 @@
-/** What each message of a link does to the queue. Nothing that a peer sends throws. */
+/**
+ * Handles the messages that providers send to a queue. No message from a peer causes a throw.
+ * demand-queue.ts explains the protocol.
+ */
 import type {
   ApplicationError,
   Complete,
@@ -28,13 +31,12 @@ import { maxNamed, toProvider } from "./messages.ts";
 import { maxDurationMs } from "./option-bound.ts";
 import { progressOf } from "./progress.ts";
 
-/** A link, and when its message came. */
+/** The channel that a message arrived on, and when. */
 interface Arrival {
   readonly link: DemandLink;
   readonly nowMs: number;
 }
 
-/** Takes one message of a link. */
 export function takeMessage(
   state: DemandState,
   link: DemandLink,
@@ -43,7 +45,7 @@ export function takeMessage(
 ): void {
   const { kind } = message;
   const from: Arrival = { link, nowMs };
-  // A message of a later version: not ours to judge.
+  // Ignore messages from a newer version.
   if (kind.case === undefined) return;
   if (kind.case === "hello") {
     takeHello(state, link, kind.value, nowMs);
@@ -91,7 +93,7 @@ export function takeMessage(
       takeRenew(state, from, kind.value);
       return;
     case "obstacle":
-      // For explanations only: what is granted follows from credit.
+      // Only used in explanations. Grants depend on credit alone.
       if (link.provider !== undefined) link.provider.obstacle = obstacleOf(kind.value);
       return;
     case "leave":
@@ -110,7 +112,7 @@ function takeCredit(state: DemandState, from: Arrival, credit: Credit): void {
     return;
   }
   link.revision = credit.revision;
-  // A guest's grant crossed the message that took its admission: there is nothing to grant to.
+  // This Credit crossed the message that revoked the admission. A guest gets no items.
   if (link.phase !== "admitted") return;
   const limit = Number(credit.limit);
   const lowered = limit < link.limit;
@@ -170,7 +172,7 @@ function takeRenew(state: DemandState, from: Arrival, renew: Renew): void {
   }
 }
 
-/** A verb of a provider on one lease. */
+/** A provider's settlement of one lease. */
 interface Verb {
   readonly lease: Lease | undefined;
   readonly end: LeaseEnd;
@@ -179,8 +181,9 @@ interface Verb {
 }
 
 /**
- * Applies a verb if its lease is held; a copy of one that took effect is confirmed again; any other
- * changes nothing. A result may also come late: while the item waits for its next grant.
+ * Applies a settlement if its lease is live. A duplicate of an applied settlement is confirmed
+ * again, and any other settlement is stale and changes nothing. The exception is a late Complete,
+ * which is accepted while the item waits for its next grant.
  */
 function takeVerb(state: DemandState, from: Arrival, verb: Verb): void {
   const { link } = from;
@@ -222,8 +225,8 @@ function completeVerb(state: DemandState, from: Arrival, complete: Complete): Ve
     lease: complete.lease,
     end: "complete",
     apply: (item, lease) => {
-      // The worker's sidecar has checked it. A new contract there means a new link, and a result
-      // for a lease of an earlier link may have been checked against the old one.
+      // The worker's sidecar has already checked the result. A new contract there means a new
+      // channel, so a lease from an earlier channel may have been checked against the old one.
       const { link, contractTag } = from.link;
       const isChecked = lease.link === link && contractTag === contractTagOf(state.contract);
       const fault = resultFault(state, complete.result, isChecked);
@@ -231,9 +234,9 @@ function completeVerb(state: DemandState, from: Arrival, complete: Complete): Ve
         state.settlement.complete(item, lease, complete.result, from.nowMs);
         return SettledStatus.ACCEPTED;
       }
-      // A late result that is invalid changes nothing: its attempt was counted when it lapsed.
+      // An invalid late result changes nothing, because the attempt was counted when it lapsed.
       if (lease.end !== undefined) {
-        // The next one is not looked at: that may take long.
+        // Do not validate further results for this lease: validation can be expensive.
         lease.end = "fail";
         return SettledStatus.STALE_LEASE;
       }
@@ -272,7 +275,7 @@ function resultFault(
   return isChecked ? undefined : state.components.results?.check(result);
 }
 
-/** The item whose live lease this is, held by the link's provider. */
+/** The item, if this is its live lease and the channel's provider holds it. */
 function heldItem(state: DemandState, link: DemandLink, wire: Lease | undefined): Item | undefined {
   if (wire === undefined) return undefined;
   const item = state.store.get(Number(wire.sequence));
@@ -281,14 +284,14 @@ function heldItem(state: DemandState, link: DemandLink, wire: Lease | undefined)
   return lease !== undefined && lease.end === undefined ? item : undefined;
 }
 
-/** The item's lease of that delivery, if the link's provider (in this incarnation) got it. */
+/** The item's lease with this delivery number, if it was granted to the channel's provider. */
 function leaseOfLink({ lease }: Item, link: DemandLink, wire: Lease): ItemLease | undefined {
   const named = lease?.wire.delivery === wire.delivery ? lease : lease?.previous;
   if (named?.wire.delivery !== wire.delivery || link.provider === undefined) return undefined;
   return sameProvider(named.provider, link.provider) ? named : undefined;
 }
 
-/** The verb is a copy of the one that ended the delivery of an item that is over. */
+/** Whether the settlement is a duplicate of the one that ended this delivery of an ended item. */
 function isCopy(item: EndedItem, { provider }: DemandLink, verb: Verb): boolean {
   const past = verb.lease === undefined ? undefined : item.deliveryOf(verb.lease.delivery);
   if (past === undefined || provider === undefined || past.end !== verb.end) return false;
@@ -296,8 +299,8 @@ function isCopy(item: EndedItem, { provider }: DemandLink, verb: Verb): boolean 
 }
 
 /**
- * A provider whose link and leases ended is forgotten, and known by a new record when it comes
- * back.
+ * Also compares by value: a provider without a channel or leases is forgotten, and gets a new
+ * object when it returns.
  */
 function sameProvider(left: DemandProvider, right: DemandProvider): boolean {
   return (

@@ -1,6 +1,60 @@
 /**
- * One Demand of the node: its queue, its providers, its outcomes. Providers say how many items they
- * can take, and get leases in turn. A result is recorded before it is confirmed.
+ * The queue of one Demand, and the protocol of leases and credit between it and its providers. The
+ * provider's side is `CapabilityPool`. The messages are in proto/spillway/work/v1/work.proto.
+ *
+ * **Problem.** An item must go to a worker that is free now, and must come back if that worker
+ * disappears. The queue cannot tell a dead provider from a slow one, and a provider serves several
+ * queues that do not know of each other.
+ *
+ * **Credit.** A provider opens a channel and is admitted (placement.ts). It starts without credit.
+ * - Credit{limit, revision} sets the cumulative number of deliveries allowed since Admit. A
+ *   provider gives credit only for free slots that its application is pulling for. There is no
+ *   prefetch.
+ * - The queue grants ready items round-robin to the channels that have credit, in Deliver messages.
+ * - Backlog tells a provider without credit that items are waiting, so that it can move credit
+ *   here.
+ * - A provider withdraws credit by lowering the limit. Deliveries may be in flight, so it reuses
+ *   that credit only after the queue has responded with CreditTaken (credit-split.ts).
+ *
+ * **Leases.** Each delivery is a lease, identified by the item's sequence and a delivery number
+ * that grows with each grant. That number is the fencing token. Only durations cross the wire, and
+ * the queue's monotonic clock decides when a lease expires. The states of a lease:
+ * - Granted: the item is in flight, or parked in the provider's sidecar. Left by Started, which the
+ *   sidecar sends before the application gets the item, or by Release or a lapse. These make the
+ *   item ready again without counting an attempt.
+ * - Started: Renew extends the lease by `lease.duration`, up to `lease.maxRuntime` in total. Left
+ *   by a settlement (Complete, Fail, Reject or Release), or by a lapse, which now counts as a
+ *   failed attempt.
+ * - Ended: by a settlement or a lapse, or withdrawn because the item was cancelled or passed its
+ *   deadline. The queue sends Settled or Cancel.
+ *
+ * A provider retains each settlement until Settled confirms it, and sends it again after a
+ * reconnect. The queue confirms a duplicate again, and responds with STALE_LEASE to any other
+ * settlement of an ended lease. The exception is a late Complete, which is accepted if the lease
+ * lapsed and the item has not been granted again. item.ts has the states of an item, and
+ * held-lease.ts those of a lease at the provider.
+ *
+ * **Invariants.**
+ * - An item has at most one live lease, and each run of an item has exactly one outcome.
+ * - An outcome is recorded before the settlement is confirmed.
+ * - The queue never delivers beyond a channel's limit, and a provider's outstanding credit over all
+ *   channels never exceeds its free slots.
+ *
+ * **Failures.**
+ * - The worker process dies: its sidecar fails its leases when the presence stream closes. Without
+ *   a presence, heartbeats stop and the leases lapse.
+ * - The connection is lost: the leases stay valid until they expire. The provider reconnects and
+ *   lists them in Hello, which renews them. Leases that it does not list lapse at once.
+ * - The provider's sidecar dies: a timer ends its leases, or the Hello of its next incarnation
+ *   does.
+ * - The queue's sidecar restarts: providers see a new incarnation and end its leases with
+ *   QUEUE_LOST. Whether the items survive depends on the durability (lasting-queue.ts).
+ * - A peer violates the protocol: its channel is closed, and its leases are left to expire.
+ *
+ * So delivery is at least once: a worker may still be running an item whose lease has lapsed.
+ *
+ * Sources: C. Gray, D. Cheriton, "Leases", SOSP 1989. H. T. Kung, R. Morris, "Credit-Based Flow
+ * Control for ATM Networks", IEEE Network, 1995.
  */
 import { create } from "@bufbuild/protobuf";
 import {
@@ -45,12 +99,13 @@ import type { DemandSnapshot, ItemPage, OutcomeEntry } from "./snapshot.ts";
 import { parseTicket, type TicketParts } from "./ticket.ts";
 import { AdoptedOrigins, compareTickets } from "./ticket-origins.ts";
 
-/** Providers are told of changed numbers at most this often, ms. */
+/** The minimum interval between announcements of changed provider counts. */
 const announcePeriodMs = 200;
 
 /**
- * A queue. Feed it inputs in the order of time; carry out the effects in the order given.
- * Cost of an input: O(log n) in pending items, beside what it delivers.
+ * The queue of one Demand. Pass it inputs in time order, and execute its effects in the order
+ * given. A tick is `begin`, any number of `take` calls, and `finish`. An input costs O(log n) in
+ * the number of pending items, plus its deliveries.
  */
 export class DemandQueue {
   readonly name: string;
@@ -73,7 +128,10 @@ export class DemandQueue {
     this.#calls = new DemandCalls(this.#state);
   }
 
-  /** A turn of one input. @param nowMs monotonic, never less than before. */
+  /**
+   * Runs a tick with one input.
+   * @param nowMs monotonic time.
+   */
   handle(input: DemandInput, nowMs: number): DemandEffect[] {
     this.begin(nowMs);
     this.take(input, nowMs);
@@ -81,19 +139,20 @@ export class DemandQueue {
   }
 
   /**
-   * Begins a turn: carries out every timer that is due (retention, wakes, deadlines, lapses).
-   * @param nowMs monotonic, never less than before; the same until `finish`.
+   * Begins a tick and runs all due timers: retention, delays, deadlines and lease expiry.
+   * @param nowMs monotonic time. It must stay the same until `finish`.
    */
   begin(nowMs: number): void {
     const { store, options } = this.#state;
-    // At the beginning: what a turn ended can be read until the next one, however tight the bounds.
+    // Trim first, so that an outcome can be read until the next tick even under the tightest
+    // limits.
     store.trim(options, nowMs);
     for (let item = store.due(nowMs); item !== undefined; item = store.due(nowMs)) {
       this.#doDueItem(item, nowMs);
     }
   }
 
-  /** Takes one input of the turn. */
+  /** Applies one input of the current tick. */
   take(input: DemandInput, nowMs: number): void {
     const state = this.#state;
     switch (input.type) {
@@ -160,7 +219,7 @@ export class DemandQueue {
     }
   }
 
-  /** Ends a turn: what follows from its inputs (room for adds, grants, announcements), once. */
+  /** Ends a tick. Admits waiting adds, grants items and announces changes, once for all inputs. */
   finish(nowMs: number): DemandEffect[] {
     const state = this.#state;
     if (this.#calls.waiters > 0) this.#calls.admitWaiting(nowMs);
@@ -177,7 +236,7 @@ export class DemandQueue {
     return state.takeEffects();
   }
 
-  /** @returns when `advance` is due; Infinity when idle. */
+  /** @returns when `advance` must be called next, or Infinity when idle. */
   nextDeadlineMs(): number {
     const announceMs = this.#state.providersChanged
       ? this.#announcedAtMs + announcePeriodMs
@@ -185,29 +244,29 @@ export class DemandQueue {
     return Math.min(this.#state.store.nextDeadlineMs(this.#state.options), announceMs);
   }
 
-  /** Does what is due. Extra calls are harmless. */
+  /** Runs a tick without inputs. Extra calls are harmless. */
   advance(nowMs: number): DemandEffect[] {
     this.begin(nowMs);
     return this.finish(nowMs);
   }
 
-  /** The item of this queue, while it or its outcome is kept. */
+  /** The item with this sequence, while it or its outcome is retained. */
   item(sequence: number): ItemSnapshot | undefined {
     const item = this.#state.store.get(sequence);
     return item === undefined ? undefined : itemSnapshot(item, this.#state.tickets);
   }
 
-  /** Whether the Demand wants its items on a disk too. */
+  /** Whether the Demand's durability is `Disk`. */
   get isOnDisk(): boolean {
     return this.#state.options.queue.durability === "disk";
   }
 
-  /** Whether the Demand wants another pod to have a copy of its items, always. */
+  /** Whether the Demand's durability is `Copy`, so that the queue always needs a backup. */
   get isCopied(): boolean {
     return this.#state.options.queue.durability === "copy";
   }
 
-  /** As the input `memory` said last. */
+  /** As reported by the last `memory` input. */
   get isShortOfMemory(): boolean {
     return this.#state.store.isShortOfMemory;
   }
@@ -219,23 +278,23 @@ export class DemandQueue {
     return isRefused || (store.isShortOfMemory && this.#calls.waiters > 0);
   }
 
-  /** Memory of the requests of open items, and of outcomes and dead items. */
+  /** The memory used by the requests of open items, and by outcomes and dead items. */
   get bytes(): { readonly open: number; readonly ended: number } {
     const { pendingBytes, endedBytes } = this.#state.store;
     return { open: pendingBytes, ended: endedBytes };
   }
 
-  /** The item that was adopted with this ticket, while it is kept. */
+  /** The sequence of the item that was adopted with this ticket, while it is retained. */
   adoptedAs(ticket: string): number | undefined {
     return this.#state.store.adoptedAs(ticket);
   }
 
-  /** Changed items are remembered from now on, or not any more. */
+  /** Turns change tracking on or off. */
   noteChanges(wanted: boolean): void {
     this.#state.store.noteChanges(wanted);
   }
 
-  /** Sequences of items that changed since the last call. */
+  /** The sequences of the records that changed since the last call. */
   takeChanges(): ReadonlySet<number> {
     return this.#state.store.takeChanges();
   }
@@ -268,19 +327,19 @@ export class DemandQueue {
     }
   }
 
-  /** Tickets of all items. */
+  /** The tickets of all items. */
   tickets(): string[] {
     const { store, tickets } = this.#state;
     return [...store.all()].map((it) => ticketOf(it, tickets));
   }
 
-  /** Forgets items that go on at another pod. */
+  /** Removes items that another pod has taken over. */
   drop(tickets: ReadonlySet<string>): void {
     const { store, tickets: writer } = this.#state;
     for (const it of [...store.all()]) if (tickets.has(ticketOf(it, writer))) store.drop(it);
   }
 
-  /** The record of an item or a detached receipt; undefined when there is neither any more. */
+  /** The record of an item or of a detached receipt. Undefined if neither exists any more. */
   record(sequence: number, nowMs: number): ItemRecord | undefined {
     const { store } = this.#state;
     const item = store.get(sequence);
@@ -289,18 +348,21 @@ export class DemandQueue {
       : recordOf(item, this.#state, nowMs);
   }
 
-  /** What providers hold, as another pod is told it. */
+  /** The live leases, in the form that a hand-over sends them. */
   running(nowMs: number): RunningLease[] {
     return runningLeases(this.#state, nowMs);
   }
 
-  /** Whether a provider holds items and has no link. */
+  /** Whether a provider holds leases but has no channel. */
   get hasAbsentProvider(): boolean {
     const providers = [...this.#state.links.providers()];
     return providers.some(({ link, leased }) => link === undefined && leased.size > 0);
   }
 
-  /** Takes in items of another pod's queue. @returns what their deliveries are called. */
+  /**
+   * Adopts items from another pod or from the disk.
+   * @returns the old and new identifiers of their leases.
+   */
   adopt(items: readonly GivenItem[], nowMs: number): MovedLease[] {
     return items.flatMap((given) => {
       const ticket = parseTicket(given.record.ticket);
@@ -313,12 +375,15 @@ export class DemandQueue {
     });
   }
 
-  /** Items of a lost pod go on here. */
+  /** Counts unfinished items that were taken over in a failover. */
   countRescued(items: number): void {
     this.#state.counters.rescued += items;
   }
 
-  /** Another pod goes on with the queue. @returns what providers are told. */
+  /**
+   * Called when the queue has been handed over.
+   * @returns the Moved messages for the providers.
+   */
   moved(
     to: { readonly nodeId: NodeId; readonly incarnation: bigint },
     leases: readonly MovedLease[],
@@ -327,7 +392,7 @@ export class DemandQueue {
     return this.#state.takeEffects();
   }
 
-  /** Providers are to open new links, and say again what they said last. */
+  /** Closes all channels. Providers then reconnect and resend whatever was not confirmed. */
   closeLinks(nowMs: number): void {
     for (const link of [...this.#state.links.all()]) {
       this.#state.closeLink(link.link, "the pod goes on with the queue");
@@ -335,30 +400,32 @@ export class DemandQueue {
     }
   }
 
-  /** Items that it knows, ended ones too. */
+  /** The number of items, including ended ones. */
   get itemCount(): number {
     return this.#state.store.size;
   }
 
-  /** Its records: items, ended ones too, and detached receipts. */
+  /** The number of records: all items, and the detached receipts. */
   get size(): number {
     const { size, receipts } = this.#state.store;
     return size + receipts.detached.size;
   }
 
-  /** Items that it may hold, ended ones too, without those of other pods. */
+  /** How many items the limits allow, including ended ones. Adoption can exceed this. */
   get mostItems(): number {
     const { queue, retention, deadLetter } = this.#state.options;
     return queue.maxItems + retention.maxItems + deadLetter.maxItems;
   }
 
-  /** Items that will get an outcome. What waits in a removed demand is not granted any more. */
+  /**
+   * The number of items that will get an outcome. A removed demand only finishes its leased items.
+   */
   get openItems(): number {
     const { removed, store } = this.#state;
     return removed ? store.counts().leased : store.pendingItems;
   }
 
-  /** Request and errors of a dead item; undefined for any other. */
+  /** The request and errors of a dead item. Undefined for any other item. */
   deadLetter(sequence: number): DeadLetter | undefined {
     const item = this.#state.store.get(sequence);
     return item instanceof Item && item.state === "dead"
@@ -367,9 +434,9 @@ export class DemandQueue {
   }
 
   /**
-   * Items in the order of `compareTickets`. Cost: a walk and a sort of all items of the queue.
-   * @param page.limit 1 … 1,000.
-   * @param page.after ticket of the last item of the page before.
+   * Lists items in the order of `compareTickets`. Scans and sorts all items of the queue.
+   * @param page.limit from 1 to 1,000.
+   * @param page.after the ticket of the last item on the previous page.
    */
   list(page: {
     readonly limit: number;
@@ -390,7 +457,7 @@ export class DemandQueue {
     return { items, more: found.length > items.length };
   }
 
-  /** Outcomes after a number, as far as they are kept, oldest first, at most `limit`. */
+  /** Up to `limit` retained outcomes with a number above `after`, oldest first. */
   outcomes(after: number, limit: number): readonly OutcomeEntry[] {
     const entry = (item: KnownItem): OutcomeEntry => ({
       number: item.outcomeNumber,
@@ -399,7 +466,7 @@ export class DemandQueue {
     return this.#state.store.outcomesAfter(after, limit).map(entry);
   }
 
-  /** Number of the last outcome; 0 before the first. */
+  /** The number of the last outcome, or 0. */
   lastOutcome(): number {
     return this.#state.store.lastOutcome;
   }
@@ -413,23 +480,23 @@ export class DemandQueue {
     return this.#state.store.takeTimes();
   }
 
-  /** The configuration no longer has the demand: when it is closed. Infinity: it has it. */
+  /** When a demand that was removed from the configuration will be closed. Otherwise Infinity. */
   get removedUntilMs(): number {
     return this.#state.removedUntilMs;
   }
 
-  /** Wanted, admitted at most and connected providers, for announcements. */
+  /** The provider counts for announcements. */
   providers(): { readonly desired: number; readonly max: number; readonly connected: number } {
     return this.#state.providers();
   }
 
-  /** Why the item does not move; undefined when the queue does not know it. */
+  /** Explains why an item is in its current state. Undefined if the item is unknown. */
   explain(sequence: number, nowMs: number): Explanation | undefined {
     const item = this.#state.store.get(sequence);
     return item === undefined ? undefined : explainItem(this.#state, item, nowMs);
   }
 
-  /** Nodes that hold a lease or a link. */
+  /** The nodes that have a lease or a channel. */
   peers(): readonly NodeId[] {
     const nodes = new Set<NodeId>();
     for (const provider of this.#state.links.providers()) nodes.add(provider.nodeId);

@@ -1,7 +1,3 @@
-/**
- * What the parts of one DemandQueue share: the data, the effects of this turn, the few words for
- * both.
- */
 import type { Lease, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { DemandEffect } from "./demand-events.ts";
@@ -18,7 +14,7 @@ import type { DemandComponents } from "./ports.ts";
 import { Settlement } from "./settlement.ts";
 import type { Tickets } from "./ticket.ts";
 
-/** What a queue counts over its life. */
+/** The counters of a queue. `DemandTotals` describes them. */
 export interface DemandCounters {
   added: number;
   refused: number;
@@ -33,20 +29,20 @@ export interface DemandCounters {
   malformed: number;
 }
 
-/** Leases of one link that came to the same. */
+/** Leases of one channel that have the same status, collected for one Settled message. */
 interface SettledList {
   readonly status: SettledStatus;
   readonly state: string;
   readonly leases: Lease[];
 }
 
-/** The shared part of a DemandQueue. */
+/** The state that the parts of a DemandQueue share, and the effects of the current tick. */
 export class DemandState {
   readonly name: string;
   readonly components: DemandComponents;
   readonly store = new ItemStore();
   readonly links = new DemandLinks();
-  /** Who was refused because of its contract, for explanations. */
+  /** The providers that were refused because of their contract. Only used in explanations. */
   readonly mismatches = new Mismatches();
   readonly knownContracts: KnownContracts;
   readonly settlement: Settlement;
@@ -72,19 +68,19 @@ export class DemandState {
   draining = false;
   closed = false;
   /**
-   * The configuration no longer has the demand: it is closed at this time, unless `configure` comes
-   * before. Infinity: the configuration has it.
+   * When a demand that was removed from the configuration will be closed, unless `configure`
+   * restores it first. Infinity while it is configured.
    */
   removedUntilMs = Infinity;
-  /** When it refused a caller last for want of room. */
+  /** When a caller was last refused for lack of capacity. */
   refusedFullAtMs = -Infinity;
-  /** Whether that was for want of memory. */
+  /** Whether that refusal happened while memory was short. */
   wasRefusedForMemory = false;
-  /** Wanted, admitted at most or connected changed since the last announcement. */
+  /** Whether the provider counts have changed since the last announcement. */
   providersChanged = false;
-  /** Links whose credit was set in this turn. */
+  /** The channels whose credit was set in this tick. */
   credited: DemandLink[] = [];
-  /** What became of leases in this turn, by link. */
+  /** The Settled messages being collected in this tick, by channel. */
   readonly #settled = new Map<number, SettledList>();
   #out: DemandEffect[] = [];
 
@@ -132,38 +128,38 @@ export class DemandState {
     this.#out.push({ type: "send", link, message });
   }
 
-  /** Ends a link, after what is to be said on it. */
+  /** Closes a channel after sending its pending Settled message. */
   closeLink(link: number, reason: string): void {
     this.#flushSettled(link);
     this.emit({ type: "closeLink", link, reason });
   }
 
-  /** Says what became of leases in this turn. To be called before anything is delivered again. */
+  /** Sends the pending Settled messages. Call this before an item can be delivered again. */
   flushSettled(): void {
     for (const link of this.#settled.keys()) this.#flushSettled(link);
   }
 
-  /** @returns the effects of this turn; the next turn begins with none. */
+  /** Returns and clears the effects of this tick. */
   takeEffects(): DemandEffect[] {
     const out = this.#out;
     this.#out = [];
     return out;
   }
 
-  /** Tells a provider what became of a lease, at the end of the turn. */
+  /** Reports the status of a lease to its provider, at the end of the tick. */
   tellSettled(link: number, lease: Lease, status: SettledStatus, state: string): void {
     if (status === SettledStatus.STALE_LEASE) this.counters.staleVerbs += 1;
     this.#tell(link, lease, status, state);
   }
 
-  /** Tells the provider of an item's latest lease that it lapsed, if it can be reached. */
+  /** Notifies the provider that the item's latest lease has lapsed, if it is connected. */
   tellLapsed(item: Item): void {
     const lease = item.lease;
     if (lease?.provider.link === undefined) return;
     this.#tell(lease.provider.link, lease.wire, SettledStatus.LEASE_LOST, item.state);
   }
 
-  /** Tells the provider of an item's latest lease to stop, if it can be reached. */
+  /** Tells the provider of the item's latest lease to stop working, if it is connected. */
   tellCancelled(item: Item, reason: string): void {
     const lease = item.lease;
     if (lease?.provider.link === undefined) return;
@@ -176,7 +172,6 @@ export class DemandState {
     );
   }
 
-  /** How many providers the queue wants, admits at most, and has admitted. */
   providers(): { readonly desired: number; readonly max: number; readonly connected: number } {
     return {
       desired: this.options.desiredProviders,

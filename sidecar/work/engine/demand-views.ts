@@ -1,4 +1,4 @@
-/** What a DemandQueue shows of itself. */
+/** Builds the snapshot of a DemandQueue. */
 import { deadDroppedText, lastDeadOf } from "./dead-items.ts";
 import { creditOf } from "./demand-links.ts";
 import type { DemandState } from "./demand-state.ts";
@@ -8,7 +8,7 @@ import { isTold } from "./past-trouble.ts";
 import { progressAge } from "./progress.ts";
 import type { DemandSnapshot, ItemProgress, ProviderSnapshot } from "./snapshot.ts";
 
-/** The queue as a whole. Cost: a walk of its providers and of what they work on. */
+/** Scans all providers and their leased items. */
 export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {
   const { store, options } = state;
   const oldestSinceMs = store.ready.oldestSinceMs();

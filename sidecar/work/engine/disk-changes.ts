@@ -1,27 +1,26 @@
-/** What of a queue is to be on its disk, and is not yet. */
 import type { DemandQueue } from "./demand-queue.ts";
 import type { LastingEffect } from "./lasting-events.ts";
 import { recordAt } from "./queue-copy.ts";
 
-/** A disk that could not be written is tried again after this, ms. */
+/** The delay before a failed write is retried. */
 const againMs = 5_000;
 
 type Keep = Extract<LastingEffect, { readonly type: "keep" }>;
 
-/** See the head of the file. */
+/** Decides what to write to a queue's write-ahead log, and tracks which writes have finished. */
 export class DiskChanges {
   readonly #queue: DemandQueue;
   #isWanted = false;
-  /** The disk has nothing of the queue yet, or what is over. */
+  /** The log is empty or outdated, so the next write must replace all of it. */
   #isOld = false;
-  /** Changed since the disk was written. */
+  /** The sequences that have changed since the last write began. */
   readonly #changed = new Set<number>();
-  /** What the writes that are under way have, by their numbers. */
+  /** The writes in flight, by number. */
   readonly #writing = new Map<number, Pick<Keep, "isWhole"> & { readonly sequences: number[] }>();
   #writes = 0;
-  /** The last write failed, or there are no more: nobody waits for the disk. */
+  /** The last write failed, or the log is closed. Replies do not wait for the disk then. */
   #isAway = false;
-  /** Nothing is written before this. */
+  /** The earliest time for the next write. */
   #atMs = 0;
 
   constructor(queue: DemandQueue) {
@@ -29,24 +28,23 @@ export class DiskChanges {
     this.use(queue.isOnDisk);
   }
 
-  /** Whether changes go to the disk. */
   get isWanted(): boolean {
     return this.#isWanted;
   }
 
-  /** The write that has the last changes, or will have them. */
+  /** The number of the write that contains the latest changes, or will contain them. */
   get lastWrite(): number {
     return this.#changed.size > 0 ? this.#writes + 1 : this.#writes;
   }
 
-  /** This write and all before it have ended. */
+  /** All writes up to this number have finished. Infinity while the disk is unavailable. */
   get endedWrite(): number {
     if (this.#isAway) return Infinity;
     const [oldest] = this.#writing.keys();
     return oldest === undefined ? this.#writes : oldest - 1;
   }
 
-  /** Changes go to the disk from now on, or not any more. */
+  /** Turns logging on or off. */
   use(isWanted: boolean): void {
     if (isWanted === this.#isWanted) return;
     this.#isWanted = isWanted;
@@ -54,7 +52,10 @@ export class DiskChanges {
     if (isWanted) this.#queue.noteChanges(true);
   }
 
-  /** The next start goes on from the disk. @returns what it lacks. Nothing is written after it. */
+  /**
+   * Stops writing for good, so that the next incarnation resumes from the log.
+   * @returns a last write with the remaining changes, if there are any.
+   */
   leave(nowMs: number): Keep | undefined {
     const last =
       this.#isWanted && this.#changed.size > 0 ? this.#writeChanged(false, nowMs) : undefined;
@@ -64,13 +65,12 @@ export class DiskChanges {
     return last;
   }
 
-  /** The queue is what the disk has. */
+  /** Called after the queue was restored from the log, when both have the same contents. */
   restored(): void {
     this.#queue.takeChanges();
     this.#isOld = false;
   }
 
-  /** A write has ended. */
   ended(write: number, isGood: boolean, nowMs: number): void {
     const failed = isGood ? undefined : this.#writing.get(write);
     this.#writing.delete(write);
@@ -86,8 +86,9 @@ export class DiskChanges {
   }
 
   /**
-   * What changes during a write goes to the disk together, in the next one.
-   * @returns what is to be written now, after a turn that changed these items.
+   * Called after each tick with the sequences that changed. Changes made during a write are batched
+   * into the next one (group commit).
+   * @returns the write to start now, if any.
    */
   next(changes: Iterable<number>, nowMs: number): Keep | undefined {
     const isWhole = this.#isOld;
@@ -100,7 +101,7 @@ export class DiskChanges {
     return this.#writeChanged(isWhole, nowMs);
   }
 
-  /** Another pod has the queue now. */
+  /** Empties the log after a hand-over. */
   clear(): Keep | undefined {
     return this.#isWanted ? this.#write([], [], true) : undefined;
   }

@@ -1,42 +1,45 @@
 /**
- * Why an item does not move. Facts without words: the times become dates where both clocks are.
+ * Explains why an item is in its current state. The result is data with durations. The host, which
+ * also has the wall clock, turns it into sentences and dates.
  */
 import { creditOf, type DemandLink } from "./demand-links.ts";
 import type { DemandState } from "./demand-state.ts";
 import type { KnownItem, DemandProvider, Item, ItemState } from "./item.ts";
 import { type ProgressAge, progressAge } from "./progress.ts";
 
-/** Reasons of one kind that are told at most: a provider each. */
+/** The maximum number of reasons of one kind. Each is about one provider. */
 const maxOfOneKind = 10;
 
-/** One thing that keeps an item where it is, or what happens to it now. */
+/** One thing that blocks an item, or that is happening to it. */
 export type Reason =
-  /** It waits for its time: a delay, or the backoff after a failed attempt. */
+  /** The item waits for its delay, or for the backoff after a failed attempt. */
   | { readonly code: "DELAYED"; readonly remainingMs: number; readonly failed: number }
-  /** An earlier item of its ordering key is not over. */
+  /** An earlier item with the same ordering key has not ended. */
   | {
       readonly code: "ORDERING_KEY_BLOCKED";
       readonly ticket: string;
-      /** State of that item. */
+      /** The state of that earlier item. */
       readonly state: ItemState;
     }
-  /** The configuration no longer has the demand: nothing is granted, and all is dropped later. */
+  /**
+   * The demand was removed from the configuration. Nothing is granted, and its items will be
+   * dropped.
+   */
   | { readonly code: "DEMAND_REMOVED"; readonly remainingMs: number }
-  /** Nothing is granted. */
   | { readonly code: "PAUSED" }
-  /** Nobody new is let in; who is connected goes on. */
+  /** No new provider is admitted. Connected providers continue. */
   | { readonly code: "DRAINING" }
   | { readonly code: "NO_PROVIDER" }
-  /** Providers are connected, nothing is said against them, and none gives credit. */
+  /** Providers are connected and report no problem, but none gives credit. */
   | {
       readonly code: "NO_CREDIT";
       readonly connected: number;
-      /** Worker slots that they have together. */
+      /** Their total number of worker slots. */
       readonly slots: number;
-      /** Items of this demand that they hold. */
+      /** The number of this demand's items that they hold. */
       readonly leased: number;
     }
-  /** A connected provider's application cannot be given items. */
+  /** The application of a connected provider cannot accept items. */
   | {
       readonly code: "APPLICATION_NOT_LISTENING" | "APPLICATION_NOT_READY";
       readonly provider: string;
@@ -44,43 +47,42 @@ export type Reason =
       readonly port: number;
       readonly detail: string;
     }
-  /** A provider is not let in, since its contract differs. */
+  /** A provider was refused because its contract is incompatible. */
   | {
       readonly code: "TYPE_MISMATCH";
       readonly peer: string;
       readonly capability: string;
       readonly detail: string;
     }
-  /** A provider has it. */
+  /** A provider holds the item. */
   | {
       readonly code: "LEASED";
       readonly provider: string;
-      /** Since its application began; undefined: it has not. */
+      /** The time since the application started on the item. Undefined if it has not started. */
       readonly runningMs: number | undefined;
-      /** How far it says that it is; undefined: it never said. */
+      /** Undefined if the application has not reported any progress. */
       readonly progress: ProgressAge | undefined;
     }
-  /** The provider that has it cannot be reached; the lease is kept until it runs out. */
+  /** The provider that holds the item is disconnected. Its lease stays valid until it expires. */
   | { readonly code: "PROVIDER_LOST"; readonly provider: string; readonly remainingMs: number }
-  /** The item is over. */
+  /** The item has ended. */
   | {
       readonly code: "ENDED";
       readonly state: ItemState;
-      /** `result`, or the code of what came in its place. */
+      /** "result", or the code of the error outcome. */
       readonly word: string;
-      /** Attempts of this run that ended: the failed ones, and the one that gave the result. */
+      /** The finished attempts of this run: the failed ones, and the one that gave the result. */
       readonly attempts: number;
-      /** What the application, or the queue, said of it; empty with a result. Any text. */
+      /** The error message from the application or the queue, unsanitized. Empty for a result. */
       readonly detail: string;
     };
 
-/** An item's state, and every reason for it. */
 export interface Explanation {
   readonly state: ItemState;
   readonly reasons: readonly Reason[];
 }
 
-/** Explains one item. Cost: a walk of the queue's providers. */
+/** Scans all providers of the queue. */
 export function explainItem(state: DemandState, item: KnownItem, nowMs: number): Explanation {
   return { state: item.state, reasons: reasonsOf(state, item, nowMs) };
 }
@@ -110,11 +112,11 @@ function readyReasons(state: DemandState, item: Item, nowMs: number): Reason[] {
     const { ticket } = head;
     return [{ code: "ORDERING_KEY_BLOCKED", ticket, state: head.state }, ...closed];
   }
-  // A removed demand lets go of its providers by itself.
+  // A removed demand dismisses its providers itself, so their absence is not a reason.
   return state.removed ? closed : [...closed, ...providerReasons(state, nowMs)];
 }
 
-/** What holds for every item of the queue. */
+/** The reasons that apply to every item of the queue. */
 function closedReasons(state: DemandState, nowMs: number): Reason[] {
   const remainingMs = Math.max(0, state.removedUntilMs - nowMs);
   return [
@@ -124,7 +126,7 @@ function closedReasons(state: DemandState, nowMs: number): Reason[] {
   ];
 }
 
-/** Nothing when a provider has credit: then only a pause holds the item back. */
+/** Empty if a provider has credit, because then providers are not what blocks the item. */
 function providerReasons(state: DemandState, nowMs: number): Reason[] {
   const admitted = [...state.links.all()].filter(({ phase }) => phase === "admitted");
   if (admitted.some((link) => creditOf(link) > 0)) return [];

@@ -1,20 +1,18 @@
-/** Ready items to links with credit, and what providers are told of what waits. */
+/** Grants ready items to channels with credit, and notifies providers of the backlog. */
 import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { creditOf, type DemandLink, hasEnough } from "./demand-links.ts";
 import type { DemandState } from "./demand-state.ts";
 import type { Item } from "./item.ts";
 import { deliver, leaseOf, toProvider } from "./messages.ts";
 
-/**
- * A Deliver message holds at most this many items, and closes after this many bytes of requests.
- */
+/** The limits of one Deliver message. A single larger request gets a message of its own. */
 const maxBatchItems = 256;
 const maxBatchBytes = 1_048_576;
 
 /**
- * Grants while there are ready items and credit, a link at a time in turn, then tells links without
- * credit that items wait. Cost: O(log n) an item; links without credit are visited once per
- * backlog.
+ * Grants items round-robin while there are ready items and credit. Then notifies the channels
+ * without credit that items are waiting. Each item costs O(log n), and a channel without credit is
+ * visited once for each backlog.
  */
 export function grantReady(state: DemandState, nowMs: number): void {
   const { store, links } = state;
@@ -98,7 +96,8 @@ function flush(state: DemandState, link: DemandLink): void {
 }
 
 /**
- * A provider that believes in a backlog and gave credit for nothing takes it elsewhere once told.
+ * Reports an empty backlog to providers that gave credit for items that are no longer waiting, so
+ * that they can use the credit elsewhere.
  */
 function tellBacklogOver(state: DemandState): void {
   if (state.credited.length === 0) return;

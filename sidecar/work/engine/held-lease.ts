@@ -1,4 +1,4 @@
-/** What a provider holds: its leases, the links they came over, the demands behind the links. */
+/** A provider's data: its leases, its channels, and the demands behind them. */
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import type { Lease, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
@@ -7,107 +7,116 @@ import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
 import type { ItemState } from "./item.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
-/** A verb on its way to the demand. */
+/** A settlement that the demand has not confirmed yet. */
 export interface PendingVerb {
   readonly name: Exclude<WorkVerb["verb"], "heartbeat">;
   readonly message: ToDemand;
-  /** Calls that wait for the answer; none when the sidecar itself said it. */
+  /** The calls that wait for the confirmation. Empty if the sidecar itself settled the lease. */
   readonly calls: number[];
 }
 
 /**
- * One delivery. Phases and what leaves them:
- * `parked` the application has not got it (pull → running; park time, loss → forgotten) ·
- * `running` it has (verb → settling; cancel, lapse → ended) ·
- * `settling` its verb is not confirmed (Settled, time → forgotten) ·
- * `ended` lost or cancelled, the application was told (its next verb, time → forgotten).
- * All but `settling` fill a slot.
+ * One delivery at the provider. Its phases and their transitions:
+ * - `parked`: the application does not have it yet. A pull → running; `parkMs` or a lost channel →
+ *   removed.
+ * - `running`: the application has it. A settlement → settling; a cancel or lapse → ended.
+ * - `settling`: its settlement is not confirmed yet. Settled or a timeout → removed.
+ * - `ended`: lost or cancelled, and the application was notified. Its next settlement or a timeout
+ *   → removed, but a late result → settling.
+ *
+ * A lease occupies a slot in every phase except `settling`.
  */
 export interface HeldLease {
   readonly token: string;
-  /** Another one, and another target, once the queue goes on at another node. */
+  /** This and `target` change when the queue is handed over to another node. */
   wire: Lease;
-  /** Undefined once the application has it: the request may be large. */
+  /** Cleared once the application has the item, because the request may be large. */
   item: PulledWork | undefined;
   target: Target;
   phase: "parked" | "running" | "settling" | "ended";
-  /** The process that pulled it; its stream keeps the lease alive. */
+  /** The process that pulled the item. Its presence stream keeps the lease alive. */
   presence: string | undefined;
-  /** The sidecar renews it: it was pulled with a presence. */
+  /** Whether the sidecar renews the lease. It does if the item was pulled with a presence. */
   renewed: boolean;
-  /** As far as this side knows the lease lasts until then. */
+  /** When the lease expires, as far as the provider knows. */
   untilMs: number;
   verb: PendingVerb | undefined;
   endReason: LeaseEndReason | undefined;
-  /** In words; empty while it has not ended. */
+  /** A description of why the lease ended. Empty before that. */
   endDetail: string;
-  /** The application sent a result for it that was refused. */
+  /** Whether the application sent a result for it that was refused. */
   resultRefused: boolean;
-  /** The connection to its demand was lost meanwhile, so heartbeats may not have arrived. */
+  /** The channel to the demand was lost at some point, so heartbeats may not have arrived. */
   wasDisconnected?: true;
-  /** Next time it needs a look; meaning depends on the phase. */
+  /** When the timer of the current phase fires. */
   dueMs: number;
   timerIndex: number;
 }
 
-/** A link to a demand. */
+/** The provider's end of a channel. */
 export interface PoolLink {
   readonly link: number;
   readonly target: Target;
-  /** `asking` until the answer to Hello; a `guest` may settle what is held and gets nothing. */
+  /** `asking` until the response to Hello. A `guest` can settle its leases but gets no items. */
   phase: "asking" | "joined" | "guest";
-  /** Last limit sent, and deliveries that came since Admit. */
+  /** The last limit that was sent. `received` counts the deliveries since Admit. */
   limit: number;
   received: number;
   revision: number;
   /**
-   * The limit that may still hold until the demand confirms a lower one; undefined: none is open.
+   * The previous limit, which may still apply until the demand confirms the lower one. Undefined if
+   * no withdrawal is pending.
    */
   loweredFrom: number | undefined;
-  /** Items wait at the demand that this link had no credit for. */
+  /** The number of waiting items that the demand last reported. */
   backlog: number;
-  /** When it last got its first credit, had some taken back, or sent an item. */
+  /**
+   * When the demand last went from no credit to some, had credit withdrawn, or delivered an item.
+   */
   creditAtMs: number;
   renewAtMs: number;
-  /** When an unanswered Hello is given up. */
+  /** When the Hello times out. */
   askedUntilMs: number;
 }
 
-/** Why a demand is not joined. */
+/** Why a demand refused the provider. */
 export type TargetRefusal = "full" | "draining" | "incompatible";
 
-/** A demand of the capability's route. */
+/** A provider's record of one demand on its route. */
 export interface Target {
   readonly key: string;
   readonly nodeId: NodeId;
   readonly demand: string;
-  /** False once nobody announces it any more. */
+  /** False once the demand is no longer announced. */
   announced: boolean;
   desired: number;
   max: number;
-  /** Providers that are believed to be connected. */
+  /** The last known number of connected providers. */
   connected: number;
   announcedRttMs: number | undefined;
   isHearsay: boolean;
   errorRate: number;
-  /** Chosen to be joined; a link is opened at `joinAtMs` once its node has a session. */
+  /**
+   * Placement has chosen this demand. A channel is opened at `joinAtMs`, once its node is
+   * connected.
+   */
   chosen: boolean;
   joinAtMs: number;
-  /** Chosen since, to give up on a node that cannot be reached. */
+  /** When it was chosen. Used to give up on an unreachable node. */
   chosenAtMs: number;
   retryAtMs: number;
   refusal: TargetRefusal | undefined;
   reason: string;
   link: PoolLink | undefined;
-  /** It asked for the contract's descriptor set: the next Hello has it. */
+  /** The demand asked for the contract's descriptor set, so the next Hello includes it. */
   wantsDescription: boolean;
-  /** Start of the demand's node that granted the leases; 0 before the first Admit. */
+  /** The incarnation of the demand's node that granted the leases. 0 until it is known. */
   grantedBy: Incarnation;
   leaseDurationMs: number;
   readonly leases: ChurnMap<number, HeldLease>;
 }
 
-/** All leases of a pool, by their tokens and by the time they need a look. */
+/** All leases of a pool, indexed by token and by due time. */
 export class LeaseBook {
   readonly #leases = new ChurnMap<string, HeldLease>();
   readonly #timers = new IndexedHeap<HeldLease>({
@@ -119,7 +128,7 @@ export class LeaseBook {
   });
   #occupied = 0;
 
-  /** Slots filled. */
+  /** The number of occupied slots. */
   get occupied(): number {
     return this.#occupied;
   }
@@ -150,7 +159,7 @@ export class LeaseBook {
     lease.phase = phase;
   }
 
-  /** The lease goes on at another demand, under another name. */
+  /** Moves the lease to another demand, under a new identifier. */
   move(lease: HeldLease, target: Target, wire: Lease): void {
     const { target: before, wire: name } = lease;
     if (before.leases.get(leaseKey(name)) === lease) before.leases.delete(leaseKey(name));
@@ -159,7 +168,7 @@ export class LeaseBook {
     target.leases.set(leaseKey(wire), lease);
   }
 
-  /** Sets when the lease needs a look. */
+  /** Sets the lease's timer. */
   look(lease: HeldLease, dueMs: number): void {
     lease.dueMs = dueMs;
     if (dueMs === Infinity) this.#timers.remove(lease);
@@ -185,33 +194,34 @@ export class LeaseBook {
 }
 
 /**
- * A lease of one demand as a map key; two deliveries of an item differ unless 1,024 lie between.
+ * A map key for a lease of one demand. Two deliveries of an item only collide if their numbers
+ * differ by a multiple of 1,024.
  */
 export function leaseKey(lease: Lease): number {
   return Number(lease.sequence) * 1_024 + (lease.delivery % 1_024);
 }
 
-/** Deliveries that may still come over the link. */
+/** The number of deliveries that may still arrive on the channel. */
 export function outstandingOf(link: PoolLink): number {
   return Math.max(0, (link.loweredFrom ?? link.limit) - link.received);
 }
 
-/** Answers of one generation. */
+/** The number of entries in one generation of `SettlementCache`. */
 const maxRemembered = 1_024;
 
-/** A verb that took effect. */
+/** A settlement that the demand has accepted. */
 export interface RememberedVerb {
   readonly name: string;
   readonly state: ItemState;
 }
 
-/** What a later verb for the lease is answered: the same as before, or why it is stale. */
+/** The response to a later settlement of the lease: the same as before, or why it is stale. */
 type Remembered = RememberedVerb | WorkRefusal;
 
 /**
- * The latest leases that are over: a copy of a call gets the same answer. Between 1,024
- * and 2,048 of them, in two generations of which the older is forgotten as a whole: nothing has to
- * be looked for to be deleted.
+ * The responses for the latest finished leases, so that a repeated call gets the same response. It
+ * holds 1,024 to 2,048 entries in two generations. The older generation is dropped as a whole,
+ * which makes eviction free.
  */
 export class RememberedVerbs {
   #young = new Map<string, Remembered>();

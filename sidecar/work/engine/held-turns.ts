@@ -1,21 +1,22 @@
-/** What a queue has said, and nobody may hear before its copy or its disk has the changes. */
 import type { LastingEffect } from "./lasting-events.ts";
 
-/** Estimates, in bytes. `message` includes the `HeldTurn` around it. */
+/** Estimated sizes in bytes. `message` includes the `HeldTick` around it. */
 const sizes = { message: 1_024, lease: 128 } as const;
 
-/** A turn of the copy, and a write of the disk. */
+/** A position in both commit sequences: a tick at the backup, and a write to the log. */
 export interface Saved {
   readonly turn: number;
   readonly write: number;
 }
 
-/** What is said of a turn, once this is saved. */
+/** The effects of one tick, and the position that must be committed before they are released. */
 interface HeldTurn extends Saved {
   readonly effects: readonly LastingEffect[];
 }
 
-/** See the head of the file. */
+/**
+ * Replies and other effects that wait until the backup and the log have committed their changes.
+ */
 export class HeldTurns {
   #turns: HeldTurn[] = [];
   #bytes = 0;
@@ -24,19 +25,19 @@ export class HeldTurns {
     return this.#turns.length === 0;
   }
 
-  /** Bytes of the results and of the messages to workers that wait, without requests. */
+  /** The size of the held results and messages to providers, without requests. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** What a turn says follows what was said before it. */
+  /** Holds the effects of a tick, behind those of earlier ticks. */
   add(effects: readonly LastingEffect[], { turn, write }: Saved): void {
     if (effects.length === 0) return;
     this.#count(effects, 1);
     this.#turns.push({ turn, write, effects });
   }
 
-  /** Takes out what may be said now, in order. */
+  /** Removes and returns the effects that are committed, in order. */
   release(saved: Saved): LastingEffect[] {
     const isReady = ({ turn, write }: Saved): boolean => turn <= saved.turn && write <= saved.write;
     const firstHeld = this.#turns.findIndex((it) => !isReady(it));
@@ -46,7 +47,7 @@ export class HeldTurns {
     return effects;
   }
 
-  /** Drops all other effects. */
+  /** Discards the effects that do not match. */
   keepOnly(isKept: (effect: LastingEffect) => boolean): void {
     const turns = this.#turns;
     this.#turns = [];

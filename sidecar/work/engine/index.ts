@@ -1,7 +1,13 @@
 /**
- * The room of work: a queue per Demand, a pool per Capability, both sans-IO. The node feeds inputs
- * with its monotonic time, carries out the effects in order, and calls `advance` at
- * `nextDeadlineMs`.
+ * The work engines: one queue for each Demand and one pool for each Capability. Both are sans-IO
+ * state machines. The host passes inputs with its monotonic time, executes the returned effects in
+ * order, and calls `advance` at `nextDeadlineMs`.
+ *
+ * The protocols are explained at the heads of these files:
+ * - demand-queue.ts: leases and credit
+ * - placement.ts: which demands a provider connects to, and admission
+ * - lasting-queue.ts: replication, hand-over and failover
+ * - receipts.ts and repeat-lookups.ts: idempotent adds
  */
 export type { ApplicationObstacle } from "./application-obstacle.ts";
 export type {

@@ -1,6 +1,4 @@
-/**
- * What an added item must be like; every bound of its options, each refusal naming field and bound.
- */
+/** Validates the request and the options of an add. Each refusal names the field and its limit. */
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import { validateKey, maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import type { AddItemOptions, AddOrigin } from "./demand-events.ts";
@@ -8,12 +6,11 @@ import type { DemandOptions } from "./demand-options.ts";
 import { maxDurationMs } from "./option-bound.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
-/** Priority of an item that names none. */
 export const defaultPriority = 4;
 
 const maxProducerIdLength = 64;
 
-/** @returns why the item is refused whatever room there is, or undefined. */
+/** @returns why the item is invalid, or undefined. Free capacity is not checked here. */
 export function refuseItem(
   request: Uint8Array,
   options: AddItemOptions,
@@ -80,7 +77,7 @@ function refuseDuration(
   return { code: "INVALID_ARGUMENT", detail, bound, value };
 }
 
-/** An item that may start only when its time is over can do nothing but expire. */
+/** An item whose delay is not shorter than its deadline could only expire. */
 function refuseLateStart({ delayMs = 0, deadlineMs }: AddItemOptions): WorkRefusal | undefined {
   if (deadlineMs === undefined || delayMs < deadlineMs) return undefined;
   const [value, bound] = [formatDurationMs(delayMs), formatDurationMs(deadlineMs)];

@@ -1,16 +1,16 @@
-/** What an item remembers of its failed attempts. */
+/** Limits the errors that an item retains from its failed attempts. */
 import type { AttemptError, Item } from "./item.ts";
 
-/** Errors that an item remembers, and characters of each: 1 KiB with its code. */
+/** How many errors an item retains, and the characters of each message (1,024 with the code). */
 const usual = { maxErrors: 10, maxLength: 960 } as const;
-/** The same while its queue has little room for errors. */
+/** The limits while memory for errors is short. */
 const brief = { maxErrors: 1, maxLength: 100 } as const;
 const maxCodeLength = 64;
 
-/** An error besides its texts. */
+/** The memory of one error, without its strings. */
 const errorCostBytes = 100;
 
-/** The last ones, with short texts. */
+/** Returns the latest errors, with their strings truncated. */
 export function shortErrors(
   errors: readonly AttemptError[],
   isBrief = false,
@@ -22,7 +22,7 @@ export function shortErrors(
   }));
 }
 
-/** Memory of an item's errors, at most. */
+/** An upper bound on the memory of an item's errors. */
 export function errorBytes({ errors }: Item): number {
   return errors.reduce(
     (bytes, { code = "", message }) => bytes + errorCostBytes + 2 * (code.length + message.length),
@@ -30,7 +30,7 @@ export function errorBytes({ errors }: Item): number {
   );
 }
 
-/** Joined again: a mere slice would keep the whole text in memory. */
+/** Splitting and joining forces a copy. A plain slice would keep the whole string in memory. */
 function cut(text: string, maxLength: number): string {
   return text.length > maxLength ? text.slice(0, maxLength).split("").join("") : text;
 }

@@ -1,6 +1,6 @@
 /**
- * Items as another pod of the Demand is told them, so that it can go on with the queue. Times are
- * what has passed or remains.
+ * Converts items to and from the records that go to a backup or to the write-ahead log. Records
+ * contain durations (elapsed or remaining) instead of times.
  */
 import { create } from "@bufbuild/protobuf";
 import {
@@ -16,7 +16,7 @@ import { shortErrors } from "./item-errors.ts";
 
 const noBytes = new Uint8Array(0);
 
-/** An item as it is now. Without `create`, which takes as long as all other work on an item. */
+/** The current record of an item. Avoids `create`, which would double the cost of an item. */
 export function recordOf(
   item: KnownItem,
   { tickets, store }: DemandState,
@@ -61,7 +61,7 @@ function finite(ms: number): number | undefined {
   return ms === Infinity ? undefined : ms;
 }
 
-/** Characters of why its attempts failed, and of how it ended. */
+/** The total number of characters in a record's attempt errors and in its error outcome. */
 export function wordsOf({ errors, outcome }: ItemRecord): number {
   const kind = outcome?.kind;
   let length = kind?.case === "error" ? kind.value.details.length : 0;
@@ -70,23 +70,30 @@ export function wordsOf({ errors, outcome }: ItemRecord): number {
   return length;
 }
 
-/** Deliveries between those of two pods: what one granted and nobody was told of is none here. */
+/**
+ * An adopted item's delivery number jumps by this much. So a delivery that the previous pod granted
+ * but never replicated cannot be mistaken for one of this pod.
+ */
 export const deliveriesOfPod = 1_000;
 
 /**
- * What grows here stays far below what pods refuse to hear: else one that gives an item with nearly
- * as much would have all others end their sessions, since they tell each other of it.
+ * Adopted values are clamped far below the limits at which pods reject a record. Otherwise a value
+ * just under a limit could grow past it here, and every pod that this one replicates to would close
+ * its connection.
  */
 const most = { count: 2 ** 30, ms: 1e12, position: 1e12 } as const;
 const countOf = (told: number): number => Math.min(told, most.count);
 const msOf = (told: number): number => Math.max(-most.ms, Math.min(told, most.ms));
 
-/** When it began to wait. @param toldAtMs when its pod told it last. */
+/**
+ * When the item became ready.
+ * @param recordedAtMs the time that the record's durations are relative to.
+ */
 export function readySinceOf({ readyMsAgo }: ItemRecord, toldAtMs: number): number {
   return toldAtMs - msOf(readyMsAgo);
 }
 
-/** The item with another number, and without a lease. Its state and outcome are the caller's. */
+/** Rebuilds an item under a new sequence, without a lease. The caller sets state and outcome. */
 export function itemOfRecord(record: ItemRecord, sequence: number, nowMs: number): Item {
   const item = new Item(
     {
@@ -114,7 +121,6 @@ export function itemOfRecord(record: ItemRecord, sequence: number, nowMs: number
   return item;
 }
 
-/** An outcome as it is told. */
 export function outcomeRecord(outcome: Outcome): OutcomeRecord {
   return { $typeName: "spillway.queues.v1.Outcome", run: outcome.run, kind: kindOf(outcome) };
 }
@@ -130,7 +136,7 @@ function kindOf(outcome: Outcome): OutcomeRecord["kind"] {
   }
 }
 
-/** @returns undefined for none, or a kind of a later version. */
+/** @returns undefined if there is no outcome, or if its kind comes from a newer version. */
 export function outcomeOfRecord(record: OutcomeRecord | undefined): Outcome | undefined {
   if (record === undefined) return undefined;
   const { run, kind } = record;

@@ -1,21 +1,18 @@
-/** Items as their producer sees them. */
 import { type KnownItem, Item, type ItemSnapshot } from "./item.ts";
 import { parseTicket, type TicketParts, type Tickets } from "./ticket.ts";
 
-/** The ticket of an item. */
 export function ticketOf(item: KnownItem, tickets: Tickets): string {
   if (item instanceof Item) return item.ticket;
   return item.adoptedTicket ?? tickets.write(item.sequence);
 }
 
-/** What the ticket of an item says. Only the ticket of an adopted item has to be parsed. */
+/** The parts of an item's ticket. Only the ticket of an adopted item has to be parsed. */
 export function ticketPartsOf(item: KnownItem, tickets: Tickets): TicketParts {
   const isAdopted = item instanceof Item ? item.isAdopted : item.adoptedTicket !== undefined;
   const parts = isAdopted ? parseTicket(ticketOf(item, tickets)) : undefined;
   return parts ?? tickets.partsOf(item.sequence);
 }
 
-/** An item as its producer sees it. */
 export function itemSnapshot(item: KnownItem, tickets: Tickets): ItemSnapshot {
   const pending = item instanceof Item;
   const provider = pending ? item.lease?.provider : item.provider;

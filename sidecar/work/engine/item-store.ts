@@ -1,7 +1,3 @@
-/**
- * The items of one queue: their states, counts and bounds, who is due when, what has ended. The
- * only code that changes an item's state; it knows nothing of links and messages.
- */
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
@@ -24,19 +20,23 @@ import { Receipts } from "./receipts.ts";
 import { WorkError } from "./refusal.ts";
 import type { ItemCounts } from "./snapshot.ts";
 
-/** States in which an item has ended. */
+/** The states in which an item has an outcome. */
 export type EndState = FinalState | "dead";
 
-/** When the errors of open items take more, an item that fails keeps its last one only. */
+/** Once the errors of all pending items exceed this, a failing item retains only its last error. */
 const maxErrorBytes = 16 * 1_048_576;
 
 const noChanges: ReadonlySet<number> = new Set();
 
-/** Items of one queue. Cost of a transition: O(log n). */
+/**
+ * The items of one queue, with their counts, timers and retained outcomes. This is the only code
+ * that changes an item's state. It knows nothing about channels or messages. A transition costs
+ * O(log n).
+ */
 export class ItemStore {
   readonly ready = new ReadyQueue();
   readonly receipts = new Receipts((sequence) => this.#changed?.add(sequence));
-  /** Whether the whole process is. */
+  /** Whether the whole process is short of memory. */
   isShortOfMemory = false;
   readonly #items = new SequenceMap<KnownItem>();
   readonly #keys = new ChurnMap<string, KnownItem>();
@@ -58,11 +58,11 @@ export class ItemStore {
     cancelled: 0,
     expired: 0,
   };
-  /** Sequences of adopted items, by their tickets. */
+  /** The sequences of adopted items, by ticket. */
   readonly #adopted = new Map<string, number>();
-  /** Items that changed since they were asked for; undefined: nobody asks. */
+  /** The sequences that changed since the last `takeChanges`. Undefined while tracking is off. */
   #changed: Set<number> | undefined;
-  /** Undefined until somebody takes them, so that they cannot pile up. */
+  /** Undefined until the first `takeTimes`, so that unread samples cannot pile up. */
   #times: ItemTimes | undefined;
   #pendingBytes = 0;
   #errorBytes = 0;
@@ -74,7 +74,7 @@ export class ItemStore {
     return this.#counts.ready + this.#counts.leased + this.#counts.delayed;
   }
 
-  /** All that are kept, ended ones too. */
+  /** The number of retained items, including ended ones. */
   get size(): number {
     return this.#items.size;
   }
@@ -87,7 +87,7 @@ export class ItemStore {
     return this.#kept.sizeBytes + this.#dead.sizeBytes;
   }
 
-  /** Number of the last outcome; 0 before the first. */
+  /** The number of the last outcome, or 0. */
   get lastOutcome(): number {
     return this.#lastOutcome;
   }
@@ -96,7 +96,7 @@ export class ItemStore {
     return this.#dead.dropped;
   }
 
-  /** When a dead item was dropped last for want of room. */
+  /** When a dead item was last dropped because of a size limit. */
   get deadOverflowAtMs(): number {
     return this.#dead.overflowAtMs;
   }
@@ -113,17 +113,17 @@ export class ItemStore {
     return this.#items.get(sequence);
   }
 
-  /** The item that was added with this idempotency key, while it is kept. */
+  /** The item that was added with this idempotency key, while it is retained. */
   byKey(idempotencyKey: string): KnownItem | undefined {
     return this.#keys.get(idempotencyKey);
   }
 
-  /** The sequence of an item that was adopted with this ticket, while it is kept. */
+  /** The sequence of the item that was adopted with this ticket, while it is retained. */
   adoptedAs(ticket: string): number | undefined {
     return this.#adopted.get(ticket);
   }
 
-  /** Changed items are remembered from now on, or not any more. */
+  /** Turns change tracking on or off. */
   noteChanges(wanted: boolean): void {
     this.#changed = wanted ? (this.#changed ?? new Set()) : undefined;
   }
@@ -133,19 +133,19 @@ export class ItemStore {
     this.#changed?.add(item.sequence);
   }
 
-  /** Sequences of items that changed since the last call; some may not be kept any more. */
+  /** The sequences that changed since the last call. Some of their items may have been dropped. */
   takeChanges(): ReadonlySet<number> {
     const changed = this.#changed ?? noChanges;
     if (changed.size > 0) this.#changed = new Set();
     return changed;
   }
 
-  /** All items, in the order of their sequences. */
+  /** All items, ordered by sequence. */
   all(): IterableIterator<KnownItem> {
     return this.#items.values();
   }
 
-  /** Takes in a new item: ready at once, or delayed until `readyAtMs`. */
+  /** Adds a new item. It is ready at once, or delayed until `readyAtMs`. */
   add(item: Item, readyAtMs: number, nowMs: number): void {
     this.#items.set(item.sequence, item);
     this.#changed?.add(item.sequence);
@@ -184,13 +184,13 @@ export class ItemStore {
     return times;
   }
 
-  /** The provider's application got the leased item. */
+  /** Records that the provider's application has received the leased item. */
   start(item: Item, lease: ItemLease, nowMs: number): void {
     lease.startedAtMs = nowMs;
     lease.provider.unstartedBytes -= item.request.length;
   }
 
-  /** An attempt of a pending item has failed. */
+  /** Records the error of a failed attempt of a pending item. */
   rememberError(item: Item, error: AttemptError): void {
     const isBrief = this.isShortOfMemory || this.#errorBytes > maxErrorBytes;
     this.#countPending(item, -1);
@@ -213,7 +213,7 @@ export class ItemStore {
     this.#makeReady(item, nowMs);
   }
 
-  /** Any pending state → an end, with its outcome recorded. */
+  /** Any pending state → an end state. Records the outcome. */
   end(item: Item, state: EndState, outcome: Outcome, nowMs: number): void {
     expectState(item, item.outcome === undefined);
     this.#changed?.add(item.sequence);
@@ -243,24 +243,24 @@ export class ItemStore {
     this.#changed?.add(sequence);
   }
 
-  /** Dead items that ended at `atMs` or before, oldest first. Cost: a walk of the dead items. */
+  /** The dead items that ended at or before `atMs`, oldest first. Scans all dead items. */
   deadBy(atMs: number): Item[] {
     return this.#dead.endedBy(atMs).filter((known) => known instanceof Item);
   }
 
-  /** The item that died last of those that are dead, and when. */
+  /** The most recent item that is still dead, and when it died. */
   lastDead(): { readonly item: Item; readonly atMs: number } | undefined {
     return this.#dead.lastDead();
   }
 
-  /** Forgets a dead item. */
+  /** Removes a dead item. */
   discard(item: Item): void {
     expectState(item, item.state === "dead");
     this.#dead.void(item);
     this.#forget(item);
   }
 
-  /** Forgets an item in whatever state, without an outcome: another pod has it. */
+  /** Removes an item in any state without giving it an outcome, because another pod has it. */
   drop(known: KnownItem): void {
     if (known.outcome !== undefined) {
       (known.state === "dead" ? this.#dead : this.#kept).void(known);
@@ -273,7 +273,7 @@ export class ItemStore {
     this.#forget(known);
   }
 
-  /** dead → ready: run n + 1. It stands behind those that wait, and has its whole time again. */
+  /** dead → ready. Starts run n + 1 at the back of the queue, with a new deadline. */
   redrive(item: Item, nowMs: number): void {
     expectState(item, item.state === "dead");
     this.#changed?.add(item.sequence);
@@ -291,14 +291,14 @@ export class ItemStore {
     this.#makeReady(item, nowMs);
   }
 
-  /** Forgets what is over the bounds of retention. */
+  /** Evicts whatever exceeds the retention limits. */
   trim(options: DemandOptions, nowMs: number): void {
     for (const item of this.#kept.trim(options.retention, nowMs)) this.#forget(item);
     for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#forget(item);
     this.receipts.expire(nowMs);
   }
 
-  /** Forgets the oldest outcomes, or dead items if these take more memory. */
+  /** Evicts the oldest outcomes, or the oldest dead items if those use more memory. */
   dropEnded(dropBytes: number, nowMs: number): void {
     const log = this.#dead.sizeBytes > this.#kept.sizeBytes ? this.#dead : this.#kept;
     const maxBytes = log.sizeBytes - dropBytes;
@@ -307,14 +307,15 @@ export class ItemStore {
     }
   }
 
-  /** Outcomes after a number, oldest first, at most `limit`. */
+  /** Up to `limit` outcomes with a number above `after`, oldest first. */
   outcomesAfter(after: number, limit: number): KnownItem[] {
     const merged = [...this.#kept.after(after, limit), ...this.#dead.after(after, limit)];
     return merged.sort((left, right) => left.outcomeNumber - right.outcomeNumber).slice(0, limit);
   }
 
   /**
-   * Computes anew when the item is due, after its lease changed. Later times are taken over lazily.
+   * Updates the item's timer after a change. An earlier time is applied at once, and a later one
+   * lazily by `due`.
    */
   reschedule(item: Item): void {
     const dueMs = dueOf(item);
@@ -325,8 +326,8 @@ export class ItemStore {
   }
 
   /**
-   * @returns an item whose time has come, or undefined. It stays until its state or due time
-   *   changes.
+   * @returns an item whose timer is due, or undefined. The same item is returned until its state or
+   *   its due time changes.
    */
   due(nowMs: number): Item | undefined {
     for (;;) {
@@ -411,7 +412,7 @@ export class ItemStore {
   }
 }
 
-/** When something has to happen to the item by itself; Infinity: never. */
+/** The earliest of the item's timers, or Infinity. */
 function dueOf(item: Item): number {
   const deadlineMs = item.deadlineAtMs;
   switch (item.state) {

@@ -1,15 +1,16 @@
-/** How long items waited and attempts ran. The engine collects samples, and its host takes them. */
-
-/** Samples since they were last taken. */
+/**
+ * How long items waited and attempts ran. The engine collects these samples until the host takes
+ * them.
+ */
 export interface ItemTimes {
   /**
-   * From when an item became ready until it was first granted to a provider, ms. The delay that
-   * the producer asked for and the backoff between attempts are not waiting time.
+   * The time from becoming ready to the first grant. The producer's delay and the backoff between
+   * attempts are not included.
    */
   readonly waitedMs: number[];
   /**
-   * From when a worker started an attempt until the attempt ended, in whatever way, ms. Both
-   * moments are those at which the queue heard of it.
+   * The time from the start of an attempt to its end, however it ended. Both are measured when the
+   * queue learns of them.
    */
   readonly ranMs: number[];
 }

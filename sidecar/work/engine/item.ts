@@ -1,10 +1,13 @@
 /**
- * An item, its leases and what comes of it. States and what leaves them:
- * `ready` may be granted (grant → leased; cancel → cancelled; deadline → expired; late complete →
- * done) · `delayed` waits for its time (time → ready; and as ready) ·
- * `leased` one provider holds it (complete → done; fail, lapse → delayed or dead; reject → dead;
- * release, lapse before the start → ready; cancel → cancelled; deadline → expired) ·
- * `done`, `dead`, `cancelled`, `expired` are ends; only `dead` can be driven again (→ ready).
+ * An item, its leases and its outcome. The states of an item and their transitions:
+ * - `ready`: can be granted. Grant → leased; cancel → cancelled; deadline → expired; a late
+ *   complete → done.
+ * - `delayed`: waits for its delay or backoff, then becomes ready. Cancel, deadline and a late
+ *   complete apply as in `ready`.
+ * - `leased`: one provider holds it. Complete → done; fail or lapse → delayed or dead; reject →
+ *   dead; release, or a lapse before the start → ready; cancel → cancelled; deadline → expired.
+ * - `done`, `cancelled`, `expired`: final.
+ * - `dead`: has an outcome, but a redrive makes it ready again and starts a new run.
  */
 import type { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
 import type { Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
@@ -13,7 +16,6 @@ import type { ApplicationObstacle } from "./application-obstacle.ts";
 import type { Progress } from "./progress.ts";
 import { WorkError } from "./refusal.ts";
 
-/** States of an item. */
 export const itemStates = [
   "ready",
   "leased",
@@ -24,10 +26,9 @@ export const itemStates = [
   "expired",
 ] as const;
 
-/** One of them. */
 export type ItemState = (typeof itemStates)[number];
 
-/** Codes of system outcomes. */
+/** The codes of outcomes that the queue produces itself. */
 export type SystemCode =
   | "CANCELLED"
   | "DEADLINE_EXCEEDED"
@@ -42,36 +43,36 @@ export interface ApplicationErrorFacts {
   /** At most 4,096 characters. */
   readonly message: string;
   readonly retryable: boolean;
-  /** JSON text of at most 16 KiB, or empty. */
+  /** JSON of at most 16 KiB, or empty. */
   readonly details: string;
 }
 
-/** Why an attempt failed, as a dead item tells it. */
+/** Why an attempt failed. A dead item lists these. */
 export interface AttemptError {
-  /** Of the application; undefined: the attempt ended by time or loss. */
+  /** The application's error code. Undefined if the lease lapsed. */
   readonly code: string | undefined;
   readonly message: string;
 }
 
-/** What a dead item has beside its outcome, to find out why, and to redrive it. */
+/** What a dead item retains in addition to its outcome, for diagnosis and for a redrive. */
 export interface DeadLetter {
   readonly request: Uint8Array;
-  /** Of the last attempts of this run, the oldest first. */
+  /** The errors of the latest attempts of this run, oldest first. */
   readonly errors: readonly AttemptError[];
 }
 
-/** What a run of a ticket came to: exactly one of the three. */
+/** The outcome of one run of an item: a result, an application error or a system error. */
 export type Outcome =
   | { readonly run: number; readonly kind: "result"; readonly result: Uint8Array }
   | { readonly run: number; readonly kind: "error"; readonly error: ApplicationErrorFacts }
   | {
       readonly run: number;
       readonly kind: "system";
-      /** `SystemCode`; another pod, which the item is from, may know others. */
+      /** Usually a `SystemCode`. An item adopted from another pod may have an unknown code. */
       readonly system: { readonly code: string; readonly message: string };
     };
 
-/** An item as its producer sees it. Times are those of the engine's clock. */
+/** An item as its producer sees it. Times are on the engine's clock. */
 export interface ItemSnapshot {
   readonly sequence: number;
   readonly ticket: string;
@@ -82,96 +83,102 @@ export interface ItemSnapshot {
   readonly createdAtMs: number;
   /** When a delayed item becomes ready. */
   readonly delayedUntilMs: number | undefined;
-  /** Node that holds it or held it last. */
+  /** The node that holds the item, or held it last. */
   readonly provider: string | undefined;
-  /** Of the delivery that is under way. */
+  /** The progress of the delivery in flight. */
   readonly progress: Progress | undefined;
   readonly submitter: string | undefined;
   readonly outcome: Outcome | undefined;
 }
 
-/** How a delivery ended; `lapsed` by time or loss, so that a late complete may still count. */
+/**
+ * How a lease ended. `lapsed` means that it expired or its provider was lost, so a late complete
+ * may still be accepted.
+ */
 export type LeaseEnd = "complete" | "fail" | "reject" | "release" | "lapsed" | "withdrawn";
 
 /**
- * One delivery of one item to one provider. Live while the item is `leased` and this is its lease.
+ * One delivery of an item to a provider. It is live while the item is `leased` and this is the
+ * item's current lease.
  */
 export interface ItemLease {
-  /** The name both sides use; its delivery number grows with each grant of the item. */
+  /** The identifier that both sides use. Its delivery number grows with each grant of the item. */
   readonly wire: Lease;
   readonly provider: DemandProvider;
-  /** The link that it was granted on. Undefined: another pod granted it. */
+  /** The channel that the lease was granted on. Undefined if another pod granted it. */
   readonly link: number | undefined;
-  /** Another pod granted it: its provider may yet have to hear that it is here. */
+  /** Another pod granted the lease, so the provider may not know yet that it has moved here. */
   readonly isMoved: boolean;
-  /** When STARTED came. Its end counts as a failed attempt only when this is set. */
+  /** When Started arrived. A lapse only counts as a failed attempt if this is set. */
   startedAtMs: number | undefined;
-  /** Ends at this time unless renewed. */
+  /** When the lease expires unless it is renewed. */
   untilMs: number;
-  /** Ends at this time in any case; Infinity before the start. */
+  /** When the lease expires regardless of renewals. Infinity before the start. */
   runtimeUntilMs: number;
-  /** Ends at this time unless progress is reported; Infinity when off. */
+  /** When the lease expires unless progress is reported. Infinity without a progress timeout. */
   progressUntilMs: number;
-  /** Undefined until the application says how far it is. */
+  /** Undefined until the application reports progress. */
   progress: Progress | undefined;
-  /** Undefined exactly while it is live. */
+  /** Undefined exactly while the lease is live. */
   end: LeaseEnd | undefined;
-  /** The delivery before, one deep: copies of its verb are still known. */
+  /** The previous delivery (only one), so that a duplicate of its settlement is recognized. */
   previous: ItemLease | undefined;
 }
 
-/** One node's Capability as a demand knows it, in one incarnation. */
+/** A demand's view of one Capability in one incarnation of a node. */
 export interface DemandProvider {
   readonly nodeId: NodeId;
   readonly capability: string;
   readonly incarnation: Incarnation;
-  /** Its open link; undefined while the transport is lost. */
+  /** The provider's open channel. Undefined while it is disconnected. */
   link: number | undefined;
-  /** True while it counts towards maxProviders. Invariant: only with a link. */
+  /** Whether it counts towards maxProviders. Invariant: true only while it has a channel. */
   admitted: boolean;
-  /** Items whose live lease it holds, by their sequences. */
+  /** The items that it holds a live lease on, by sequence. */
   readonly leased: SequenceMap<Item>;
-  /** Bytes of those requests of which it has not said STARTED: they may still be on their way. */
+  /** The size of the requests for which it has not sent Started. They may still be in flight. */
   unstartedBytes: number;
   rttMs: number | undefined;
-  /** Worker slots, as its last Hello said. */
+  /** Its worker slots, as reported in its last Hello. */
   slots: number;
-  /** What keeps its application from taking items, as it said; for explanations. */
+  /** Why its application cannot accept items, as it reported. Only used in explanations. */
   obstacle: ApplicationObstacle | undefined;
 }
 
-/** What is fixed when an item is accepted. */
+/** The properties that are fixed when an item is accepted. */
 export interface ItemFacts {
   readonly sequence: number;
   readonly ticket: string;
   readonly priority: number;
-  /** Whole ms. */
+  /** Rounded to an integer. */
   readonly createdAtMs: number;
-  /** Infinity: none. */
+  /** Infinity if the item has no deadline. */
   readonly deadlineAtMs: number;
-  /** From the start of a run to its deadline, ms; Infinity: none. */
+  /** The time from the start of a run to its deadline. Infinity if the item has no deadline. */
   readonly lifetimeMs: number;
   readonly orderingKey: string | undefined;
   readonly idempotencyKey: string | undefined;
-  /** Of the request, for copies with the same idempotency key; empty without a key. */
+  /**
+   * The digest of the request, to compare adds with the same idempotency key. Empty without a key.
+   */
   readonly digest: string;
   readonly traceparent: string;
-  /** `contractTagOf` the contract that the request was checked against. 0: none. */
+  /** The `contractTagOf` the contract that the request was checked against, or 0. */
   readonly contractTag: number;
   readonly submitter: string | undefined;
-  /** Its queue was in another pod, or another start of this one, which gave its ticket. */
+  /** The item comes from another pod or an earlier incarnation, which also issued its ticket. */
   readonly isAdopted?: boolean;
 }
 
 const noErrors: readonly AttemptError[] = [];
 
-/** An item that may be granted, now or after a redrive. Only `ItemStore` changes `state`. */
+/** An item that can be granted, now or after a redrive. Only `ItemStore` changes `state`. */
 export class Item implements ItemFacts {
   readonly sequence: number;
   readonly ticket: string;
   readonly priority: number;
   readonly createdAtMs: number;
-  /** Of this run: each run has the whole time. */
+  /** The deadline of the current run. Each run gets the full `lifetimeMs`. */
   deadlineAtMs: number;
   readonly orderingKey: string | undefined;
   readonly idempotencyKey: string | undefined;
@@ -192,27 +199,27 @@ export class Item implements ItemFacts {
    */
   interrupted = 0;
   run = 1;
-  /** Deliveries so far. */
+  /** The number of the latest delivery. */
   delivery = 0;
-  /** The latest delivery. Invariant: its end is undefined exactly while state is `leased`. */
+  /** The latest lease. Invariant: its `end` is undefined exactly while the state is `leased`. */
   lease: ItemLease | undefined;
-  /** Rank in the queue by when it was added or last redriven. Ordering keys follow it. */
+  /** The item's rank by when it was added or last redriven. Ordering keys follow this rank. */
   position = 0;
-  /** Place among items of its priority, given when it first became ready; kept for the run. */
+  /** The item's rank within its priority. Assigned when it first becomes ready in a run. */
   order = 0;
   readySinceMs = 0;
   /** Meaningful while `delayed`. */
   delayedUntilMs = 0;
   outcome: Outcome | undefined;
-  /** Why the last attempts of this run failed, the oldest first. */
+  /** Why the latest attempts of this run failed, oldest first. */
   errors = noErrors;
-  /** Number of the outcome in the queue's log; 0 before the first. */
+  /** The number of its outcome in the queue's outcome log. 0 before the first outcome. */
   outcomeNumber = 0;
-  /** Indexes in the three heaps; -1 outside. */
+  /** The item's indexes in the three heaps, or -1 while it is not in that heap. */
   readyIndex = -1;
   keyIndex = -1;
   timerIndex = -1;
-  /** When the timer heap looks at it; may be earlier than needed, never later. */
+  /** The item's key in the timer heap. It may be earlier than necessary, but never later. */
   dueMs = Infinity;
 
   constructor(facts: ItemFacts, request: Uint8Array) {
@@ -233,12 +240,13 @@ export class Item implements ItemFacts {
   }
 }
 
-/** States that nothing leaves. */
+/** The states that an item never leaves. */
 export type FinalState = "done" | "cancelled" | "expired";
 
 /**
- * What is kept of an item that is over. Ten thousand of them live at once, each longer than any
- * small garbage collection lets go by: one object instead of the item, its lease and its entry.
+ * What is retained of an item in a final state. Ten thousand of these are alive at once and all
+ * outlive the young generation of the garbage collector, so one object replaces the item, its lease
+ * and its log entry.
  */
 export class EndedItem {
   readonly sequence: number;
@@ -252,19 +260,19 @@ export class EndedItem {
   readonly idempotencyKey: string | undefined;
   readonly digest: string;
   submitter: string | undefined;
-  /** Undefined: it follows from the sequence. */
+  /** Undefined if the ticket can be computed from the sequence. */
   readonly adoptedTicket: string | undefined;
   readonly outcome: Outcome;
   readonly outcomeNumber: number;
-  /** When it ended, whole ms, rounded up. */
+  /** When the item ended, rounded up. */
   readonly atMs: number;
-  /** Who got the last delivery, its number and how it ended; undefined: it was never granted. */
+  /** The provider of the last delivery. Undefined if the item was never granted. */
   readonly provider: DemandProvider | undefined;
   readonly #delivery: number;
   readonly #end: LeaseEnd | undefined;
   readonly #previous: ItemLease | undefined;
 
-  /** @param item in a final state, with its outcome. */
+  /** @param item must be in a final state and have its outcome. */
   constructor(item: Item, nowMs: number) {
     const { state, outcome, lease } = item;
     if (outcome === undefined || !isFinal(state)) {
@@ -291,7 +299,7 @@ export class EndedItem {
     this.#previous = lease?.previous;
   }
 
-  /** The delivery of this number, one of the last two. */
+  /** Finds a delivery by its number. Only the last two are known. */
   deliveryOf(delivery: number): PastDelivery | undefined {
     if (this.provider !== undefined && this.#delivery === delivery) {
       return { provider: this.provider, end: this.#end };
@@ -301,10 +309,10 @@ export class EndedItem {
   }
 }
 
-/** A delivery that is over. */
+/** A delivery that has ended. */
 export type PastDelivery = Pick<ItemLease, "provider" | "end">;
 
-/** An item that the queue still knows. */
+/** An item that the queue still retains. */
 export type KnownItem = Item | EndedItem;
 
 function isFinal(state: Item["state"]): state is FinalState {

@@ -1,19 +1,20 @@
 /**
- * Credit that a demand keeps and sends nothing for, while items wait elsewhere. An honest demand
- * never has both for longer than a message takes: it uses its credit, or says that nothing waits.
+ * Protects a provider from a demand that hoards credit: it delivers nothing, while another demand
+ * has items waiting. A correct demand does that for one round trip at most, because it either uses
+ * its credit or reports an empty backlog.
  */
 import { closeIfIdle } from "./capability-links.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { outstandingOf, type PoolLink } from "./held-lease.ts";
 import { countTry } from "./target.ts";
 
-/** Credit that others wait for is kept no longer than this without an item, ms. */
+/** How long a demand may hold credit that another one needs, without delivering an item. */
 const keptCreditMs = 10_000;
 
-/** A demand that kept it is asked again after this, ms. */
+/** The delay before a demand that hoarded credit is joined again. */
 const keptCreditRetryMs = 60_000;
 
-/** When the next demand is to be left; Infinity while nobody waits for its credit. */
+/** When the next hoarding demand times out. Infinity while no other demand needs the credit. */
 export function keptCreditDeadlineMs({ links }: CapabilityState): number {
   let isWaitedFor = false;
   let deadlineMs = Infinity;
@@ -25,7 +26,7 @@ export function keptCreditDeadlineMs({ links }: CapabilityState): number {
   return isWaitedFor ? deadlineMs : Infinity;
 }
 
-/** Leaves demands whose time is over. What is held of them is still renewed and settled. */
+/** Leaves the demands that have hoarded credit for too long. Their leases can still be settled. */
 export function leaveCreditKeepers(state: CapabilityState, nowMs: number): void {
   for (const [nodeId, untilMs] of state.creditKeepers) {
     if (untilMs <= nowMs) state.creditKeepers.delete(nodeId);
@@ -38,7 +39,7 @@ export function leaveCreditKeepers(state: CapabilityState, nowMs: number): void 
     countTry(state, target, true, nowMs);
     target.reason = "it kept credit and sent nothing";
     target.retryAtMs = nowMs + keptCreditRetryMs;
-    // Else each of its queues would keep some in turn.
+    // Penalize the whole node. Otherwise each of its queues could hoard credit in turn.
     state.creditKeepers.set(target.nodeId, target.retryAtMs);
     if (link.loweredFrom === undefined) state.setLimit(link, link.received, nowMs);
     link.phase = "guest";
@@ -46,7 +47,7 @@ export function leaveCreditKeepers(state: CapabilityState, nowMs: number): void 
   }
 }
 
-/** It says that items wait, or does not confirm that credit was taken back. */
+/** The demand has credit, and either reports a backlog or has not confirmed a withdrawal. */
 function keepsCredit(link: PoolLink): boolean {
   return outstandingOf(link) > 0 && (link.backlog > 0 || link.loweredFrom !== undefined);
 }

@@ -1,4 +1,3 @@
-/** Copies of queues of other pods, each by the start of the pod that it is from. */
 import type {
   Forget,
   Give,
@@ -10,31 +9,34 @@ import { type GivenItem, inQueueOrder } from "./adoption.ts";
 import type { WorkPeer } from "./demand-events.ts";
 import { isReceipt } from "./receipts.ts";
 
-/** A pod that nobody says has ended, and that does not come back, is forgotten after this, ms. */
+/**
+ * A replica is dropped if its primary stays disconnected for this long without being declared
+ * ended.
+ */
 const forgottenAfterMs = 3_600_000;
-/** Starts of one pod of which something is kept: it may start again as often as it likes. */
+/** The maximum number of incarnations of one pod that have a replica here. A pod can crash-loop. */
 const maxStarts = 10;
 
-/** An item, and the copy that it was told for. */
+/** An item's record, with the number of the replica that it was sent for. */
 interface KeptItem {
   readonly record: ItemRecord;
   readonly toldAtMs: number;
   readonly copy: number;
 }
 
-/** The copy of one queue. */
+/** The replica of one queue. */
 export interface KeptQueue {
   readonly owner: WorkPeer;
   readonly items: Map<number, KeptItem>;
-  /** Number of the last copy that was whole; 0: none was. */
+  /** The highest replica number that was complete, or 0. */
   wholeCopy: number;
   /** Whether a detached receipt has ever been among the records. */
   hasReceipts: boolean;
-  /** When the connection to its pod was lost; Infinity while there is one. */
+  /** When the connection to the primary was lost. Infinity while it is connected. */
   lostAtMs: number;
 }
 
-/** See the head of the file. */
+/** The replicas that this pod holds, one for each incarnation of a primary. */
 export class KeptQueues {
   readonly #queues = new Map<string, KeptQueue>();
 
@@ -42,12 +44,12 @@ export class KeptQueues {
     return this.#queues.size;
   }
 
-  /** Whether something is kept of a pod that can be reached. */
+  /** Whether the primary of any replica is connected. */
   get isNeeded(): boolean {
     return [...this.#queues.values()].some(({ lostAtMs }) => lostAtMs === Infinity);
   }
 
-  /** Those that could go on here. */
+  /** The complete replicas. Only these can be taken over. */
   whole(): readonly KeptQueue[] {
     return [...this.#queues.values()].filter(({ wholeCopy }) => wholeCopy > 0);
   }
@@ -56,7 +58,7 @@ export class KeptQueues {
     return this.#queues.get(keyOf(owner));
   }
 
-  /** When something is forgotten that nobody asked for. */
+  /** When the next replica expires. */
   nextDeadlineMs(): number {
     const lostAtMs = [...this.#queues.values()].map((queue) => queue.lostAtMs);
     return Math.min(...lostAtMs, Infinity) + forgottenAfterMs;
@@ -86,35 +88,41 @@ export class KeptQueues {
     return kept;
   }
 
-  /** Copies up to this one are over. */
+  /** Handles Forget: removes the records of all replicas up to this number. */
   forget(owner: WorkPeer, { copy: last }: Forget): void {
     const { items } = this.get(owner) ?? {};
     for (const [sequence, { copy }] of items ?? []) if (copy <= last) items?.delete(sequence);
     if (items?.size === 0) this.#queues.delete(keyOf(owner));
   }
 
-  /** Makes room: of pods that can be reached, which have another copy made; or else of all. */
+  /**
+   * Frees memory. Drops the replicas of connected primaries, which can find another backup. If
+   * there are none, drops all.
+   */
   drop(): void {
     const reached = [...this.#queues].filter(([, { lostAtMs }]) => lostAtMs === Infinity);
     if (reached.length === 0) this.#queues.clear();
     for (const [key] of reached) this.#queues.delete(key);
   }
 
-  /** The connection to a pod was lost. */
+  /** Records that the connection to a primary was lost. */
   lost(nodeId: NodeId, nowMs: number): void {
     for (const queue of this.#queues.values()) {
       if (queue.owner.nodeId === nodeId) queue.lostAtMs = Math.min(queue.lostAtMs, nowMs);
     }
   }
 
-  /** Forgets copies of pods that are gone. */
+  /** Drops the replicas whose primaries have been disconnected for too long. */
   expire(nowMs: number): void {
     for (const [key, { lostAtMs }] of this.#queues) {
       if (nowMs >= lostAtMs + forgottenAfterMs) this.#queues.delete(key);
     }
   }
 
-  /** The queue goes on here. @returns its items, in the order of their positions. */
+  /**
+   * Removes a replica for a takeover.
+   * @returns its items, ordered by position.
+   */
   take(owner: WorkPeer, give?: Give): GivenItem[] | undefined {
     const items = this.get(owner)?.items;
     if (items === undefined) return undefined;
@@ -131,7 +139,7 @@ export class KeptQueues {
   }
 }
 
-/** One start of a pod. */
+/** Identifies one incarnation of a pod. */
 export function keyOf({ nodeId, incarnation }: WorkPeer): string {
   return `${nodeId}/${String(incarnation)}`;
 }

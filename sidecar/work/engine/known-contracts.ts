@@ -1,33 +1,33 @@
-/**
- * Contracts of capabilities, as the demand judged them. Hello names a contract by its hash only; a
- * capability with an unknown one is asked to describe it, once: the verdict is remembered.
- */
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import type { ContractJudge } from "./ports.ts";
 
-/** Verdicts remembered at most; the one that was made first goes first, and is made again. */
+/** Beyond this many cached results, the oldest is evicted and computed again when needed. */
 const maxVerdicts = 100;
 
-/** What is known of a capability's contract. */
+/** Whether a capability's contract is compatible with the demand's. */
 export type Compatibility =
   | { readonly kind: "fits" }
-  /** `reason`: one clause that says what differs. */
+  /** `reason` is one clause that says what differs. */
   | { readonly kind: "differs"; readonly reason: string }
-  /** It has to be described first. `reason` names both contracts. */
+  /** The capability must send its descriptors first. `reason` names both contracts. */
   | { readonly kind: "unknown"; readonly reason: string };
 
-/** Judges contracts beside the one of a demand. */
+/**
+ * Compares the contracts of capabilities with a demand's contract, and caches the results. A Hello
+ * normally has only the contract's hash. For an unknown hash, the capability is asked once for its
+ * descriptors.
+ */
 export class KnownContracts {
   readonly #judge: ContractJudge;
-  /** What differs, by hash; undefined: nothing that matters. */
+  /** The difference for each hash, or undefined if the contracts are compatible. */
   readonly #differences = new RecentMap<string, string | undefined>(maxVerdicts);
 
   constructor(judge: ContractJudge) {
     this.#judge = judge;
   }
 
-  /** Judges the contract that a capability names in its Hello. */
+  /** Compares the contract in a capability's Hello with the demand's own. */
   compare(own: WorkContract, theirs: WorkContract): Compatibility {
     const isSameRoute = own.request === theirs.request && own.response === theirs.response;
     const hash = hashText(theirs);
@@ -41,13 +41,13 @@ export class KnownContracts {
     return compatibility(difference);
   }
 
-  /** Forgets every verdict: the demand's own contract has changed. */
+  /** Call this when the demand's own contract changes. */
   clear(): void {
     this.#differences.clear();
   }
 }
 
-/** True when both name the same types and hash. */
+/** Whether both contracts have the same message types and hash. */
 export function sameContract(left: WorkContract, right: WorkContract): boolean {
   return (
     left.request === right.request &&
@@ -57,9 +57,9 @@ export function sameContract(left: WorkContract, right: WorkContract): boolean {
 }
 
 /**
- * A short name of a contract, which says what a payload was checked against: the first 31 bits of
- * its hash, and never 0. Tags are only compared between versions of one contract that understand
- * each other. If two collide (1 in 2 billion), a check is skipped, and the worker's decoder fails.
+ * A short identifier of the contract that a payload was checked against: the first 31 bits of its
+ * hash, and never 0. Tags are only compared between compatible versions of one contract. If two
+ * collide (1 in 2 billion), a check is skipped, and the worker's decoder may fail.
  */
 export function contractTagOf({ contractHash: hash }: Pick<WorkContract, "contractHash">): number {
   let bits = 0;

@@ -1,14 +1,14 @@
-/** How full a queue is, and whether callers were refused for it. */
+/** Messages that describe a full queue. */
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { DemandState } from "./demand-state.ts";
 import { isTold } from "./past-trouble.ts";
 
-/** Why a queue is full below its own bounds, and what to do. */
+/** The advice for a queue that counts as full although it is below its own limits. */
 export const memoryAdvice =
   "The sidecar is short of memory. Start more providers, or raise the annotation " +
   "spillway.dev/memory-limit";
 
-/** `holds 2 of 10 items and 300 of 1000 bytes` */
+/** For example: "has 2 of 10 items and 300 of 1000 bytes". */
 export function fillText({ store, options }: DemandState): string {
   const { maxItems, maxBytes } = options.queue;
   return (
@@ -18,9 +18,9 @@ export function fillText({ store, options }: DemandState): string {
 }
 
 /**
- * The counts alone don't tell it: a large item is refused where a small one has room. Callers that
- * wait for room as configured (`overflow: Wait`) are no trouble.
- * @returns a clause and the next step; undefined when nobody was refused lately.
+ * Describes recent refusals for lack of capacity. The counts alone would not show them, because a
+ * large item is refused where a small one fits. Callers that wait (`overflow: Wait`) do not count.
+ * @returns a clause and advice for status, or undefined if nobody was refused recently.
  */
 export function lackOfRoom(state: DemandState, nowMs: number): string | undefined {
   const { refusedFullAtMs } = state;

@@ -1,12 +1,12 @@
-/** Leases that ran out while the application worked: its refusals, and what status tells. */
+/** Refusals and status messages for leases that expired while the application was working. */
 import { formatDurationMs, formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { HeldLease } from "./held-lease.ts";
 import { countTrouble, isTold, type Trouble } from "./past-trouble.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
-/** Leases of an application that ran out. */
+/** An application's recently expired leases. */
 export interface Lapses extends Trouble {
-  /** Of the last one. */
+  /** The duration of the last one. */
   readonly leaseDurationMs: number;
 }
 
@@ -14,9 +14,9 @@ export interface Lapses extends Trouble {
 const confirmationMs = 1_000;
 
 /**
- * Whether the application is to blame for a lease that ran out. It is not if the demand could not
- * be reached: then heartbeats renew nothing, and a program that has pulled several items waits for
- * the confirmation of one result while the other leases run out.
+ * Whether the application is to blame for an expired lease. It is not if the demand was
+ * unreachable. Then heartbeats renew nothing, and a program that has pulled several items waits for
+ * the confirmation of one result while the other leases expire.
  */
 export function wasTooSlow(lease: HeldLease, verbTimeoutMs: number, nowMs: number): boolean {
   if (lease.renewed || lease.resultRefused || lease.wasDisconnected === true) return false;
@@ -27,7 +27,7 @@ export function wasTooSlow(lease: HeldLease, verbTimeoutMs: number, nowMs: numbe
   return true;
 }
 
-/** Counts a lease that ran out without a result. */
+/** Counts a lease that expired without a result. */
 export function countLapse(
   before: Lapses | undefined,
   leaseDurationMs: number,
@@ -36,7 +36,7 @@ export function countLapse(
   return { ...countTrouble(before, nowMs), leaseDurationMs };
 }
 
-/** @returns one sentence; undefined when there is nothing to tell, or nothing any more. */
+/** @returns a message for status, or undefined if no lease has expired recently. */
 export function lapsesText(lapses: Lapses | undefined, nowMs: number): string | undefined {
   if (lapses === undefined || !isTold(lapses.lastMs, nowMs)) return undefined;
   const { count, lastMs, leaseDurationMs } = lapses;
@@ -49,8 +49,8 @@ export function lapsesText(lapses: Lapses | undefined, nowMs: number): string | 
 }
 
 /**
- * The refusal of a verb for a lease that has ended.
- * @param itemState as the demand told it with its refusal.
+ * The refusal of a call for a lease that has ended.
+ * @param itemState the item's state, if the demand reported it with its refusal.
  */
 export function staleOf(lease: HeldLease, itemState?: string): WorkRefusal {
   const { endReason, endDetail, renewed, target } = lease;

@@ -1,4 +1,4 @@
-/** Inputs and effects of a queue that outlives its pod. */
+/** The inputs and effects of a `ReplicatedQueue`. */
 import type {
   FromQueue,
   Record as QueueRecord,
@@ -8,60 +8,64 @@ import type { MemoryLevel, NodeId } from "../../../runtime/pure/ports.ts";
 import type { GivenItem } from "./adoption.ts";
 import type { DemandEffect, DemandInput, WorkPeer } from "./demand-events.ts";
 
-/** What pods ask each other about copies of queues. */
+/** The requests between the pods of a Demand about replicas and receipts. */
 export type CopyRequest = Extract<
   ToQueue["kind"],
   { readonly case: "offer" | "records" | "give" | "forget" | "claim" | "findReceipts" }
 >;
 
-/** What they answer. */
 export type CopyAnswer = Extract<
   FromQueue["kind"],
   { readonly case: "offered" | "kept" | "taken" | "claimed" | "receipts" | "refused" }
 >;
 
-/** Asks another pod. @returns the number that its answer will have. */
+/**
+ * Sends a request to another pod.
+ * @returns the call number that the response will have.
+ */
 export type AskPod = (to: NodeId, request: CopyRequest) => number;
 
 /** Another pod that has a queue of the Demand. */
 export interface OtherPod {
   readonly nodeId: NodeId;
-  /** Its start. Absent: not known yet. */
+  /** Absent if it is not known yet. */
   readonly incarnation?: number;
-  /** It is on the same machine, and lost with it. @default not known */
+  /** The pod is on the same host, so both can be lost together. Absent if unknown. */
   readonly isNear?: boolean;
 }
 
-/** Everything that the queue may be told. */
 export type LastingInput =
   | DemandInput
-  /** Items of an earlier start, from the disk. Before anything else. */
+  /** The items of an earlier incarnation, read from the disk. This must be the first input. */
   | { readonly type: "restored"; readonly items: readonly GivenItem[] }
-  /** A write to the disk has ended. One that failed is tried again later. */
+  /** A write to the log has finished. A failed write is retried later. */
   | { readonly type: "written"; readonly write: number; readonly isGood: boolean }
-  /** Other pods that have a queue of the Demand. */
+  /** The other pods that have a queue of the Demand. */
   | { readonly type: "pods"; readonly pods: readonly OtherPod[] }
-  /** These pods have certainly ended: the API server says so. */
+  /** The API server has confirmed that these pods have terminated. */
   | { readonly type: "podsEnded"; readonly nodeIds: readonly NodeId[] }
-  /** The pod is ending. Its program may go on for a while. */
+  /** This pod is stopping. Its program may keep running for a while. */
   | { readonly type: "stopping" }
-  /** The program has ended: another pod is to go on with the queue. */
+  /** The program has ended, so the queue must be handed over to another pod. */
   | { readonly type: "handOver" }
-  /** Undefined: nothing in time, or the connection was lost. */
+  /** The response to `sendRequest`. Undefined after a timeout or a lost connection. */
   | {
       readonly type: "podAnswered";
       readonly call: number;
       readonly answer: CopyAnswer | undefined;
     }
-  /** Another pod is ending: copies should be somewhere else. */
+  /** Another pod is stopping, so it should no longer be the backup. */
   | { readonly type: "podEnding"; readonly nodeId: NodeId }
-  /** Another pod cannot be asked any more, whatever was under way. */
+  /** The channel for requests to another pod was lost, with all requests in flight. */
   | { readonly type: "podLost"; readonly nodeId: NodeId }
-  /** Another pod, of which something may be kept here, cannot ask any more. */
+  /** The channel for requests from another pod was lost. This pod may hold its replica. */
   | { readonly type: "ownerLost"; readonly nodeId: NodeId }
-  /** This process needs the memory of copies itself. Links of those who have some here end too. */
+  /**
+   * This process needs the memory that replicas use. The host also closes their primaries'
+   * channels.
+   */
   | { readonly type: "dropCopies" }
-  /** @param call answered by `answerPod`. */
+  /** A request from another pod. `sendResponse` responds to it with the same `call`. */
   | {
       readonly type: "podAsked";
       readonly peer: WorkPeer;
@@ -71,18 +75,17 @@ export type LastingInput =
       readonly memory: MemoryLevel;
     };
 
-/** Why a queue has given up a replica. */
+/** Why a primary has given up a backup. */
 export type BackupLossCause = "slow" | "noResponse" | "refused" | "takenOver";
 
-/** Everything it asks the outside to do. */
 export type LastingEffect =
   | DemandEffect
-  /** Changed items are to be on the disk. @param write answered by `written`. */
+  /** Write these records to the log, and respond with a `written` input. */
   | {
       readonly type: "keep";
       readonly write: number;
       readonly records: readonly QueueRecord[];
-      /** What is not among them goes. */
+      /** The records replace the whole log. */
       readonly isWhole: boolean;
     }
   | {
@@ -92,13 +95,13 @@ export type LastingEffect =
       readonly request: CopyRequest;
     }
   | { readonly type: "answerPod"; readonly call: number; readonly answer: CopyAnswer }
-  /** Pods that have copies here are to be told that it is ending. */
+  /** Notify the primaries of this pod's replicas that it is stopping. */
   | { readonly type: "tellEnding" }
-  /** Another pod goes on: this queue is over. */
+  /** The hand-over is complete, and this queue is finished. */
   | { readonly type: "handedOver"; readonly to: NodeId }
   /** With durability `Copy`: the queue no longer uses its replica at this pod. */
   | { readonly type: "backupLost"; readonly peer: NodeId; readonly cause: BackupLossCause }
-  /** Items of a pod that was lost go on here. */
+  /** Failover: this queue has adopted the items of a lost pod. */
   | { readonly type: "tookOver"; readonly from: NodeId; readonly items: number }
-  /** This pod was taken for ended, and another one has items of its queue. */
+  /** This pod was wrongly declared ended, and another one has taken over items of its queue. */
   | { readonly type: "takenOver"; readonly by: NodeId; readonly items: number };

@@ -1,8 +1,55 @@
 /**
- * A queue that outlives its pod. When the pod is to end, another one of the same Demand gets a copy
- * of the queue, and each change of it. Once the pod's program has ended, the other pod goes on.
- * What a turn says waits until the copy, or the disk, has the turn's changes: nobody hears of what
- * could be lost.
+ * Replication, hand-over and failover of a queue. `ReplicatedQueue` wraps a `DemandQueue`, so that
+ * its items outlive the pod. The messages are in proto/spillway/queues/v1.
+ *
+ * **Problem.** A queue lives in its producer's sidecar, and pods are replaced or crash. Each pod of
+ * a Demand is the primary of its own queue, and can be the backup of other pods' queues. A queue
+ * has a backup always (durability `Copy`), or only while its pod is stopping (`Memory`, `Disk`).
+ * `Disk` also writes each change to a write-ahead log (disk-changes.ts).
+ *
+ * **Replication.** Each changed item is sent as a complete record. The primary picks a backup
+ * (second-place.ts) and fills its replica (queue-copy.ts). From then on, the effects of a tick are
+ * held until the backup and the log have committed that tick's changes (held-turns.ts). Grants and
+ * renewals are not replicated as changes. The backup only stores the records (kept-queues.ts). On a
+ * takeover it merges them into its own queue (other-queues.ts), where items retain their tickets
+ * but get new sequences and higher delivery numbers.
+ *
+ * **Hand-over** is the planned case. The states of the primary:
+ * - Running. Left by `stopping`.
+ * - Stopping: the queue still serves its program, and gets a backup. Left after `handOver`, which
+ *   says that the program has ended, once a replica is complete. The primary waits up to 2 s for
+ *   pods whose replicas it holds, and up to 1 s for disconnected providers. If there is nothing to
+ *   hand over, it emits `drained` instead.
+ * - Paused: inputs and timers are suspended until the backup has caught up. Left by sending Give
+ *   with the live leases, or back to stopping if the backup is lost.
+ * - Giving: Give is repeated for up to 6 s. Left by the response Taken, or back to stopping after a
+ *   refusal or the timeout. After a timeout the backup may have the items, so the primary first
+ *   sends a claim to the other pods.
+ * - Handed over: providers get Moved, and their work continues without a counted attempt.
+ *
+ * **Failover.** A backup takes over only when the primary has certainly ended: its pod reports a
+ * newer incarnation, or it is disconnected and `podsEnded` names it. A lost connection alone proves
+ * nothing. The backup first sends a claim, a list of the replica's tickets, to the other pods
+ * (claim.ts). It drops the whole replica if one of them has a newer one, and otherwise adopts the
+ * items that nobody else has. Items that were running are granted again.
+ *
+ * **Invariants.**
+ * - A complete replica has every change that a reply has reported. Only such a replica is taken
+ *   over.
+ * - An old replica stays in use until its replacement is complete.
+ * - After a takeover, the backup rejects records for that replica with TAKEN_OVER (fencing).
+ *
+ * **Failures.**
+ * - The backup is lost, slow or out of memory: the primary continues alone and picks another. It is
+ *   not redundant until that replica is complete. There is no quorum: availability comes first.
+ * - The primary was wrongly declared ended: it gets TAKEN_OVER, holds all effects, claims its own
+ *   tickets, and drops the items that the other pod has.
+ * - A pod does not respond to a claim in time: it is assumed to have none of the items. Running an
+ *   item twice is preferred to losing it.
+ * - A write to the log fails: replies stop waiting for the disk, and the write is retried.
+ * - Primary and backup are both lost: so are the items, unless a disk has them.
+ *
+ * This is primary-backup replication: N. Budhiraja et al., "The Primary-Backup Approach", 1993.
  */
 import type { NodeId, Random } from "../../../runtime/pure/ports.ts";
 import { inQueueOrder } from "./adoption.ts";
@@ -17,20 +64,25 @@ import type { QueueCopy } from "./queue-copy.ts";
 import { type KnownPods, RepeatLookups } from "./repeat-lookups.ts";
 import { type CopyState, SecondPlace } from "./second-place.ts";
 
-/** The pod that was told to go on is asked again after this, ms. */
+/** The delay before an unanswered Give is sent again. */
 const giveAgainMs = 500;
-/** How long copies of others may keep the pod from giving its own queue on, ms. */
+/**
+ * How long the hand-over waits for the primaries of this pod's replicas, and for a backup that is
+ * not stopping itself.
+ */
 const keepersMs = 2_000;
-/** How long providers may take to connect, so that they hear where their work goes on, ms. */
+/** How long the hand-over waits for providers to reconnect, so that they can receive Moved. */
 const providersMs = 1_000;
-/** A pod that was to go on, and says nothing for so long, is left out, ms. */
+/** The primary gives up on a backup that has not responded to Give for this long. */
 const silentMs = 6_000;
-/** Who has only outcomes does not wait for long until another pod takes them, ms. */
+/** How long a queue without open items waits for a pod that takes its outcomes. */
 const outcomesMs = 3_000;
 
-/** See the head of the file. */
+/**
+ * A `DemandQueue` with its backup and its write-ahead log, and this pod's replicas of other queues.
+ */
 export class LastingQueue {
-  /** For views; inputs go through here. */
+  /** For reading only. Inputs must go through this class. */
   readonly queue: DemandQueue;
   readonly #isStateKept: boolean;
   readonly #disk: DiskChanges;
@@ -38,9 +90,9 @@ export class LastingQueue {
   readonly #others: OtherQueues;
   readonly #lookups: RepeatLookups;
   #isStopping = false;
-  /** Since when the program is over. */
+  /** When the first `handOver` input said that the program has ended. */
   #overAtMs = Infinity;
-  /** The pod that was told to go on; `call` undefined: it is to be asked again. */
+  /** The backup that Give was sent to. While `call` is undefined, Give must be sent again. */
   #given:
     | {
         readonly to: QueueCopy;
@@ -50,20 +102,20 @@ export class LastingQueue {
       }
     | undefined;
   #isHandedOver = false;
-  /** Another pod may have taken items of this one. The claim asks which. */
+  /** Set while another pod may have taken over items of this queue. The claim finds out which. */
   #taken: { readonly by: NodeId; readonly claim: Claim } | undefined;
   #hasLostItems = false;
-  /** It stands still, so that the copy can come even with it. */
+  /** The queue is paused, so that the backup can catch up for the hand-over. */
   #isStill = false;
-  /** Until when the hand-over waits for providers; undefined: it has not begun to. */
+  /** Until when the hand-over waits for providers. Undefined before that wait begins. */
   #providersUntilMs: number | undefined;
   #isDrained = false;
   readonly #held = new HeldTurns();
-  /** Of the last turn. */
+  /** The time of the last tick. */
   #finishedMs = 0;
   #calls = 0;
   #out: LastingEffect[] = [];
-  /** Said with the queue's own words of this turn. */
+  /** Effects that must wait for the commit of this tick, like the queue's own. */
   #said: LastingEffect[] = [];
 
   constructor(
@@ -78,7 +130,10 @@ export class LastingQueue {
       readonly random: Random;
       /** Read only while a repeated add is looked up. */
       readonly pods: () => KnownPods;
-      /** Its next start finds what is on the disk, also after a planned stop. @default false */
+      /**
+       * The next incarnation will find the disk's contents, even after a planned stop. @default
+       * false
+       */
       readonly isStateKept?: boolean;
     },
   ) {
@@ -89,7 +144,7 @@ export class LastingQueue {
       random,
       ask: this.#ask,
       onLost: (peer, cause) => {
-        // A pod that is ending reports it if no other one takes its items.
+        // A stopping pod only reports it if no other pod takes its items.
         if (!this.#isStopping) this.#out.push({ type: "backupLost", peer, cause });
       },
     });
@@ -103,7 +158,7 @@ export class LastingQueue {
     });
   }
 
-  /** Whether another pod has the items now, or is about to. */
+  /** Whether Give has been sent, so that another pod has the items or is about to. */
   get isGiven(): boolean {
     return this.#given !== undefined || this.#isHandedOver;
   }
@@ -114,14 +169,16 @@ export class LastingQueue {
   }
 
   /**
-   * Whether all that is here would go on if this pod were lost now: its own queue, and those that
-   * lost pods had.
+   * Whether everything here would survive the loss of this pod: its own queue, and the replicas of
+   * lost pods.
    */
   get isRedundant(): boolean {
     return this.copy?.isWhole === true && !this.#others.hasOrphans;
   }
 
-  /** Whether an item that no queue has now may still turn up. Nobody may call it lost then. */
+  /**
+   * Whether an item that no queue has now may still appear. It must not be reported as lost then.
+   */
   get expectsItems(): boolean {
     return this.isGiven || this.#others.hasOrphans;
   }
@@ -131,13 +188,13 @@ export class LastingQueue {
     return this.#isStateKept && this.queue.isOnDisk;
   }
 
-  /** Where there is a copy, or will be one; undefined: nowhere. */
+  /** The state of the backup, which may still be filling. Undefined if there is none. */
   get copy(): CopyState | undefined {
     const state = this.#place.state();
     return state && this.#others.isAdopting ? { ...state, isWhole: false } : state;
   }
 
-  /** Unfinished items that no other pod has confirmed, and that the next start will not find. */
+  /** The number of unfinished items that are neither handed over nor on a persistent disk. */
   get unsavedItems(): number {
     return this.#isHandedOver || this.#isOnLastingDisk ? 0 : this.queue.openItems;
   }
@@ -147,12 +204,12 @@ export class LastingQueue {
     return this.#others.predecessors;
   }
 
-  /** Whether a pod that stays has a copy, or is getting one. */
+  /** Whether a pod that is not stopping has a replica, or a new replica is being filled. */
   get hasSuccessor(): boolean {
     return this.#place.hasGoodCopy || this.#place.isBeginning;
   }
 
-  /** Whether something is kept here of queues of other pods. */
+  /** Whether this pod holds replicas of other pods' queues. */
   get hasCopies(): boolean {
     return this.#others.hasCopies;
   }
@@ -162,17 +219,16 @@ export class LastingQueue {
     return this.#held.bytes;
   }
 
-  /** Whether the pod is ending. */
   get isStopping(): boolean {
     return this.#isStopping;
   }
 
-  /** Pods that have a copy, or are about to. */
+  /** The pods that have a replica of this queue, or are about to. */
   get copyPods(): readonly NodeId[] {
     return this.#place.pods;
   }
 
-  /** See `OtherQueues.lostPods`. */
+  /** See `BackupRole.lostPods`. */
   lostPods(): readonly NodeId[] {
     return this.#others.lostPods();
   }
@@ -238,7 +294,8 @@ export class LastingQueue {
       return;
     }
     if (input.type === "close" && input.code === "SHUTDOWN") {
-      // Who goes on does so with what there was: what this one ends with its process is not over.
+      // Closing cancels all items, but only in this process. The log and the backup must not see
+      // that.
       const last = this.#disk.leave(nowMs);
       if (last !== undefined) this.#out.push(last);
       this.#place.freeze();
@@ -254,7 +311,7 @@ export class LastingQueue {
     const said = this.#finishTurn(nowMs);
     const isAlone = !this.#isStopping && !this.queue.isCopied && this.#place.pods.length === 0;
     const isFirst = this.#out.length === 0 && this.#said.length === 0 && this.#held.isEmpty;
-    // What changes while the disk is being written goes there later.
+    // Changes made during a write only go into the next one.
     const isWritten = this.#disk.lastWrite <= this.#disk.endedWrite;
     if (isAlone && isFirst && isWritten) return said;
     this.#held.add([...said, ...this.#said], {
@@ -267,7 +324,7 @@ export class LastingQueue {
       else if (!this.#isStopping) this.#place.leaveAll();
       this.#place.tell(nowMs);
     }
-    // First, because the hand-over waits until nothing is held, and no further turn may come.
+    // Release first: the hand-over waits until nothing is held, and no further tick may come.
     this.#release();
     if (this.#isStopping) this.#handOver(nowMs);
     const out = this.#out;
@@ -344,18 +401,18 @@ export class LastingQueue {
     this.#taken ??= { by, claim: new Claim({ tickets: this.queue.tickets() }, pods, nowMs) };
   }
 
-  /** There is no copy that the queue could be given to. */
+  /** Resumes a paused queue, because the backup for its hand-over is gone. */
   #goOn(nowMs: number): void {
     if (!this.#isStill) return;
     this.#isStill = false;
     this.#providersUntilMs = undefined;
-    // What providers said meanwhile was not heard: they say it again over new links.
+    // Messages from providers were ignored during the pause. They resend them on new channels.
     this.queue.closeLinks(nowMs);
   }
 
-  /** Pods that have ended, and this one where others took it for ended. */
+  /** Advances takeovers: those of other pods' queues, and another pod's takeover of this queue. */
   #settleLosses(nowMs: number): void {
-    // Nobody may rely on a queue that goes on here before a copy of this one has it.
+    // A takeover is only confirmed once this queue's own backup has the adopted items.
     const adopted = this.#others.goOn(nowMs);
     this.#said.push(...adopted);
     if (adopted.length > 0) this.#place.adopted();
@@ -367,7 +424,7 @@ export class LastingQueue {
     this.#hasLostItems = true;
     this.queue.drop(claim.known);
     this.queue.closeLinks(nowMs);
-    // Nothing more is said of these items, nor to who works on them.
+    // Discard the held outcomes of the dropped items, and the messages for the closed channels.
     const isOurs = (effect: LastingEffect): boolean =>
       effect.type !== "send" && (effect.type !== "outcome" || !claim.known.has(effect.item.ticket));
     this.#held.keepOnly(isOurs);
@@ -383,7 +440,7 @@ export class LastingQueue {
     const { copy, isBeginning, hasGoodCopy } = this.#place;
     const isLate = nowMs >= this.#overAtMs + keepersMs;
     const isBusy = this.#others.isNeeded && !isLate;
-    // One that is ending too gives it on in turn, as long as it can.
+    // A backup that is stopping too is the last resort. It hands the items on if it has time.
     const isReady = copy !== undefined && !isBeginning && (hasGoodCopy || isLate) && !isBusy;
     if (isReady && this.queue.size > 0) {
       this.#providersUntilMs ??= nowMs + providersMs;
@@ -398,7 +455,7 @@ export class LastingQueue {
     }
   }
 
-  /** Nothing is left to be done, or given on. */
+  /** Whether the pod can stop without a hand-over. */
   #isOver(nowMs: number): boolean {
     if (!this.#held.isEmpty) return false;
     if (this.queue.size === 0) {
@@ -433,11 +490,12 @@ export class LastingQueue {
       this.#out.push(...this.queue.moved({ nodeId: to.nodeId, incarnation }, leases));
       this.#out.push({ type: "handedOver", to: to.nodeId });
     } else if (answer === undefined && nowMs < sinceMs + silentMs) {
-      // It may have gone on: only itself can tell.
+      // The backup may have taken over. Only it can tell, so ask again.
       this.#given = { to, sinceMs, call: undefined, askAtMs: nowMs + giveAgainMs };
     } else {
-      // It has started again since, and knows nothing of the queue. Or nobody hears of it: better
-      // that work is done twice than never. But it may have given the queue on before it ended.
+      // The backup refused, for example after a restart, or it timed out. Resume, because running
+      // an item twice is better than never. But a silent backup may have passed the items on: claim
+      // them.
       this.#given = undefined;
       const others = this.#others.nodeIds.filter((it) => it !== to.nodeId);
       if (answer === undefined) this.#askWhoHas(to.nodeId, others, nowMs);
@@ -447,7 +505,7 @@ export class LastingQueue {
   }
 
   #podAsked(asked: Extract<LastingInput, { readonly type: "podAsked" }>, nowMs: number): void {
-    // Who asks for its own items may have got them from here.
+    // A pod that claims its own items may have received them from this queue.
     const isOwn = asked.request.case === "claim" && asked.request.value.nodeId === "";
     const isDropping = this.#taken !== undefined || (this.isGiven && isOwn);
     const state = { isEnding: this.#isStopping, canTake: !this.#isStill, isDropping };
@@ -455,7 +513,9 @@ export class LastingQueue {
     if (answer !== undefined) this.#out.push({ type: "answerPod", call: asked.call, answer });
   }
 
-  /** Nobody can add to a queue that goes to another pod. Its items are asked for there. */
+  /**
+   * Refuses calls during the pause, except for repeats with a receipt. Other inputs are ignored.
+   */
   #answerWhileStill(input: DemandInput): void {
     if (!("call" in input) || input.type === "addCancelled") return;
     const add = input.type === "add" ? input : undefined;

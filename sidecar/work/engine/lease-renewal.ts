@@ -1,10 +1,13 @@
-/** What a capability says of the leases it holds, while they run and after a reconnect. */
+/** Renews a provider's leases, and resends their messages after a reconnect. */
 import type { Lease, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import type { PoolLink } from "./held-lease.ts";
 import { maxNamed, toDemand } from "./messages.ts";
 
-/** Renews the leases that the sidecar keeps alive. @param onlyRenewed false: all that run. */
+/**
+ * Renews the leases that the sidecar keeps alive.
+ * @param onlyAutoRenewed false renews all running leases.
+ */
 export function renewLink(
   state: CapabilityState,
   link: PoolLink,
@@ -31,9 +34,9 @@ export function renewLink(
 }
 
 /**
- * A Renew.
- * @param progress the application itself reported.
- * @param progressText how far it is with each of the leases, in its own words.
+ * Builds a Renew message.
+ * @param progress whether this is a heartbeat from the application itself.
+ * @param progressText the application's description of its progress.
  */
 export function renewOf(leases: Lease[], progress: boolean, progressText = ""): ToDemand {
   return toDemand({
@@ -42,7 +45,7 @@ export function renewOf(leases: Lease[], progress: boolean, progressText = ""): 
   });
 }
 
-/** After a reconnect: STARTED and verbs may have been lost on the way, and are the same twice. */
+/** Resends Started and settlements, which a reconnect may have lost. Both are idempotent. */
 export function repeatHeld(state: CapabilityState, link: PoolLink, nowMs: number): void {
   for (const lease of link.target.leases.values()) {
     if (lease.phase === "running") {

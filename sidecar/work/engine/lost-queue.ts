@@ -1,8 +1,8 @@
-/** What a capability holds of a queue that is lost, because the demand's node started again. */
+/** Ends a provider's leases when the demand's node has restarted. */
 import type { CapabilityState } from "./capability-state.ts";
 import type { HeldLease, Target } from "./held-lease.ts";
 
-/** The demand's node has started again: what it had granted is lost with its queue. */
+/** Records the incarnation of the demand's node. If it has changed, the old leases are lost. */
 export function metIncarnation(
   state: CapabilityState,
   target: Target,
@@ -22,7 +22,7 @@ export function metIncarnation(
   target.grantedBy = incarnation;
 }
 
-/** Nobody will confirm the verb: its callers are told that it is stale. */
+/** Gives up on a settlement that will never be confirmed. Its callers get STALE_LEASE. */
 export function giveUpVerb(state: CapabilityState, lease: HeldLease, why: string): void {
   for (const call of lease.verb?.calls ?? []) {
     const detail = `The Demand did not confirm it: ${why}. Another worker may do the item again.`;

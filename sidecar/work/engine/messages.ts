@@ -1,7 +1,7 @@
 /**
- * The messages the engines send, as plain values of the generated types. `create()` walks the
- * descriptor for each message; these literals are the same values (a test compares) at a tenth of
- * it.
+ * Builders for the messages that the engines send. They use object literals because `create()`
+ * walks the descriptor for each message and is ten times slower. A test checks that both give the
+ * same values.
  */
 import type {
   Delivery,
@@ -15,27 +15,24 @@ import type {
 type ToProviderKind = Exclude<ToProvider["kind"], { case: undefined }>;
 type ToDemandKind = Exclude<ToDemand["kind"], { case: undefined }>;
 
-/** Wraps what a demand says. */
 export function toProvider(kind: ToProviderKind): ToProvider {
   return { $typeName: "spillway.work.v1.ToProvider", kind };
 }
 
-/** Wraps what a provider says. */
 export function toDemand(kind: ToDemandKind): ToDemand {
   return { $typeName: "spillway.work.v1.ToDemand", kind };
 }
 
-/** Names a delivery. */
+/** The wire identifier of one delivery of an item. */
 export function leaseOf(sequence: number, delivery: number): Lease {
   return { $typeName: "spillway.work.v1.Lease", sequence: BigInt(sequence), delivery };
 }
 
-/** Items, each with its lease. */
 export function deliver(items: Delivery[]): ToProvider {
   return toProvider({ case: "deliver", value: { $typeName: "spillway.work.v1.Deliver", items } });
 }
 
-/** What became of leases. */
+/** Reports the same status for several leases. */
 export function settled(leases: Lease[], status: SettledStatus, state: string): ToProvider {
   return toProvider({
     case: "settled",
@@ -43,10 +40,9 @@ export function settled(leases: Lease[], status: SettledStatus, state: string): 
   });
 }
 
-/** Leases that one message may name. */
+/** The maximum number of leases in one message. */
 export const maxNamed = 1_000;
 
-/** How many providers there are. */
 export function providersOf(counts: {
   readonly desired: number;
   readonly max: number;
@@ -55,7 +51,7 @@ export function providersOf(counts: {
   return { $typeName: "spillway.work.v1.Providers", ...counts };
 }
 
-/** Deliveries permitted since Admit, in all. */
+/** @param limit the cumulative number of deliveries allowed since Admit. */
 export function credit(limit: number, revision: number): ToDemand {
   return toDemand({
     case: "credit",

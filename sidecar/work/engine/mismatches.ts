@@ -1,31 +1,34 @@
-/**
- * Providers that were refused because their contract differs. Such a provider leaves at once and
- * asks again every 30 s, so without this list nobody could say why it is not connected.
- */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 
-/** Providers remembered at most; the one that asked longest ago goes first. */
+/** Beyond this many providers, the one with the oldest Hello is evicted. */
 const maxMismatches = 100;
 
-/** A provider that has not asked again for this long is forgotten, ms: three of its periods. */
+/** A provider is no longer reported after three of its retry intervals without a Hello. */
 const rememberedMs = 90_000;
 
-/** A provider whose contract differs. */
+/** A provider with an incompatible contract. */
 export interface Mismatch {
   readonly nodeId: NodeId;
   readonly capability: string;
-  /** Names both contracts. */
+  /** Describes how the contracts differ. */
   readonly reason: string;
 }
 
-/** Bounded memory of mismatches, in the order of their last asking. */
+/**
+ * The providers that were refused because of their contract, ordered by their last Hello. Such a
+ * provider disconnects at once and retries every 30 s, so explanations could not mention it without
+ * this list.
+ */
 export class Mismatches {
   readonly #entries = new Map<
     string,
     { readonly mismatch: Mismatch; readonly askedAtMs: number }
   >();
 
-  /** A provider asked and was refused. @returns false when it was for the same reason as before. */
+  /**
+   * Records a refusal.
+   * @returns false if the provider's previous refusal had the same reason.
+   */
   note(mismatch: Mismatch, nowMs: number): boolean {
     const key = keyOf(mismatch);
     const before = this.#entries.get(key)?.mismatch.reason;
@@ -36,17 +39,17 @@ export class Mismatches {
     return mismatch.reason !== before;
   }
 
-  /** The provider came with a contract that fits. */
+  /** Called when the provider returns with a compatible contract. */
   forget(provider: Pick<Mismatch, "nodeId" | "capability">): void {
     this.#entries.delete(keyOf(provider));
   }
 
-  /** The demand's own contract changed: everyone is judged anew. */
+  /** Called when the demand's own contract changes. */
   clear(): void {
     this.#entries.clear();
   }
 
-  /** Providers that asked lately. Cost: a walk of all. */
+  /** The providers that were refused recently. */
   recent(nowMs: number): Mismatch[] {
     return [...this.#entries.values()]
       .filter(({ askedAtMs }) => nowMs - askedAtMs < rememberedMs)

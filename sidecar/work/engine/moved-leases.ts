@@ -1,4 +1,4 @@
-/** A demand's pod is ending, and another one goes on with its queue: what runs goes on too. */
+/** The provider's part in a hand-over: running leases move to the pod that now has the queue. */
 import type { Lease, Moved, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import type { PoolLink, Target } from "./held-lease.ts";
@@ -8,26 +8,27 @@ import { deliveriesOfPod } from "./item-record.ts";
 import { renewLink, repeatHeld } from "./lease-renewal.ts";
 import { newTarget, targetKey } from "./target.ts";
 
-/** Takes over where leases are now. What was said of them is said again there. */
+/** Handles Moved. Updates the leases, and resends their pending messages to the new pod. */
 export function takeMoved(
   state: CapabilityState,
   { target: from }: PoolLink,
   moved: Moved,
   nowMs: number,
 ): void {
-  // A node is known by what it has of ours: any other name would cost memory and time.
+  // Only create a target if a held lease moves there. Arbitrary node ids would waste memory and
+  // time.
   if (!moved.leases.some((it) => it.to && it.from && from.leases.has(leaseKey(it.from)))) return;
   const to = targetOf(state, moved.nodeId, from);
   const incarnation = Number(moved.incarnation);
-  // Of another start than the node itself has told, or granted by: then it says nothing true.
+  // Ignore the message if it contradicts the incarnation that is known for that node.
   const known = state.sessions.get(moved.nodeId) ?? (to.grantedBy || incarnation);
   if (known !== incarnation) return;
   to.grantedBy = incarnation;
   for (const { from: before, to: wire } of moved.leases) {
     const lease = before && from.leases.get(leaseKey(before));
     if (lease === undefined || wire === undefined || to.leases.has(leaseKey(wire))) continue;
-    // No item that came from another pod has so few: the name is of one that the demand has yet to
-    // deliver, and would get this one's result.
+    // An adopted item never has such a low delivery number. This identifier could belong to an item
+    // that the demand has yet to deliver, which would then get this item's result.
     if (wire.delivery < deliveriesOfPod) continue;
     state.book.move(lease, to, wire);
     if (lease.verb !== undefined) {
@@ -38,7 +39,7 @@ export function takeMoved(
   const { link } = to;
   if (link === undefined || link.phase === "asking") {
     to.retryAtMs = nowMs;
-    // Its Hello did not name them.
+    // The pending Hello does not list the moved leases.
     if (link !== undefined) abandonLink(state, link, "there is more to name in Hello");
     return;
   }
@@ -50,14 +51,14 @@ function targetOf(state: CapabilityState, nodeId: string, { demand }: Target): T
   const key = targetKey(nodeId, demand);
   const known = state.targets.get(key);
   if (known !== undefined) return known;
-  // Its announcement is on the way: until then only what is held is settled there.
+  // The demand has not been announced yet. Until then the target is only used to settle leases.
   const target = newTarget({ nodeId, demand, incarnation: 0, desired: 0, max: 0, connected: 0 });
   target.announced = false;
   state.targets.set(key, target);
   return target;
 }
 
-/** The same verb for another lease. */
+/** The same settlement with another lease identifier. */
 function verbFor(message: ToDemand, lease: Lease): ToDemand {
   const { kind } = message;
   switch (kind.case) {

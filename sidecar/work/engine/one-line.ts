@@ -1,6 +1,6 @@
 /**
- * Text of another program as a part of a line: no control characters, and cut, which shows, where
- * it is longer than `maxLength` characters.
+ * Makes a string from another program safe to show within a line. Replaces control characters with
+ * spaces, and truncates it with an ellipsis after `maxLength` characters.
  */
 export function oneLine(text: string, maxLength: number): string {
   const line = text.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+/gu, " ").trim();

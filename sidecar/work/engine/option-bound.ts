@@ -1,14 +1,14 @@
-/** Longest duration that an option or an item may name: 7 days, in ms. */
+/** The longest duration that an option or an item may specify: 7 days. */
 export const maxDurationMs = 7 * 24 * 3_600_000;
 
-/** Longest lease without a renewal, in ms. */
+/** The longest time that a lease can last without a renewal. */
 export const longestLeaseMs = 3_600_000;
 
 /**
- * Largest payload that a message of 16 MiB holds beside its other fields, bytes: `mostWords` take
- * up to 3 bytes each.
+ * The largest payload that fits in a 16 MiB message with the other fields. These include up to
+ * `maxErrorChars` characters of up to 3 bytes each.
  */
 export const largestPayloadBytes = 16 * 1_048_576 - 131_072;
 
-/** Characters of why attempts of an item failed, and of how it ended, all together. */
+/** The limit on the total characters in an item's attempt errors and its error outcome. */
 export const mostWords = 32_768;

@@ -1,7 +1,3 @@
-/**
- * What a pod does for the queues of other pods of the Demand: it keeps copies of them, and goes on
- * with one when its pod gives it away, or has ended without a word.
- */
 import { create } from "@bufbuild/protobuf";
 import {
   ClaimedSchema,
@@ -20,11 +16,11 @@ import { type KeptQueue, KeptQueues, keyOf } from "./kept-queues.ts";
 import type { AskPod, CopyAnswer, CopyRequest, LastingEffect, OtherPod } from "./lasting-events.ts";
 import { type AddedTicket, addedTicketOf, isReceipt, receiptLimits } from "./receipts.ts";
 
-/** Queues that went on here, and may be asked for again. */
+/** How many takeovers are remembered, for repeated Gives, claims and fencing. */
 const remembered = 100;
-/** Items that are taken in at once: others have their turn in between. */
+/** The number of items adopted in one tick, so that other work can run in between. */
 const itemsAtOnce = 1_000;
-/** A copy and the queue together have at most so many times what one queue may hold. */
+/** A replica and this pod's own queue together may hold this many times the limit of one queue. */
 const mostQueues = 4;
 
 const kept: CopyAnswer = { case: "kept", value: { $typeName: "spillway.queues.v1.Kept" } };
@@ -35,7 +31,7 @@ const refusedAs = (code: string): CopyAnswer => ({
 const refused = refusedAs("");
 const takenOver = refusedAs("TAKEN_OVER");
 
-/** What another pod asks. */
+/** A request from another pod. */
 export interface PodAsked {
   readonly peer: WorkPeer;
   readonly call: number;
@@ -44,40 +40,43 @@ export interface PodAsked {
   readonly memory: MemoryLevel;
 }
 
-/** How the own queue stands. */
+/** The state of this pod's own queue. */
 interface OwnState {
   readonly isEnding: boolean;
-  /** Whether it can take in another one. */
+  /** Whether the queue can adopt another one. */
   readonly canTake: boolean;
-  /** It is about to drop the items that another pod has. */
+  /** The queue is about to drop the items that another pod has. */
   readonly isDropping: boolean;
 }
 
-/** A queue that goes on here. */
+/** A queue that this pod has taken over, or is taking over. */
 interface TakenQueue {
   readonly owner: WorkPeer;
-  /** Number of the copy that it goes on from. */
+  /** The number of the replica that was taken over. */
   readonly copy: number;
-  /** None once they are here. */
+  /** Emptied once all items are adopted. */
   items: readonly GivenItem[];
-  /** Calls by which its pod gave it, and that wait for an answer. None: the pod had ended. */
+  /** The Give calls that wait for a response. Empty in a failover. */
   calls: number[];
-  /** Items that are here. */
+  /** How many of `items` have been adopted. */
   here: number;
-  /** What running deliveries are called. */
+  /** The old and new identifiers of the running leases. */
   leases: MovedLease[];
 }
 
-/** See the head of the file. */
+/**
+ * This pod's role as the backup of other pods of the Demand. It stores their replicas, and takes
+ * over a queue in a hand-over or a failover. lasting-queue.ts explains the protocol.
+ */
 export class OtherQueues {
   readonly #queue: DemandQueue;
   readonly #self: WorkPeer;
   readonly #ask: AskPod;
   readonly #kept = new KeptQueues();
   readonly #taken = new Map<string, TakenQueue>();
-  /** Of pods that have ended: what other pods have of their queues is asked first. */
+  /** The failovers that are still asking the other pods which items they have. */
   readonly #claims = new Map<string, { readonly owner: WorkPeer; readonly claim: Claim }>();
-  /** Those whose items are not all here yet. */
+  /** The takeovers whose items are not all adopted yet. */
   #arriving: TakenQueue[] = [];
   #pods: readonly OtherPod[] = [];
 
@@ -87,17 +86,17 @@ export class OtherQueues {
     this.#ask = ask;
   }
 
-  /** Whether something is kept of a pod that can be reached, or is being taken in. */
+  /** Whether this pod holds the replica of a connected primary, or is adopting a queue. */
   get isNeeded(): boolean {
     return this.#kept.isNeeded || this.#arriving.length > 0;
   }
 
-  /** Whether items of a lost pod wait here in a copy, or are being taken in. */
+  /** Whether items of a lost pod are waiting in a replica here, or are being adopted. */
   get hasOrphans(): boolean {
     return this.#arriving.length > 0 || this.#claims.size > 0 || this.lostPods().length > 0;
   }
 
-  /** Whether a queue is being taken in, which takes several turns if it is large. */
+  /** Whether a queue is being adopted, which takes several ticks if it is large. */
   get isAdopting(): boolean {
     return this.#arriving.length > 0;
   }
@@ -116,7 +115,7 @@ export class OtherQueues {
     return this.#kept.size > 0;
   }
 
-  /** Pods that have a copy here, and have left the Demand or cannot be reached. */
+  /** The pods that have a complete replica here, and have left the Demand or are unreachable. */
   lostPods(): readonly NodeId[] {
     const isLost = ({ owner, lostAtMs }: KeptQueue): boolean =>
       lostAtMs < Infinity || this.#pods.every(({ nodeId }) => nodeId !== owner.nodeId);
@@ -134,17 +133,19 @@ export class OtherQueues {
     this.#kept.expire(nowMs);
   }
 
-  /** This process needs the memory itself. */
+  /** Drops replicas, because this process needs the memory. */
   drop(): void {
     this.#kept.drop();
   }
 
-  /** A pod cannot ask any more. */
+  /** Called when the connection from a primary is lost. */
   podLost(nodeId: NodeId, nowMs: number): void {
     this.#kept.lost(nodeId, nowMs);
   }
 
-  /** Other pods of the Demand. A newer start of one shows that the one before has ended. */
+  /**
+   * Sets the other pods of the Demand. A newer incarnation proves that the previous one has ended.
+   */
   usePods(pods: readonly OtherPod[], nowMs: number): void {
     this.#pods = pods;
     for (const { claim } of this.#claims.values()) claim.keepPods(this.nodeIds);
@@ -152,7 +153,7 @@ export class OtherQueues {
     this.#claim(({ owner }) => (starts.get(owner.nodeId) ?? 0) > owner.incarnation, nowMs);
   }
 
-  /** These pods have certainly ended. */
+  /** Starts the failover of those terminated pods that are also disconnected. */
   podsEnded(nodeIds: readonly NodeId[], nowMs: number): void {
     this.#claim(
       ({ owner, lostAtMs }) => lostAtMs < Infinity && nodeIds.includes(owner.nodeId),
@@ -160,14 +161,15 @@ export class OtherQueues {
     );
   }
 
-  /** @returns whether it had asked that. */
+  /** @returns whether the call belongs to one of the claims. */
   answered(call: number, answer: CopyAnswer | undefined, nowMs: number): boolean {
     return [...this.#claims.values()].some(({ claim }) => claim.answered(call, answer, nowMs));
   }
 
   /**
-   * Goes on with queues: of pods that have ended, as far as nobody else has their items.
-   * @returns effects only if the last items of a queue were taken in now.
+   * Advances the claims, and adopts the next batch of items. A failover only adopts the items that
+   * no other pod has.
+   * @returns effects only if this batch completed a takeover.
    */
   goOn(nowMs: number): readonly LastingEffect[] {
     for (const [key, { owner, claim }] of this.#claims) {
@@ -202,13 +204,13 @@ export class OtherQueues {
 
   #answerOf({ leases }: TakenQueue): CopyAnswer {
     const incarnation = BigInt(this.#self.incarnation);
-    // Without `create`, which copies the list: a pod may ask thousands of times at once.
+    // Avoids `create`, which copies the list: a pod may send thousands of Gives at once.
     return { case: "taken", value: { $typeName: "spillway.queues.v1.Taken", incarnation, leases } };
   }
 
   /**
-   * Answers another pod.
-   * @returns undefined: later, by `goOn`.
+   * Handles a request from another pod.
+   * @returns undefined if `advanceTakeovers` will respond later.
    */
   answer(
     { peer, call, request, memory }: PodAsked,
@@ -225,7 +227,7 @@ export class OtherQueues {
       }
       case "records":
         if (this.#isTaken(peer, request.value.copy)) return takenOver;
-        // It lives: whoever said that it has ended was wrong.
+        // The primary is alive after all, so cancel its failover.
         this.#claims.delete(keyOf(peer));
         this.#kept.keep(peer, request.value, nowMs);
         return kept;
@@ -236,7 +238,8 @@ export class OtherQueues {
       case "give":
         return canTake ? this.#give(peer, call, request.value) : refused;
       case "claim":
-        // It asks again. An answer now could leave an item with both pods, or with neither.
+        // The pod will ask again. A response now could leave an item with both pods, or with
+        // neither.
         if (this.#arriving.length > 0 || isDropping) return refused;
         return { case: "claimed", value: this.#claimed(request.value) };
       case "findReceipts":
@@ -244,7 +247,9 @@ export class OtherQueues {
     }
   }
 
-  /** Receipts of a producer in replicas that can be taken over, or are. Cost: a walk of them. */
+  /**
+   * A producer's receipts in the replicas that are complete or being adopted. Scans all of them.
+   */
   replicatedReceipts(producerId: string): AddedTicket[] {
     const replicas = [...this.#kept.whole(), ...this.#arriving];
     return replicas.flatMap(({ items }) =>
@@ -266,7 +271,7 @@ export class OtherQueues {
     return { $typeName: "spillway.queues.v1.Receipts", receipts };
   }
 
-  /** Begins to go on with queues of pods that have ended. */
+  /** Starts a claim for each complete replica whose primary has ended. */
   #claim(hasEnded: (queue: KeptQueue) => boolean, nowMs: number): void {
     for (const queue of this.#kept.whole().filter(hasEnded)) {
       const { owner, items, wholeCopy: copy } = queue;
@@ -294,7 +299,7 @@ export class OtherQueues {
     return copy <= (this.#taken.get(keyOf(owner))?.copy ?? 0);
   }
 
-  /** A pod that is ending gives its queue away. */
+  /** Handles Give, the request of a stopping primary to take over its queue. */
   #give(owner: WorkPeer, call: number, give: Give): CopyAnswer | undefined {
     const before = this.#taken.get(keyOf(owner));
     if (before?.copy === give.copy) {
@@ -306,7 +311,7 @@ export class OtherQueues {
     if (items === undefined) return refused;
     // A planned hand-over is complete: the pod has issued no ticket that it does not account for.
     this.#queue.origins.add({ ...owner, sequence: Infinity });
-    // Other starts of the pod do not ask again.
+    // Other incarnations of that pod will not repeat their Give.
     for (const it of this.#taken.values()) if (it.owner.nodeId === owner.nodeId) it.leases = [];
     this.#take({ owner, copy: give.copy, items, calls: [call], here: 0, leases: [] });
     return undefined;

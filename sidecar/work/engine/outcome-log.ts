@@ -1,28 +1,30 @@
-/** Outcomes in the order in which they were recorded, bounded by count, bytes and age. */
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { DemandSettings } from "../../../resources/settings/index.ts";
 import { EndedItem, type KnownItem, type Item, type Outcome } from "./item.ts";
 import { errorBytes } from "./item-errors.ts";
 
-/** What an entry costs beside its payloads: the item, its places in maps. Bytes. */
+/** The memory of an entry without its payloads: the item and its map entries. */
 const entryOverheadBytes = 512;
 
-/** A dead item: it can be redriven or discarded. */
+/** A dead item, which can still be redriven or discarded. */
 interface DeadEntry {
   readonly outcomeNumber: number;
   readonly item: Item;
   readonly atMs: number;
 }
 
-/** Of a redriven or discarded item only the outcome's number stays: the list is searched by it. */
+/** A removed entry leaves its outcome number behind, because the binary search needs it. */
 type VoidEntry = number;
 
 type LiveEntry = EndedItem | DeadEntry;
 type Entry = LiveEntry | VoidEntry;
 
-/** A first-in, first-out list of ended items. Void entries are skipped. */
+/**
+ * Ended items in the order of their outcomes, limited by count, bytes and age. The oldest are
+ * evicted first.
+ */
 export class OutcomeLog {
-  /** Places before `#first` are empty: a dropped item is held by nothing from then on. */
+  /** The slots before `#first` are cleared, so that evicted items can be garbage collected. */
   #entries: (Entry | undefined)[] = [];
   #first = 0;
   #live = 0;
@@ -30,32 +32,31 @@ export class OutcomeLog {
   #dropped = 0;
   #overflowAtMs = -Infinity;
 
-  /** Entries that were dropped because of a bound. */
+  /** The number of entries that were evicted by a limit. */
   get dropped(): number {
     return this.#dropped;
   }
 
-  /** When an entry was dropped last that was not too old: there was no room for it. */
+  /** When an entry was last evicted by the count or byte limit, and not by age. */
   get overflowAtMs(): number {
     return this.#overflowAtMs;
   }
 
-  /** The dead item that ended last, and when. */
+  /** The most recent dead item, and when it died. */
   lastDead(): { readonly item: Item; readonly atMs: number } | undefined {
     return this.#entries.findLast(isDead);
   }
 
-  /** Entries that count. */
+  /** The number of entries, without tombstones. */
   get size(): number {
     return this.#live;
   }
 
-  /** Bytes that count. */
   get sizeBytes(): number {
     return this.#bytes;
   }
 
-  /** Takes in an item that has just got outcome `outcomeNumber`. */
+  /** Appends an item that has just received its outcome. */
   add(known: KnownItem, nowMs: number): void {
     const { outcomeNumber } = known;
     this.#entries.push(
@@ -65,7 +66,7 @@ export class OutcomeLog {
     this.#bytes += sizeOf(known);
   }
 
-  /** Takes out an item that is not over, or not here. Call before its outcome is forgotten. */
+  /** Replaces the item's entry with a tombstone. Call this before clearing the item's outcome. */
   void(item: KnownItem): void {
     this.#entries[this.#lowerBound(item.outcomeNumber - 1)] = item.outcomeNumber;
     this.#live -= 1;
@@ -73,7 +74,7 @@ export class OutcomeLog {
     this.#compact();
   }
 
-  /** Items that ended at `atMs` or before, oldest first. Cost: a walk of the log. */
+  /** The items that ended at or before `atMs`, oldest first. Scans the whole log. */
   endedBy(atMs: number): KnownItem[] {
     const out: KnownItem[] = [];
     for (const entry of this.#entries) {
@@ -82,7 +83,10 @@ export class OutcomeLog {
     return out;
   }
 
-  /** @returns items over the bounds, oldest first; they are out of the log. */
+  /**
+   * Evicts the entries that exceed the limits.
+   * @returns their items, oldest first.
+   */
   trim(bounds: DemandSettings["retention"], nowMs: number): readonly KnownItem[] {
     let out: KnownItem[] | undefined;
     for (;;) {
@@ -105,14 +109,14 @@ export class OutcomeLog {
     return out;
   }
 
-  /** When `trim` has something to do: at once, when the oldest entry comes of age, or never. */
+  /** When `trim` is next needed: at once, when the oldest entry gets too old, or never. */
   nextDeadlineMs(bounds: DemandSettings["retention"]): number {
     const entry = this.#head();
     if (entry === undefined) return Infinity;
     return this.#isOver(bounds) ? entry.atMs : entry.atMs + bounds.maxAgeMs;
   }
 
-  /** Items whose outcome number is above `after`, oldest first, at most `limit`. */
+  /** Up to `limit` items whose outcome number is above `after`, oldest first. */
   after(after: number, limit: number): KnownItem[] {
     const out: KnownItem[] = [];
     for (let index = this.#lowerBound(after); index < this.#entries.length; index++) {
@@ -140,7 +144,7 @@ export class OutcomeLog {
     this.#first += 1;
   }
 
-  /** First place whose number is above `after`: numbers grow along the list. */
+  /** The first index whose outcome number is above `after`. Entries are sorted by that number. */
   #lowerBound(after: number): number {
     let low = this.#first;
     let high = this.#entries.length;
@@ -153,7 +157,7 @@ export class OutcomeLog {
     return low;
   }
 
-  /** Drops what is behind the first entry, and void entries, once they are half of the list. */
+  /** Removes cleared slots and tombstones once they make up half of the array. */
   #compact(): void {
     if (this.#entries.length < 256 || this.#entries.length < 2 * this.#live) return;
     this.#entries = this.#entries.filter(isLive);

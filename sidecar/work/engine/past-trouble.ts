@@ -1,21 +1,21 @@
-/** Trouble that is over: `spillway status` still tells it to a person who looks a little later. */
+/** Errors stay visible in `spillway status` for a while, for a person who looks a little later. */
 
-/** For this long after the last time. */
+/** How long an error is reported after its last occurrence. */
 const toldMs = 300_000;
 
-/** Trouble that came once or again, with no pause between two times in which it was forgotten. */
+/** A series of errors of one kind. The count restarts after a gap of `recentWindowMs`. */
 export interface Trouble {
   readonly count: number;
   readonly lastMs: number;
 }
 
-/** Counts one more time. */
+/** Counts one more occurrence. */
 export function countTrouble(before: Trouble | undefined, nowMs: number): Trouble {
   const isFirst = before === undefined || !isTold(before.lastMs, nowMs);
   return { count: isFirst ? 1 : before.count + 1, lastMs: nowMs };
 }
 
-/** Whether trouble is still told that came last at `lastMs`. */
+/** Whether something that last happened at `lastMs` is still reported. */
 export function isTold(lastMs: number, nowMs: number): boolean {
   return nowMs - lastMs < toldMs;
 }

@@ -1,7 +1,54 @@
 /**
- * Which demands a capability joins: first those below desired, then those below max, by score, up
- * to maxDemands; a choice among the best by weight, a jittered start, and belief corrected by FULL
- * Moves between demands come with its second half.
+ * Placement decides which demands a provider connects to. This file is the provider's side, with
+ * the score in ranking.ts. The demand's side is provider-admission.ts.
+ *
+ * **Problem.** A Demand wants `desiredProviders` and allows `maxProviders`, and a Capability serves
+ * at most `maxDemands` queues. There is no coordinator. Providers only know the counts from
+ * announcements, which are out of date, and many providers act on the same counts at once. So the
+ * provider ranks and chooses, but the demand alone decides on admission.
+ *
+ * **Choice.** While a provider has chosen fewer than `maxDemands`, it chooses more: first among the
+ * demands below `desiredProviders`, then among those below `maxProviders`. Within each group,
+ * demands are ranked by provider deficit, latency and error rate, and those on unverified nodes
+ * come last. To avoid a thundering herd, the choice among the best three is random, weighted by
+ * score, and the channel is opened after a random delay. A provider does not leave a joined demand
+ * for a better one.
+ *
+ * **Admission.** The provider sends Hello with its contract's hash, its slots and the leases that
+ * it still holds. The demand responds with Admit, Full, Draining or Incompatible. Admit and Full
+ * carry the current counts, which correct the provider's view. If the hash is unknown, Incompatible
+ * asks for a second Hello with the contract's descriptors.
+ *
+ * **States** of a demand at the provider (`Target`):
+ * - Candidate: announced, and not chosen. Left when it is chosen, after any backoff has passed.
+ * - Chosen: waits for the connection and the random delay. Left by sending Hello, or back to
+ *   candidate after a failed dial or 10 s.
+ * - Asking: waits for the response to Hello. Left by Admit (joined), by a refusal (guest), or back
+ *   to candidate after 5 s.
+ * - Joined: exchanges credit and items (demand-queue.ts). Left when the demand revokes the
+ *   admission or hoards credit (guest), when the channel is lost (candidate), or when the
+ *   connection is lost (chosen).
+ * - Guest: gets no items, but renews and settles its leases. Left when none remain (candidate).
+ *
+ * A provider that holds leases of a demand reconnects to it regardless of the ranking.
+ *
+ * **Invariants.**
+ * - A demand never has more than `maxProviders` admitted providers, whatever the races, because
+ *   only the demand counts them. Guests and disconnected providers do not count.
+ * - A provider is one Capability of one node, and has at most one channel to a demand.
+ * - A channel that is only opened to settle leases never takes a provider beyond `maxDemands`.
+ *
+ * **Failures.**
+ * - A provider is lost: its admission is free at once, while its leases last until they expire. If
+ *   it returns to a demand that has filled up, it finishes them as a guest.
+ * - A provider restarts: the Hello of the new incarnation ends the old one's leases. A Hello from
+ *   an older incarnation is rejected.
+ * - A demand is unreachable: its error rate rises, which lowers its score and lengthens the
+ *   backoff, up to 30 s. The provider chooses another demand meanwhile.
+ * - A demand refuses: the provider retries after 1 to 2 s (Full), 5 s (Draining) or 30 s
+ *   (Incompatible).
+ *
+ * The reasons for these rules are in docs/decisions/work.md.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Candidate } from "./capability-events.ts";
@@ -11,16 +58,16 @@ import type { Target } from "./held-lease.ts";
 import { activeCount, countTry, forgetIfGone, newTarget, owes, targetKey } from "./target.ts";
 import { chooseByWeight, medianOf, rankGroup, type RankGroup, scoreOf } from "./ranking.ts";
 
-/** A chosen node that cannot be reached in this time is left for a while, ms. */
+/** A chosen demand whose node is not reached within this time counts as failed. */
 const reachTimeoutMs = 10_000;
 
-/** Candidates kept at most; further ones are not looked at. */
+/** Candidates beyond this number are ignored. */
 const maxTargets = 10_000;
 
-/** Takes over the list of known demands. */
+/** Replaces the list of announced demands. */
 export function takeCandidates(state: CapabilityState, candidates: readonly Candidate[]): void {
   for (const target of state.targets.values()) target.announced = false;
-  // Those whose nodes may not exist come last, so that they are the ones left out.
+  // Unverified nodes come last, so that `maxTargets` cuts them off first.
   const ordered = candidates.toSorted(
     (one, other) => Number(one.isHearsay ?? false) - Number(other.isHearsay ?? false),
   );
@@ -34,7 +81,7 @@ export function takeCandidates(state: CapabilityState, candidates: readonly Cand
     target.announced = true;
     target.announcedRttMs = candidate.rttMs;
     target.isHearsay = candidate.isHearsay ?? false;
-    // A link tells more, and sooner, than announcements do.
+    // A joined channel has more recent counts than announcements.
     if (target.link?.phase === "joined") continue;
     target.desired = candidate.desired;
     target.max = candidate.max;
@@ -43,7 +90,7 @@ export function takeCandidates(state: CapabilityState, candidates: readonly Cand
   for (const target of state.targets.values()) forgetIfGone(state, target);
 }
 
-/** Chooses, opens links whose time has come, gives up what cannot be reached. */
+/** Gives up on unreachable demands, chooses new ones, and opens the channels that are due. */
 export function place(state: CapabilityState, nowMs: number): void {
   for (const target of state.targets.values()) {
     if (target.link !== undefined) continue;
@@ -56,13 +103,13 @@ export function place(state: CapabilityState, nowMs: number): void {
   for (const target of state.targets.values()) {
     if (target.link !== undefined || !state.sessions.has(target.nodeId)) continue;
     const due = target.chosen && nowMs >= target.joinAtMs;
-    // What is held has to be renewed and settled, whatever the ranking says.
+    // Held leases must be renewed and settled, regardless of the ranking.
     const owed = owes(target) && nowMs >= target.retryAtMs;
     if (due || owed) openLink(state, target, nowMs);
   }
 }
 
-/** When `place` has something to do by itself. */
+/** When `place` must run next if nothing else changes. */
 export function placementDeadlineMs(state: CapabilityState): number {
   let deadlineMs = Infinity;
   const full = activeCount(state) >= state.options.maxDemands;
@@ -90,7 +137,7 @@ export function placementDeadlineMs(state: CapabilityState): number {
   return deadlineMs;
 }
 
-/** Nodes that a session is wanted with. */
+/** The nodes that the pool needs a connection to. */
 export function wantedNodes(state: CapabilityState): Set<NodeId> {
   const nodes = new Set<NodeId>();
   for (const target of state.targets.values()) {
@@ -101,7 +148,7 @@ export function wantedNodes(state: CapabilityState): Set<NodeId> {
   return nodes;
 }
 
-/** Leaves what is over maxDemands and owes nothing; the lowest score first. */
+/** Leaves demands beyond maxDemands, lowest score first. Demands with held leases are not left. */
 export function leaveSurplus(state: CapabilityState): void {
   const median = medianOf(knownRtts(state));
   const idle = [...state.targets.values()]
@@ -114,7 +161,7 @@ export function leaveSurplus(state: CapabilityState): void {
   }
 }
 
-/** The score of a demand as of now. */
+/** Returns a function that scores demands with the current median round-trip time. */
 export function targetScorer(state: CapabilityState): (target: Target) => number {
   const median = medianOf(knownRtts(state));
   return (target) => score(state, target, median);

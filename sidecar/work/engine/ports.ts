@@ -1,35 +1,38 @@
-/** What the engines need from outside beside their inputs. */
+/** The dependencies of the engines. */
 import type { Incarnation, NodeId, Random } from "../../../runtime/pure/ports.ts";
 import type { ContractVerdict, WorkContract } from "../../contract/work-contract.ts";
 import type { Tickets } from "./ticket.ts";
 
 /** Checks a payload against the engine's current contract. */
 export interface PayloadCheck {
-  /** @returns undefined when it is valid, else one sentence naming the error. */
+  /**
+   * @returns undefined if the payload is valid, otherwise one sentence that describes the error.
+   */
   check(payload: Uint8Array): string | undefined;
 }
 
-/** Judges a capability's contract beside the demand's own. */
+/** Decides whether a capability's contract is compatible with the demand's. */
 export type ContractJudge = (demand: WorkContract, capability: WorkContract) => ContractVerdict;
 
-/** What a DemandQueue needs. */
 export interface DemandComponents {
   readonly self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
   /** Shared by all demands of the node. */
   readonly tickets: Tickets;
   readonly random: Random;
-  /** Tells copies from conflicts of one idempotency key: nobody can find two texts for one. */
+  /**
+   * A collision-resistant digest. It distinguishes a duplicate add from a conflicting one with the
+   * same idempotency key.
+   */
   readonly digestOf: (request: Uint8Array) => string;
-  /** For results that were checked against another contract. Absent: every result is taken. */
+  /** Validates results that were checked against another contract. If absent, all are accepted. */
   readonly results?: PayloadCheck;
-  /** Not asked when both hashes are the same. */
+  /** Not called if both contracts have the same hash. */
   readonly judgeContracts: ContractJudge;
 }
 
-/** What a CapabilityPool needs. */
 export interface CapabilityComponents {
   readonly self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
   readonly random: Random;
-  /** For requests that were checked against another contract. Absent: every request is taken. */
+  /** Validates requests that were checked against another contract. If absent, all are accepted. */
   readonly requests?: PayloadCheck;
 }

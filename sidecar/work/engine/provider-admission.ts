@@ -1,6 +1,6 @@
 /**
- * Who may serve the demand: Hello and its four answers, leases over a lost transport, what a newer
- * incarnation ends.
+ * The demand's side of admission: Hello and its four responses, and what happens to leases when a
+ * provider reconnects or restarts. placement.ts explains the protocol.
  */
 import type { Hello, Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { WorkPeer } from "./demand-events.ts";
@@ -10,13 +10,13 @@ import type { DemandProvider, Item } from "./item.ts";
 import { contractTagOf } from "./known-contracts.ts";
 import { providersOf, toProvider } from "./messages.ts";
 
-/** Leases that one Hello may name. */
+/** The maximum number of leases in one Hello. */
 const maxHeld = 1_000;
 
-/** A refused provider asks again after this and up to as much more, ms. */
+/** Full asks the provider to retry after a random delay of one to two times this. */
 const retryAfterMs = 1_000;
 
-/** Opens a link, and closes it again if the queue has too many. */
+/** Registers a channel, and closes it at once if the queue has too many. */
 export function openLink(
   state: DemandState,
   { link, peer }: { readonly link: number; readonly peer: WorkPeer },
@@ -28,7 +28,7 @@ export function openLink(
   loseLink(state, opened, false, nowMs);
 }
 
-/** Takes the first message of a link. */
+/** Handles the first message of a channel. */
 export function takeHello(state: DemandState, link: DemandLink, hello: Hello, nowMs: number): void {
   if (link.phase !== "opened" || hello.demand !== state.name || hello.held.length > maxHeld) {
     breakLink(state, link, "a Hello that does not fit the link", nowMs);
@@ -63,7 +63,8 @@ export function takeHello(state: DemandState, link: DemandLink, hello: Hello, no
 }
 
 /**
- * The link is over. `clean`: what its provider holds ends at once; else it is kept until it lapses.
+ * Removes a closed channel. If `clean`, its provider's leases end at once. Otherwise they stay
+ * valid until they expire.
  */
 export function loseLink(
   state: DemandState,
@@ -78,7 +79,7 @@ export function loseLink(
   state.links.release(provider);
 }
 
-/** Closes a link whose peer broke the protocol; its leases stay until they lapse. */
+/** Closes a channel whose peer violated the protocol. Its leases stay valid until they expire. */
 export function breakLink(
   state: DemandState,
   link: DemandLink,
@@ -91,8 +92,9 @@ export function breakLink(
 }
 
 /**
- * Brings the links in line with changed options, contract or drain: nobody above the bounds stays
- * in. A removed demand lets go of providers that have nothing of it, for others may need them.
+ * Revokes admissions after a change: all if the demand is closed, and otherwise those beyond
+ * maxProviders. A removed demand also dismisses providers without leases, because other demands may
+ * need them.
  */
 export function reviewLinks(state: DemandState): void {
   for (const link of state.links.all()) {
@@ -107,7 +109,7 @@ export function reviewLinks(state: DemandState): void {
   }
 }
 
-/** The contract changed: every link has to introduce itself again, and does so at once. */
+/** Revokes all admissions after a change of contract. The providers send a new Hello at once. */
 export function refuseContract(state: DemandState, reason: string): void {
   for (const link of state.links.all()) {
     if (link.phase !== "admitted") continue;
@@ -118,8 +120,8 @@ export function refuseContract(state: DemandState, reason: string): void {
 }
 
 /**
- * Ends what older starts of the node hold.
- * @returns false when the link itself is of an older one.
+ * Ends the channels and leases of the node's older incarnations.
+ * @returns false if this channel itself is from an older incarnation, and was closed.
  */
 function endOlder(state: DemandState, link: DemandLink, nowMs: number): boolean {
   for (const provider of state.links.providersOfNode(link.peer.nodeId)) {
@@ -136,7 +138,10 @@ function endOlder(state: DemandState, link: DemandLink, nowMs: number): boolean 
   return true;
 }
 
-/** Closes the provider's earlier link. @returns true when it was admitted by it. */
+/**
+ * Closes the provider's previous channel.
+ * @returns whether that channel was admitted.
+ */
 function detachEarlier(state: DemandState, provider: DemandProvider, link: DemandLink): boolean {
   if (provider.link === undefined || provider.link === link.link) return false;
   const earlier = state.links.get(provider.link);
@@ -159,9 +164,9 @@ function endLeases(
 }
 
 /**
- * Leases named by Hello are renewed; the provider's others end now: it never got them, or gave them
- * up. Those that another pod granted end with their time.
- * @returns those kept.
+ * Renews the leases that Hello lists. The provider's other leases lapse now, because it never
+ * received them or has given them up. Leases that another pod granted are left to expire.
+ * @returns the renewed leases.
  */
 function keepHeld(
   state: DemandState,
@@ -189,7 +194,7 @@ function keepHeld(
   return kept;
 }
 
-/** The lease duration changed: who is in renews its leases in time. */
+/** Sends a changed lease duration to the admitted providers, so that they renew in time. */
 export function tellLeaseDuration(state: DemandState): void {
   for (const link of state.links.all()) if (link.phase === "admitted") sendAdmit(state, link, []);
 }

@@ -10,7 +10,7 @@ export interface WaitingPull {
   timerIndex: number;
 }
 
-/** Pulls that wait, first come, first served. */
+/** A FIFO queue of waiting pulls, with their timeouts. */
 export class PullLine {
   readonly #pulls = new ChurnMap<number, WaitingPull>();
   readonly #timers = new IndexedHeap<WaitingPull>({
@@ -26,7 +26,7 @@ export class PullLine {
     return this.#pulls.size;
   }
 
-  /** Items that the waiting pulls would take together. */
+  /** The total number of items that the waiting pulls ask for. */
   get wanted(): number {
     return this.#wanted;
   }
@@ -50,13 +50,12 @@ export class PullLine {
     return this.#pulls.values().next().value;
   }
 
-  /** A pull whose time is over. */
+  /** A pull that has timed out, if there is one. */
   due(nowMs: number): WaitingPull | undefined {
     const pull = this.#timers.peek();
     return pull !== undefined && pull.untilMs <= nowMs ? pull : undefined;
   }
 
-  /** Pulls of one presence. */
   ofPresence(presence: string): WaitingPull[] {
     return [...this.#pulls.values()].filter((pull) => pull.presence === presence);
   }

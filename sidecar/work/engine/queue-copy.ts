@@ -1,11 +1,12 @@
 /**
- * A replica of a queue at another pod, as the primary sees it. It has three phases:
+ * A backup as the primary sees it: which changes its replica has, and which are in flight. It has
+ * three phases:
  *
- * 1. Filling. The items that the queue had at the start are sent. That may take seconds, so replies
- *    do not wait, and the replica lacks changes that programs have heard of.
- * 2. Catching up, from the message with the last of these items. Replies now wait for the replica,
- *    while the changes that were made during the first phase are sent.
- * 3. Complete (`isWhole`), once those are confirmed too.
+ * - Filling. The items that the queue had at the start are sent. That may take seconds, so replies
+ *   do not wait, and the replica lacks changes that programs have heard of.
+ * - Catching up, from the message with the last of these items. Replies now wait for the backup,
+ *   while the changes that were made during the first phase are sent.
+ * - Complete (`isComplete`), once those are confirmed too.
  *
  * Invariant: a complete replica has every change that a reply has reported. Only such a replica is
  * taken over, replaces an older one, or is shown as complete.
@@ -16,50 +17,52 @@ import type { DemandQueue } from "./demand-queue.ts";
 import { wordsOf } from "./item-record.ts";
 import type { AskPod } from "./lasting-events.ts";
 
-/** One message: an item of any size, or small ones up to these bounds. */
+/** The limits of one message. A single larger record gets a message of its own. */
 const messageBounds = { records: 500, bytes: 262_144 } as const;
 
-/** Messages wait here while so many bytes have no answer. */
+/** No further message is sent while this many bytes are in flight. */
 const underWayBytes = 2_097_152;
 
-/** While so many messages have no answer, the changes of further turns go together. */
+/** While this many messages are in flight, changes are batched until they fill a message. */
 const messagesUnderWay = 2;
 
 /**
- * Callers wait for each answer. After so many slow ones in a row another pod is asked. Messages
- * that were in flight together count once: one pause delays them all, and it may be this pod's own.
+ * Callers wait for each response, so a backup is replaced after this many slow ones in a row.
+ * Messages that were in flight together count once: one pause delays them all, and it may be this
+ * pod's own.
  */
 const slow = { answerMs: 1_000, inARow: 2 } as const;
 
-/** What an item takes beside its payloads and what is said of it, bytes. */
+/** The size of a record without its payloads and error strings. */
 const recordCostBytes = 200;
-/** At most. */
+/** The maximum UTF-8 size of one UTF-16 code unit. */
 const bytesOfLetter = 3;
 
 interface Told {
-  /** The earliest turn whose changes are in it. */
+  /** The earliest tick whose changes are in the message. */
   readonly turn: number;
   readonly bytes: number;
   readonly atMs: number;
 }
 
-/** See the head of the file. */
 export class QueueCopy {
   readonly nodeId: NodeId;
   readonly number: number;
-  /** Items that are to be told, by the first turn since they were told last. In that order. */
+  /**
+   * The changed items that are not sent yet, each with the tick of its first change. In tick order.
+   */
   readonly #untold = new Map<number, number>();
   readonly #underWay = new Map<number, Told>();
   #underWayBytes = 0;
   #slowAnswers = 0;
-  /** When the last slow answer was counted. */
+  /** When the last slow response was counted. */
   #slowAtMs = -Infinity;
   readonly #beganTurn: number;
   #lastTurn = 0;
-  /** The turn in which the filling ended. Replies of earlier turns may not have waited. */
+  /** The tick in which the filling ended. Replies of earlier ticks may not have waited. */
   #filledTurn: number | undefined;
 
-  /** @param began all items, and the turn after which they were so. */
+  /** @param start the sequences of all records, and the tick after which they were listed. */
   constructor(
     { nodeId, number }: { readonly nodeId: NodeId; readonly number: number },
     began: { readonly sequences: readonly number[]; readonly turn: number },
@@ -71,27 +74,27 @@ export class QueueCopy {
     if (began.sequences.length === 0) this.#filledTurn = began.turn;
   }
 
-  /** Whether replies wait for it. */
+  /** Whether replies wait for this backup. */
   get isAwaited(): boolean {
     return this.#filledTurn !== undefined;
   }
 
-  /** Whether it has every change that a reply has reported. It stays so. */
+  /** Whether the replica has every change that a reply has reported. Once true, it stays true. */
   get isWhole(): boolean {
     return this.#filledTurn !== undefined && this.keptTurn >= this.#filledTurn;
   }
 
-  /** Items that changed since the other pod was told of them. */
+  /** The number of items with changes that are not sent yet. */
   get untoldItems(): number {
     return this.#untold.size;
   }
 
-  /** Whether the other pod has everything now. */
+  /** Whether the backup has confirmed every change. */
   get isEven(): boolean {
     return this.#untold.size === 0 && this.#underWay.size === 0;
   }
 
-  /** Up to this turn everything is known there. */
+  /** The backup has confirmed all changes up to this tick. */
   get keptTurn(): number {
     const [told] = this.#underWay.values();
     const [untold] = this.#untold.values();
@@ -105,7 +108,7 @@ export class QueueCopy {
     }
   }
 
-  /** Tells what has changed, as long as not too much is under way. */
+  /** Sends the pending changes, as far as the limits on data in flight allow. */
   tell(queue: DemandQueue, ask: AskPod, nowMs: number): void {
     for (;;) {
       const [turn] = this.#untold.values();
@@ -124,7 +127,7 @@ export class QueueCopy {
     }
   }
 
-  /** Records of one message, in the order of their changes. */
+  /** Takes the records for one message, in the order of their changes. */
   #take(
     queue: DemandQueue,
     nowMs: number,
@@ -140,7 +143,7 @@ export class QueueCopy {
         recordCostBytes +
         (item === undefined ? 0 : item.request.length + bytesOfLetter * wordsOf(item)) +
         (result?.case === "result" ? result.value.length : 0);
-      // With another one it could be more than a message holds.
+      // A large record is sent alone, or the message could exceed the size limit.
       if (records.length > 0 && bytes + sizeBytes > messageBounds.bytes) break;
       records.push(record);
       this.#untold.delete(sequence);
@@ -149,12 +152,12 @@ export class QueueCopy {
     return { records, bytes };
   }
 
-  /** Whether a call told something, and has no answer. */
+  /** Whether this call is a message to this backup that is still in flight. */
   isAsked(call: number): boolean {
     return this.#underWay.has(call);
   }
 
-  /** The other pod has what was told by a call. */
+  /** Records that the backup has confirmed the message of this call. */
   kept(call: number, nowMs: number): void {
     const { bytes = 0, atMs = nowMs } = this.#underWay.get(call) ?? {};
     this.#underWayBytes -= bytes;
@@ -166,13 +169,13 @@ export class QueueCopy {
     }
   }
 
-  /** Whether its pod holds up the queue. */
+  /** Whether the backup is stalling the queue. */
   get isSlow(): boolean {
     return this.isAwaited && this.#slowAnswers >= slow.inARow;
   }
 }
 
-/** An item as it is now, or that it is not kept any more. */
+/** The current record for a sequence. Without an item, it is a deletion. */
 export function recordAt(queue: DemandQueue, sequence: number, nowMs: number): QueueRecord {
   const item = queue.record(sequence, nowMs);
   return { $typeName: "spillway.queues.v1.Record", sequence: BigInt(sequence), item };

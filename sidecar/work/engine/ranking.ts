@@ -1,38 +1,37 @@
 /**
- * Which demand a provider should join. The seed's score is sqrt(providerDeficit × latency) with the
- * highest first, wanting the largest deficit and the lowest latency; with milliseconds for latency
- * it would rank far, nearly full queues first, so both terms are normalised to "more is better":
- * deficit = missing / wanted in [0, 1], latency = r0 / (r0 + rtt) in (0, 1].
+ * Ranks the demands that a provider could join. The score is sqrt(deficit × latency), reduced by
+ * the error rate, and the highest wins. It should favor a large provider deficit and a short round
+ * trip. With raw milliseconds it would favor distant queues, so both terms are normalized such that
+ * more is better: deficit = missing / wanted in [0, 1], and latency = r0 / (r0 + rtt) in (0, 1].
  */
 import type { Random } from "../../../runtime/pure/ports.ts";
 
-/** Round trip at which the latency term is one half, before scaling, ms. */
+/** r0 before scaling: the round-trip time at which the latency term is one half. */
 export const referenceRttMs = 0.2;
 
-/** What ranking knows of a demand. */
 export interface Rankable {
   readonly desired: number;
   readonly max: number;
-  /** Believed to be connected. */
+  /** The last known number of connected providers. */
   readonly connected: number;
   readonly rttMs: number | undefined;
-  /** Share of recent tries that failed, 0 … 1. */
+  /** The share of recent connection attempts that failed, 0 … 1. */
   readonly errorRate: number;
 }
 
-/** Which bound a demand has not reached; 0 is served first. */
+/** Group 0 is served first. */
 export type RankGroup = 0 | 1;
 
-/** @returns 0 below desired, 1 below max, undefined when it is full. */
+/** @returns 0 below desiredProviders, 1 below maxProviders, and undefined if the demand is full. */
 export function rankGroup(demand: Rankable): RankGroup | undefined {
   if (demand.connected < demand.desired) return 0;
   return demand.connected < demand.max ? 1 : undefined;
 }
 
 /**
- * The score inside a group.
- * @param medianRttMs stands in for an unknown round trip; undefined when none is known.
- * @returns 0 … 1, higher is better.
+ * The score of a demand within its group.
+ * @param medianRttMs replaces an unknown round-trip time. Undefined if none is known.
+ * @returns 0 … 1, where higher is better.
  */
 export function scoreOf(
   demand: Rankable,
@@ -47,7 +46,7 @@ export function scoreOf(
   return Math.sqrt(deficit * latency) * (1 - demand.errorRate);
 }
 
-/** @returns the median, or undefined of nothing. */
+/** @returns undefined for an empty list. */
 export function medianOf(values: readonly number[]): number | undefined {
   const sorted = [...values].sort((left, right) => left - right);
   const middle = sorted.length >> 1;
@@ -57,9 +56,9 @@ export function medianOf(values: readonly number[]): number | undefined {
 }
 
 /**
- * Chooses among the best `count` by weight of score, so that providers that see the same list do
- * not all run to the same demand.
- * @param ranked best first.
+ * Chooses randomly among the best `count`, weighted by score, so that providers with the same list
+ * do not all pick the same demand.
+ * @param ranked sorted with the best first.
  */
 export function chooseByWeight<T>(
   ranked: readonly { readonly candidate: T; readonly score: number }[],

@@ -1,6 +1,6 @@
 /**
- * The ready items of a queue in the order of granting: most urgent first, a point of priority for
- * each 30 s waited, original order inside a priority.
+ * The ready items of a queue in grant order: highest priority first, and first in, first out within
+ * a priority. An item gains one point of priority for each 30 s that it waits.
  *
  * An ordering key lists all its open items by position, whether they are ready, delayed or leased.
  * Only the first, its head, can be granted, and it stays the head until it ends. So the order
@@ -9,7 +9,7 @@
 import { IndexedHeap, type HeapAccess } from "../../../runtime/pure/indexed-heap.ts";
 import type { Item } from "./item.ts";
 
-/** Waiting this long is worth one point of priority, ms. */
+/** Waiting this long raises an item's priority by one. */
 export const agingStepMs = 30_000;
 
 const priorityCount = 10;
@@ -30,7 +30,7 @@ const byPosition: HeapAccess<Item> = {
   },
 };
 
-/** Ready items. Cost: O(log n) for each change. */
+/** Each change costs O(log n). */
 export class ReadyQueue {
   readonly #levels: readonly IndexedHeap<Item>[];
   /** The open items of each ordering key. No heap is empty. */
@@ -41,7 +41,7 @@ export class ReadyQueue {
     this.#levels = Array.from({ length: priorityCount }, () => new IndexedHeap<Item>(byOrder));
   }
 
-  /** Items that could be granted now. */
+  /** The number of items that could be granted now. */
   get grantable(): number {
     return this.#grantable;
   }
@@ -55,7 +55,7 @@ export class ReadyQueue {
     key.put(item);
   }
 
-  /** Takes in an item that became ready. */
+  /** Adds an item that has become ready. */
   add(item: Item): void {
     if (this.blockedBy(item) !== undefined) return;
     this.#level(item).put(item);
@@ -63,8 +63,9 @@ export class ReadyQueue {
   }
 
   /**
-   * Takes an item out because it is granted, delayed or over.
-   * @param over true when the item will not come back in this run: its key goes on to the next.
+   * Removes an item that is granted, delayed or ended.
+   * @param hasEnded the item will not return in this run, so its ordering key moves to the next
+   *   item.
    */
   remove(item: Item, over: boolean): void {
     if (item.readyIndex >= 0) {
@@ -74,10 +75,7 @@ export class ReadyQueue {
     if (over) this.#leaveKey(item);
   }
 
-  /**
-   * The next item to grant; it stays in the queue.
-   * Cost: at most ten comparisons.
-   */
+  /** The next item to grant, without removing it. Takes at most ten comparisons. */
   next(nowMs: number): Item | undefined {
     if (this.#grantable === 0) return undefined;
     let best: Item | undefined;
@@ -98,7 +96,7 @@ export class ReadyQueue {
     return best;
   }
 
-  /** When the item that has been ready longest became so; undefined when none is. */
+  /** When the oldest grantable item became ready. Undefined if there is none. */
   oldestSinceMs(): number | undefined {
     let oldest: number | undefined;
     for (const level of this.#levels) {
@@ -110,7 +108,7 @@ export class ReadyQueue {
     return oldest;
   }
 
-  /** The item that an ordering key waits for; undefined when the item is not held up by its key. */
+  /** The head of the item's ordering key, if that is another item. */
   blockedBy(item: Item): Item | undefined {
     const name = item.orderingKey;
     const head = name === undefined ? undefined : this.#keys.get(name)?.peek();
@@ -135,9 +133,7 @@ export class ReadyQueue {
   }
 }
 
-/**
- * Priority of an item with what waiting has added. Waiting counts from when it first became ready.
- */
+/** The item's priority plus aging, which counts from when it first became ready. */
 function agedPriority(item: Item, nowMs: number): number {
   return item.priority + Math.floor((nowMs - item.readySinceMs) / agingStepMs);
 }

@@ -7,15 +7,24 @@
  *
  * A receipt is in one of two states:
  * - **Attached**: it is two fields of its item's record. So it is committed atomically with the
- *   item, costs no write of its own, and moves wherever the item moves.
+ *   item, needs no write of its own, and moves wherever the item moves.
  * - **Detached**: it is a small record of its own. When retention drops an item, the receipt
  *   replaces the item's record under the same sequence, so that no crash can lose both. A receipt
  *   is detached from the start if its add created no item here: an idempotency key matched, or
- *   another pod has the item (repeat-lookups.ts).
+ *   another pod has the item.
  *
- * A receipt ends when the producer confirms its number, after 10 minutes, or at a limit. Ending an
- * attached one rewrites no record. A queue that adopts such a record revives the receipt, which is
- * harmless. Every adopted receipt gets 10 minutes again, so sequences and expiry have one order.
+ * A receipt is removed when the producer confirms its number, after 10 minutes, or at a limit.
+ * Removing an attached one rewrites no record. A queue that adopts such a record revives the
+ * receipt, which is harmless. Every adopted receipt gets 10 minutes again, so receipts expire in
+ * the order of their sequences.
+ *
+ * Invariant: while its receipt exists, an add creates at most one item, however often it is
+ * repeated. The failures that cause a repeat:
+ * - The stream breaks, and the sidecar lives: the receipt is here, or the add never arrived.
+ * - The sidecar restarts with a write-ahead log: the receipt is restored with its item.
+ * - The sidecar restarts, and its queue is at another pod: repeat-lookups.ts fetches the receipts
+ *   from there before the repeat is accepted.
+ * - The queue is lost: the receipt is lost with the item, and the repeat rightly adds it again.
  */
 import { create } from "@bufbuild/protobuf";
 import {
@@ -25,8 +34,8 @@ import {
 import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
 
 /**
- * A producer's oldest receipts go beyond `perProducer`. That loses nothing as long as far fewer
- * adds may be pending on a stream. Beyond `perQueue`, the oldest of all producers go.
+ * Beyond `perProducer`, a producer's oldest receipts are evicted. That is safe as long as far fewer
+ * adds can be pending on a stream. Beyond `perQueue`, the oldest of all producers are evicted.
  */
 export const receiptLimits = {
   lifetimeMs: 600_000,
@@ -34,13 +43,15 @@ export const receiptLimits = {
   perQueue: 50_000,
 } as const;
 
-/** Receipts that a limit evicts at once. One at a time, each add would copy a whole list. */
+/**
+ * The number of receipts that a limit evicts at once. Otherwise each add would copy a whole list.
+ */
 const evictedAtOnce = 500;
 
-/** Expired receipts are removed at most this often, ms. */
+/** Expired receipts are removed at most this often. */
 const sweepPeriodMs = 1_000;
 
-/** Names one add. */
+/** Identifies one add. */
 export interface AddId {
   readonly producerId: string;
   readonly number: number;
@@ -54,13 +65,12 @@ export interface AddedTicket {
 
 /** Where a receipt is stored. */
 export interface ReceiptSlot {
-  /** Of its item, or its own. */
+  /** The sequence of its item, or its own. */
   readonly sequence: number;
-  /** Of a detached one: the ticket that names its record, on the disk too. */
+  /** Only for a detached receipt: the ticket that identifies its record, also on the disk. */
   key: string | undefined;
 }
 
-/** A receipt that the queue holds. */
 export interface Receipt extends AddId, AddedTicket, ReceiptSlot {
   readonly expiresAtMs: number;
 }
@@ -77,7 +87,7 @@ export function addedTicketOf({ addNumber, receiptFor, ticket }: ItemRecord): Ad
   return { number: addNumber, ticket: receiptFor || ticket };
 }
 
-/** The receipts of one queue. Cost of an ordinary add: three lookups of its producer. */
+/** The receipts of one queue. An ordinary add costs three map lookups of its producer. */
 export class Receipts {
   /** Each list is sorted by number, and never empty. */
   readonly #byProducer = new Map<string, Receipt[]>();
@@ -86,17 +96,17 @@ export class Receipts {
   readonly #onChange: (sequence: number) => void;
   #sweepAtMs = Infinity;
 
-  /** @param onChange the record of a detached receipt is to be written or deleted. */
+  /** @param onChange called when the record of a detached receipt must be written or deleted. */
   constructor(onChange: (sequence: number) => void) {
     this.#onChange = onChange;
   }
 
-  /** Those that are records of their own, by their keys. */
+  /** The detached receipts, by key. */
   get detached(): ReadonlyMap<string, Receipt> {
     return this.#detached;
   }
 
-  /** When `expire` has something to do. */
+  /** When `expire` must run next. */
   get nextDeadlineMs(): number {
     return this.#sweepAtMs;
   }
@@ -118,8 +128,8 @@ export class Receipts {
   }
 
   /**
-   * Stores a receipt, unless the add has one.
-   * @param slot its sequence is higher than all before.
+   * Stores a receipt, unless the add already has one.
+   * @param slot its sequence must be higher than all earlier ones.
    */
   add({ producerId, number }: AddId, ticket: string, slot: ReceiptSlot, nowMs: number): void {
     const list = this.#byProducer.get(producerId) ?? [];
@@ -139,13 +149,13 @@ export class Receipts {
     this.#removeOldest(() => this.#bySequence.size > receiptLimits.perQueue - evictedAtOnce);
   }
 
-  /** The queue no longer has this item. */
+  /** Detaches the receipt of an item that the queue has dropped. */
   itemDropped(sequence: number): void {
     const receipt = this.#bySequence.get(sequence);
     if (receipt !== undefined) this.#detach(receipt, receipt.ticket);
   }
 
-  /** The producer will repeat no add up to this number. */
+  /** Removes the receipts up to this number, whose adds the producer will not repeat. */
   confirm(producerId: string, through: number): void {
     const list = this.#byProducer.get(producerId);
     if (list === undefined || !((list[0]?.number ?? Infinity) <= through)) return;
@@ -178,7 +188,7 @@ export class Receipts {
     this.#onChange(receipt.sequence);
   }
 
-  /** @returns the oldest one that stays. */
+  /** @returns the oldest remaining receipt. */
   #removeOldest(goes: (receipt: Receipt) => boolean): Receipt | undefined {
     for (const receipt of this.#bySequence.values()) {
       if (!goes(receipt)) return receipt;
@@ -198,7 +208,7 @@ export class Receipts {
   }
 }
 
-/** How many receipts of a sorted list have a lower number. A new add is above all of them. */
+/** How many receipts of a sorted list have a lower number. A new add takes the fast path. */
 function countBelow(list: readonly Receipt[], number: number): number {
   let low = 0;
   let high = list.length;

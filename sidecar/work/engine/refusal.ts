@@ -1,6 +1,6 @@
 import { CodedError } from "../../../runtime/pure/coded-error.ts";
 
-/** What either engine refuses with. A closed list, a part of the API's own list of codes. */
+/** The refusal codes of both engines, a subset of the API's error codes. */
 export type WorkRefusalCode =
   | "INVALID_ARGUMENT"
   | "UNKNOWN_DEMAND"
@@ -20,16 +20,16 @@ export type WorkRefusalCode =
   | "TOO_MANY_WAITERS"
   | "DRAINING";
 
-/** An expected refusal; has the shape of the API's refusal, so it is handed on as it is. */
+/** An expected refusal. It has the shape of the API's refusals, so it is passed on unchanged. */
 export interface WorkRefusal {
   readonly code: WorkRefusalCode;
-  /** One or two sentences: what was refused, the value, the bound, what to do. */
+  /** One or two sentences: what was refused, the value, the limit, and what to do. */
   readonly detail: string;
-  /** The bound that was exceeded. */
+  /** The limit that was exceeded. */
   readonly bound?: number | string;
   /** The value that exceeded it. */
   readonly value?: number | string;
-  /** When to try again, ms. */
+  /** How long the caller should wait before it tries again. */
   readonly retryAfterMs?: number;
 }
 
@@ -39,12 +39,11 @@ export const invalidTicket: WorkRefusal = {
   detail: "This is not a valid ticket. Use the ticket from the answer when the item was added.",
 };
 
-/** Expected outcomes are returned, not thrown. */
+/** Expected refusals are returned, not thrown. */
 export type WorkResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly refusal: WorkRefusal };
 
-/** A refusal as a result. */
 export function refused(refusal: WorkRefusal): {
   readonly ok: false;
   readonly refusal: WorkRefusal;
@@ -52,8 +51,7 @@ export function refused(refusal: WorkRefusal): {
   return { ok: false, refusal };
 }
 
-/** Codes of this room's error class. */
 export type WorkErrorCode = "INVALID_OPTION" | "BROKEN_INVARIANT";
 
-/** A bug of the caller (an option out of bounds) or of an engine (a broken invariant). */
+/** A bug in the caller (an option out of range) or in an engine (a broken invariant). */
 export class WorkError extends CodedError<WorkErrorCode> {}

@@ -1,18 +1,18 @@
-/** Results that were refused: their leases run out too, and the worker is not slow. */
+/**
+ * Tracks refused results for status. Their leases expire too, but not because the worker is slow.
+ */
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { oneLine } from "./one-line.ts";
 import { countTrouble, isTold, type Trouble } from "./past-trouble.ts";
 
-/** Characters of a reason that are kept: it may name a field of any length. */
+/** A reason is truncated, because it can contain a field name of any length. */
 const maxReasonLength = 300;
 
-/** Refused results of an application. */
 export interface RefusedResults extends Trouble {
-  /** Why the last one was: names the field and the rule, and holds nothing of the payload. */
+  /** Why the last result was refused. It names the field and the rule, but contains no payload. */
   readonly reason: string;
 }
 
-/** Counts a result that was refused. */
 export function countRefusedResult(
   before: RefusedResults | undefined,
   reason: string,
@@ -21,7 +21,7 @@ export function countRefusedResult(
   return { ...countTrouble(before, nowMs), reason: oneLine(reason, maxReasonLength) };
 }
 
-/** @returns a clause and the next step; undefined when no result was refused lately. */
+/** @returns a clause and advice for status, or undefined if no result was refused recently. */
 export function refusedResultsText(
   refused: RefusedResults | undefined,
   nowMs: number,

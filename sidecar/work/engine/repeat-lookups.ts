@@ -5,21 +5,21 @@
  * elsewhere: handed over, taken over by its backup, or still a replica that waits for the takeover.
  * So a repeat without a receipt here (receipts.ts) is not yet known to be new.
  *
- * No lookup is needed if this start has seen an original add of the producer with the same or a
- * lower number. Numbers only grow, so the first add can only have come here.
+ * No lookup is needed if this incarnation has seen an original add of the producer with the same or
+ * a lower number. Numbers only grow, so the first add can only have come here.
  *
  * Otherwise the repeat is held, and so is every later add of its producer, to preserve their order.
  * All other pods are asked for the producer's unconfirmed receipts. They respond at once, from
  * their queue and from their complete replicas, which will be taken over. The receipts are stored
- * here. Only earlier starts can have made them, so the set is final: one lookup serves all repeats
- * of the producer, and usually costs one request to each pod.
+ * here. Only earlier incarnations can have made them, so the set is final: one lookup serves all
+ * repeats of the producer, and usually takes one request to each pod.
  *
- * Held adds leave in order. A repeat leaves in one of three ways:
- * 1. Its receipt has arrived. It gets the first ticket.
- * 2. Every pod has responded in the same round, and the list of pods is complete. The first add was
- *    lost or never arrived, and the repeat is an ordinary add. If a pod fails to respond, all are
- *    asked again, because its queue may have moved to one that had responded before.
- * 3. After 20 s it is refused with `QUEUE_AWAY`: the item may exist.
+ * Held adds are released in order. A repeat is released in one of three ways:
+ * - Its receipt has arrived. It gets the first ticket.
+ * - Every pod has responded in the same round, and the list of pods is complete. The first add was
+ *   lost or never arrived, and the repeat is an ordinary add. If a pod fails to respond, all are
+ *   asked again, because its queue may have moved to one that had responded before.
+ * - After 20 s it is refused with `QUEUE_AWAY`, because the item may exist.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
@@ -30,11 +30,11 @@ import type { AskPod, CopyAnswer } from "./lasting-events.ts";
 import type { AddedTicket } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
-/** How long a lookup may take, and the pause between its rounds, ms. */
+/** How long a lookup may take, and the pause between its rounds. */
 const timeoutMs = 20_000;
 const retryMs = 500;
 
-/** Producers that `#localFrom` holds. One that is forgotten costs a lookup at its next repeat. */
+/** The capacity of `#localFrom`. An evicted producer needs a lookup at its next repeat. */
 const maxProducers = 1_000;
 
 const mayExist: WorkRefusal = {
@@ -49,13 +49,12 @@ const mayExist: WorkRefusal = {
 /** The other pods of a Demand, as this one knows them now. */
 export interface KnownPods {
   readonly present: readonly NodeId[];
-  /** False: there may be others, which cannot be asked. */
+  /** False if there may be other pods that cannot be asked. */
   readonly isComplete: boolean;
 }
 
 type Add = Extract<DemandInput, { readonly type: "add" }>;
 
-/** What lookups work with. */
 export interface RepeatLookupsComponents {
   readonly queue: Pick<DemandQueue, "findAdd" | "storeReceipts">;
   readonly ask: AskPod;
@@ -78,7 +77,7 @@ interface Lookup {
   readonly confirmedThrough: number;
   readonly untilMs: number;
   readonly held: HeldAdd[];
-  /** Requests of this round that are in flight, by their calls. */
+  /** The requests of this round that are in flight, by call. */
   readonly asked: Map<number, NodeId>;
   readonly responded: Set<NodeId>;
   /** The round proves nothing: a pod has not responded, or could not be asked. */
@@ -125,7 +124,7 @@ export class RepeatLookups {
     return true;
   }
 
-  /** The caller of an add has gone. */
+  /** Called when the caller of an add has gone. */
   abandon(call: number): void {
     for (const { held } of this.#lookups.values()) {
       const found = held.find(({ add }) => add.call === call);
@@ -134,7 +133,7 @@ export class RepeatLookups {
     }
   }
 
-  /** @returns whether a lookup had made this call. */
+  /** @returns whether the call belongs to a lookup. */
   answered(call: number, answer: CopyAnswer | undefined, nowMs: number): boolean {
     for (const lookup of this.#lookups.values()) {
       const nodeId = lookup.asked.get(call);
@@ -157,7 +156,7 @@ export class RepeatLookups {
     return deadlineMs;
   }
 
-  /** Asks other pods, and releases the adds that are decided. */
+  /** Sends the requests that are due, and releases the adds that are decided. */
   advance(nowMs: number): void {
     if (this.#lookups.size === 0) return;
     for (const lookup of this.#lookups.values()) {

@@ -3,9 +3,8 @@ import type { DemandOptions } from "./demand-options.ts";
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
 /**
- * How long an item waits after its nth failed attempt: any part of the longest wait.
- * @param failed failed attempts so far, 1 or more.
- * @returns whole ms.
+ * The delay after a failed attempt: exponential backoff with full jitter, rounded to an integer.
+ * @param failed the number of failed attempts so far, at least 1.
  */
 export function backoffMs(
   backoff: DemandOptions["retry"]["backoff"],

@@ -1,67 +1,72 @@
-/** Another pod that has a copy of the queue: found, filled, kept up, and replaced when it goes. */
 import type { NodeId, Random } from "../../../runtime/pure/ports.ts";
 import type { DemandQueue } from "./demand-queue.ts";
 import type { AskPod, BackupLossCause, CopyAnswer, OtherPod } from "./lasting-events.ts";
 import { QueueCopy } from "./queue-copy.ts";
 
-/** Pods that are asked at once whether they would keep a copy. */
+/** The number of pods that are sent an Offer at once. */
 const asked = 3;
-/** When nobody would, others are asked after this, ms: while the pod is ending, and before. */
+/**
+ * The delay before the next round of offers, while this pod is stopping and while it is running.
+ */
 const askAgainMs = { ending: 500, before: 5_000 };
-/** Who has a copy that is over is told so again after this, ms. */
+/** The delay before an unconfirmed Forget is sent again. */
 const forgetAgainMs = 1_000;
 /**
- * A pod that holds up the queue gets no replica for so long, ms: by slow responses, by saying that
- * it took this pod for ended, or by losing `mostLosses` replicas in this time.
+ * How long a pod that has stalled the queue is not used as a backup. A pod stalls the queue by
+ * responding slowly, by responding with TAKEN_OVER, or by losing `maxLosses` replicas within this
+ * time.
  */
 const restMs = 60_000;
 /**
- * If there is no other pod, it gets a second chance after this time, ms. One pause should not leave
- * the queue without a backup for long, and a pod that stays slow should not keep holding it up.
+ * If there is no other pod, a throttled pod gets a second chance after this time. One pause should
+ * not leave the queue without a backup for long, but a pod that stays slow should not keep stalling
+ * it.
  */
 const shortRestMs = 5_000;
-/** A pod that holds up the queue again within this time gets no second chance, ms. */
+/** A pod that stalls the queue again within this time gets no second chance. */
 const restRememberedMs = 2 * restMs;
 const mostLosses = 3;
-/** Copies that are over, and whose pods are still told so. */
+/** The maximum number of obsolete replicas for which Forget is still being sent. */
 const mostOver = 100;
 
-/** What an answer says about copies. */
+/** What a response has revealed about the backups. */
 export interface CopyNews {
-  /** A copy is lost. */
+  /** A backup is lost. */
   readonly isLost: boolean;
-  /** Another pod took this one for ended, and goes on with the queue. */
+  /** The pod that has declared this one ended and taken over its queue. */
   readonly takenBy?: NodeId;
 }
 
 const noNews: CopyNews = { isLost: false };
 
-/** A copy that is over, and whose pod may not know it. */
+/** A replica that is no longer used. Its pod may not know that yet. */
 interface OverCopy {
   readonly nodeId: NodeId;
   readonly number: number;
   call: number | undefined;
 }
 
-/** A pod that has held up the queue. */
+/** The record of a pod that has stalled the queue. */
 interface Rest {
   readonly sinceMs: number;
-  /** Of its sidecar at that time. One that has restarted since gets another chance. */
+  /** The incarnation of its sidecar at that time. After a restart it gets another chance. */
   readonly incarnation: number | undefined;
-  /** It has had its second chance. */
+  /** The pod has already had its second chance. */
   readonly isRepeat: boolean;
 }
 
-/** Where there is a copy. */
 export interface CopyState {
   readonly nodeId: NodeId;
-  /** Items that it has. */
+  /** The number of items that have been sent to it. */
   readonly items: number;
-  /** It has all that replies have reported, and all that the queue has taken over. */
+  /** It has every change that a reply has reported, and all items that the queue has taken over. */
   readonly isWhole: boolean;
 }
 
-/** See the head of the file. */
+/**
+ * The primary's side of replication. Chooses a backup, sends it the changes, and replaces it when
+ * it is lost, slow or stopping. lasting-queue.ts explains the protocol.
+ */
 export class SecondPlace {
   readonly #queue: DemandQueue;
   readonly #random: Random;
@@ -69,23 +74,23 @@ export class SecondPlace {
   readonly #onLost: (nodeId: NodeId, cause: BackupLossCause) => void;
   #pods: readonly OtherPod[] = [];
   readonly #endingPods = new Set<NodeId>();
-  /** The copy that counts, and the one that takes its place once it is whole. */
+  /** The complete backup. `#next` is being filled, and replaces it once it is complete. */
   #copy: QueueCopy | undefined;
   #next: QueueCopy | undefined;
   #over: OverCopy[] = [];
   #forgetAtMs = 0;
-  /** Pods that were asked and have not answered, by call. */
+  /** The pods that have not responded to their Offer yet, by call. */
   readonly #offers = new Map<number, NodeId>();
-  /** Those that would keep a copy, and for how long they have run. */
+  /** The pods that have accepted an Offer, with their uptime. */
   #willing: [number, NodeId][] = [];
   #offerAtMs = 0;
   #copies = 0;
   #turn = 0;
-  /** The last turn in which the queue took over another one. */
+  /** The last tick in which the queue took over another one. */
   #adoptedTurn = 0;
-  /** Pods that get no copy. */
+  /** The pods that have recently stalled the queue. */
   readonly #resting = new Map<NodeId, Rest>();
-  /** Copies that were lost lately. */
+  /** The recent losses of backups. */
   #losses: { readonly nodeId: NodeId; readonly atMs: number }[] = [];
 
   constructor(
@@ -106,38 +111,38 @@ export class SecondPlace {
     this.#onLost = onLost;
   }
 
-  /** The copy that counts. */
+  /** The complete backup, if there is one. */
   get copy(): QueueCopy | undefined {
     return this.#copy;
   }
 
-  /** Whether the copy that counts is at a pod that stays. */
+  /** Whether there is a complete backup at a pod that is not stopping. */
   get hasGoodCopy(): boolean {
     return this.#copy !== undefined && !this.#endingPods.has(this.#copy.nodeId);
   }
 
-  /** Whether a copy is being made. */
+  /** Whether a new replica is being filled. */
   get isBeginning(): boolean {
     return this.#next !== undefined;
   }
 
-  /** Whether all other pods are ending too, or there are none. */
+  /** Whether all other pods are stopping, or there are none. */
   get isAlone(): boolean {
     return this.#pods.every(({ nodeId }) => this.#endingPods.has(nodeId));
   }
 
-  /** Pods that have a copy, are about to, or may have an old one. */
+  /** The pods that have a replica, are getting one, or may still have an obsolete one. */
   get pods(): readonly NodeId[] {
     const copies = [this.#copy, this.#next, ...this.#over];
     return copies.flatMap((copy) => copy?.nodeId ?? []);
   }
 
-  /** The last turn. */
+  /** The number of the last tick. */
   get turn(): number {
     return this.#turn;
   }
 
-  /** The copy that counts, or else the one that is being made. */
+  /** The state of the complete backup, or else of the one being filled. */
   state(): CopyState | undefined {
     const copy = this.#copy ?? this.#next;
     if (copy === undefined) return undefined;
@@ -146,17 +151,17 @@ export class SecondPlace {
     return { nodeId: copy.nodeId, items, isWhole };
   }
 
-  /** The replies of the turns up to this one need not wait for any replica. */
+  /** The effects of all ticks up to this one need not wait for any backup. */
   get keptTurn(): number {
     const next = this.#next?.isAwaited === true ? this.#next.keptTurn : Infinity;
     return Math.min(this.#copy?.keptTurn ?? Infinity, next);
   }
 
-  /** Other pods that have a queue of the Demand. */
+  /** Sets the other pods that have a queue of the Demand. */
   usePods(pods: readonly OtherPod[]): void {
     const nodeIds = new Set(pods.map(({ nodeId }) => nodeId));
     if (pods.length > this.#pods.length) this.#offerAtMs = 0;
-    // A sidecar that was ending can restart in the same pod, without ever leaving the list.
+    // A sidecar that was stopping can restart in the same pod, without ever leaving the list.
     const startOf = (list: readonly OtherPod[], nodeId: NodeId) =>
       list.find((pod) => pod.nodeId === nodeId)?.incarnation;
     for (const nodeId of this.#endingPods) {
@@ -167,29 +172,31 @@ export class SecondPlace {
     this.#over = this.#over.filter(({ nodeId }) => nodeIds.has(nodeId));
   }
 
-  /** This pod is ending: it cannot wait for its next turn to ask. */
+  /** Lets the next round of offers start at once, because this pod is stopping. */
   hurry(): void {
     this.#offerAtMs = 0;
   }
 
-  /** Another pod is ending. */
   podEnding(nodeId: NodeId): void {
     this.#endingPods.add(nodeId);
   }
 
-  /** This turn takes over items. They were acknowledged long ago, and no replica has them yet. */
+  /**
+   * Called in a tick that adopts items. They were acknowledged long ago, but no backup has them
+   * yet.
+   */
   adopted(): void {
     this.#adoptedTurn = this.#turn + 1;
   }
 
-  /** A turn is over, which changed these items. */
+  /** Ends a tick that changed these items. */
   turned(changes: Iterable<number>): void {
     this.#turn += 1;
     this.#copy?.changed(changes, this.#turn);
     this.#next?.changed(changes, this.#turn);
   }
 
-  /** @returns when `find` has something to do; Infinity: when something else happens. */
+  /** @returns when the next Offer or Forget is due, or Infinity. */
   nextDeadlineMs(isWanted: boolean, isEnding: boolean): number {
     const isUntold = this.#over.some(({ call }) => call === undefined);
     return Math.min(
@@ -198,14 +205,14 @@ export class SecondPlace {
     );
   }
 
-  /** A pod that is ending has no time to wait for one that is silent. */
+  /** A stopping pod has no time to wait for outstanding responses before it sends more offers. */
   #mayAsk(isEnding: boolean): boolean {
     return !this.hasGoodCopy && !this.isBeginning && (isEnding || this.#offers.size === 0);
   }
 
   /**
-   * Asks some of the pods, first those of other machines, and takes the one that started last: it
-   * will not end soon.
+   * Sends offers to a few random pods, preferring those on other hosts. Of the pods that accept,
+   * the one that started last is chosen, because it is the least likely to stop soon.
    */
   find(nowMs: number, isEnding: boolean): void {
     if (!this.#mayAsk(isEnding) || nowMs < this.#offerAtMs) return;
@@ -238,7 +245,7 @@ export class SecondPlace {
       ({ nodeId }) => nowMs >= (this.#resting.get(nodeId)?.sinceMs ?? -Infinity) + restMs,
     );
     if (rested.length > 0) return rested;
-    // For a pod that is ending, any other one is better than none.
+    // For a stopping pod, any backup is better than none.
     if (isEnding) return pods;
     return pods.filter(({ nodeId, incarnation }) => {
       const rest = this.#resting.get(nodeId);
@@ -257,7 +264,7 @@ export class SecondPlace {
     this.#resting.set(nodeId, { sinceMs: nowMs, incarnation, isRepeat });
   }
 
-  /** Tells the copies what changed, and who has one that is over. */
+  /** Sends the changes to the backups, and Forget to the pods with obsolete replicas. */
   tell(nowMs: number): void {
     for (const copy of [this.#copy, this.#next]) copy?.tell(this.#queue, this.#ask, nowMs);
     if (nowMs < this.#forgetAtMs) return;
@@ -268,7 +275,7 @@ export class SecondPlace {
     }
   }
 
-  /** An answer to what was asked here. */
+  /** Handles the response to an Offer, Records or Forget. */
   answered(call: number, answer: CopyAnswer | undefined, nowMs: number): CopyNews {
     if (this.#offerAnswered(call, answer)) return noNews;
     const isTaken = answer?.case === "refused" && answer.value.code === "TAKEN_OVER";
@@ -297,8 +304,9 @@ export class SecondPlace {
   }
 
   /**
-   * A pod goes on from this copy. It is asked for all items, so of its other copies only the last
-   * one still matters. Else it could hold up the queue once for each of them.
+   * Handles TAKEN_OVER for this replica. The claim that follows covers all items, so only the
+   * latest of the pod's other obsolete replicas still matters. Otherwise the pod could stall the
+   * queue once for each of them.
    */
   #taken({ nodeId, number }: Omit<OverCopy, "call">, nowMs: number): CopyNews {
     this.#rest(nodeId, nowMs);
@@ -307,7 +315,10 @@ export class SecondPlace {
     return { isLost: false, takenBy: nodeId };
   }
 
-  /** Another pod cannot be reached. @returns whether a copy is lost with it. */
+  /**
+   * Called when another pod becomes unreachable.
+   * @returns whether it was a backup.
+   */
   podLost(nodeId: NodeId, nowMs: number): boolean {
     this.#willing = this.#willing.filter(([, it]) => it !== nodeId);
     const lost = [this.#copy, this.#next].filter((copy) => copy?.nodeId === nodeId);
@@ -315,7 +326,7 @@ export class SecondPlace {
     return lost.length > 0;
   }
 
-  /** The queue goes on alone until there is another copy. */
+  /** Gives up a backup. The queue continues without it until there is another. */
   lose(copy: QueueCopy, cause: BackupLossCause, nowMs: number): void {
     if (this.#copy === copy) this.#copy = undefined;
     if (this.#next === copy) this.#next = undefined;
@@ -329,21 +340,23 @@ export class SecondPlace {
     this.#offerAtMs = isOften ? nowMs + askAgainMs.ending : nowMs;
   }
 
-  /** What changes from now on is told to nobody: the process is ending. */
+  /** Stops replicating without sending Forget, so that the replicas survive this process. */
   freeze(): void {
     this.#copy = undefined;
     this.#next = undefined;
     this.#over = [];
   }
 
-  /** No copy is wanted any more. */
+  /** Gives up all backups, because none is needed any more. */
   leaveAll(): void {
     for (const copy of [this.#copy, this.#next]) if (copy !== undefined) this.#leave(copy);
     this.#copy = undefined;
     this.#next = undefined;
   }
 
-  /** Its pod has to know: else it would go on with it when this one has ended. */
+  /**
+   * Schedules a Forget. Otherwise the pod would take over from this outdated replica in a failover.
+   */
   #leave({ nodeId, number }: QueueCopy): void {
     if (!this.#pods.some((pod) => pod.nodeId === nodeId)) return;
     this.#over = [...this.#over, { nodeId, number, call: undefined }].slice(-mostOver);
@@ -379,7 +392,7 @@ export class SecondPlace {
     this.#takeNext();
   }
 
-  /** The copy before counts until the new one is whole. */
+  /** Promotes the new backup once it is complete. Until then the previous one stays in use. */
   #takeNext(): void {
     if (this.#next?.isWhole !== true) return;
     if (this.#copy !== undefined) this.#leave(this.#copy);

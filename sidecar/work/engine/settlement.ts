@@ -1,7 +1,3 @@
-/**
- * How a lease ends and what it counts as, on the
- * store alone: no links, no messages.
- */
 import type { Random } from "../../../runtime/pure/ports.ts";
 import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import type { DemandOptions } from "./demand-options.ts";
@@ -9,25 +5,26 @@ import type { ApplicationErrorFacts, Item, ItemLease, LeaseEnd, SystemCode } fro
 import type { EndState, ItemStore } from "./item-store.ts";
 import { backoffMs } from "./retry.ts";
 
-/** Told of what the settlement decides. */
 export interface SettlementListener {
   /** An outcome was recorded. */
   ended(item: Item): void;
-  /** An attempt failed; `lapsed` by time or loss. */
+  /** An attempt has failed. `lapsed` means that its lease expired or its provider was lost. */
   attemptFailed(lapsed: boolean): void;
 }
 
-/** What a failed attempt came to. */
 export interface FailedAttempt {
-  /** Of the application, or undefined when time or loss ended it. */
+  /** The application's error. Undefined if the lease lapsed. */
   readonly error: ApplicationErrorFacts | undefined;
-  /** One sentence for the system outcome when attempts are used up. */
+  /** One sentence for the system outcome, in case this was the last attempt. */
   readonly reason: string;
   /** Overrides the backoff. */
   readonly delayMs: number | undefined;
 }
 
-/** Applies ends of leases and of items. */
+/**
+ * Applies the end of a lease to its item: an outcome, a retry or a requeue. It only changes the
+ * store, and sends no messages.
+ */
 export class Settlement {
   readonly #store: ItemStore;
   readonly #random: Random;
@@ -40,15 +37,15 @@ export class Settlement {
     this.#listener = listener;
   }
 
-  /** The work is done; also by a late result of a lapsed lease, while no other holds the item. */
+  /** Records the result. The lease may have lapsed, as long as no other provider holds the item. */
   complete(item: Item, lease: ItemLease, result: Uint8Array, nowMs: number): void {
     lease.end = "complete";
-    // It is kept for an hour: what it came with, and what came beside it, is not.
+    // Copy the result. It is retained for an hour, and must not pin the buffer that it arrived in.
     const kept = this.#results.copy(result, 0, result.length);
     this.#end(item, "done", { run: item.run, kind: "result", result: kept }, nowMs);
   }
 
-  /** The item can never succeed. */
+  /** Makes the item dead without further attempts. */
   reject(item: Item, lease: ItemLease, error: ApplicationErrorFacts, nowMs: number): void {
     lease.end = "reject";
     item.failed += 1;
@@ -57,7 +54,7 @@ export class Settlement {
     this.#end(item, "dead", { run: item.run, kind: "error", error }, nowMs);
   }
 
-  /** The item goes back without an attempt counted. */
+  /** Requeues the item without counting an attempt. */
   release(
     item: Item,
     lease: ItemLease,
@@ -67,7 +64,7 @@ export class Settlement {
     this.#store.requeue(item, nowMs + delayMs, nowMs);
   }
 
-  /** A failed attempt, by `fail` or by a lapse after the start. */
+  /** Counts a failed attempt: a Fail, or a lapse after the start. The item is retried or dies. */
   fail(
     item: Item,
     end: LeaseEnd,
@@ -85,7 +82,7 @@ export class Settlement {
       this.#store.requeue(item, at.nowMs + waitMs, at.nowMs);
       return;
     }
-    // The application's own last word says more than "attempts used up".
+    // The application's last error is more useful than ATTEMPTS_EXHAUSTED.
     if (attempt.error !== undefined) {
       this.#end(item, "dead", { run: item.run, kind: "error", error: attempt.error }, at.nowMs);
     } else {
@@ -94,7 +91,7 @@ export class Settlement {
     }
   }
 
-  /** Time or loss ended the lease: a failed attempt if it was started, else none. */
+  /** The lease expired or its provider was lost. This counts as an attempt only after the start. */
   lapse(
     item: Item,
     reason: string,
@@ -110,7 +107,7 @@ export class Settlement {
     this.#store.requeue(item, at.nowMs, at.nowMs);
   }
 
-  /** The producer or the clock ends the item; a lease of it is withdrawn. */
+  /** Ends an item that was cancelled or passed its deadline, and withdraws its lease. */
   withdraw(
     item: Item,
     state: "cancelled" | "expired",

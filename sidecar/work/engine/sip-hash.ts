@@ -1,6 +1,8 @@
 /**
- * SipHash-2-4 of a number: 64 bits that nobody can tell without the key, however many numbers and
- * hashes he has seen. In 32-bit words, since it is made once or more for each item.
+ * SipHash-2-4 of a number: 64 bits that cannot be predicted without the key, even from many known
+ * pairs of number and hash. It is computed in 32-bit words for speed, because it runs at least once
+ * for each item.
+ *
  * Source: J.-P. Aumasson, D. J. Bernstein, "SipHash: a fast short-input PRF", 2012.
  */
 
@@ -9,7 +11,7 @@ const lastBlock = 8 << 24;
 const roundsOfBlock = 2;
 const finalRounds = 4;
 
-/** Each hash is kept until the next one: both halves as signed 32-bit words. */
+/** `hash` leaves its result in `low` and `high`, as signed 32-bit words. */
 export class SipHash {
   low = 0;
   high = 0;
@@ -22,12 +24,13 @@ export class SipHash {
     this.#key = [word(0), word(1), word(2), word(3)];
   }
 
-  /** @param value integer, 0 … 2^53 − 1; hashed as 8 bytes, the lowest first. */
+  /** @param value an integer from 0 to 2^53 − 1, hashed as 8 little-endian bytes. */
   hash(value: number): void {
     const [k0, k1, k2, k3] = this.#key;
     const low = value | 0;
     const high = (value / 0x1_0000_0000) | 0;
-    // The paper's v0 … v3, each in two words. All in one function: they are to stay in registers.
+    // The paper's v0 … v3, as low (v) and high (w) words. They are locals so as to stay in
+    // registers.
     let v0 = k0 ^ 0x70736575;
     let w0 = k1 ^ 0x736f6d65;
     let v1 = k2 ^ 0x6e646f6d;
@@ -77,7 +80,7 @@ export class SipHash {
   }
 }
 
-/** Of the sum of two low words: 1 when it has gone round. */
+/** The carry of an addition of two low words: 1 if the sum has wrapped around. */
 function carryOf(sum: number, addend: number): number {
   return sum >>> 0 < addend >>> 0 ? 1 : 0;
 }

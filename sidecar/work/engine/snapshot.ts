@@ -1,4 +1,4 @@
-/** What the engines show of themselves: plain values, made on demand, never kept by the engines. */
+/** Read-only views of the engines. They are plain values, built on request and not cached. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { ItemSnapshot, ItemState } from "./item.ts";
 import type { ProgressAge } from "./progress.ts";
@@ -9,80 +9,81 @@ export interface ProviderSnapshot {
   readonly capability: string;
   readonly rttMs?: number;
   readonly leased: number;
-  /** Deliveries it would take now. */
+  /** The number of deliveries that it would accept now. */
   readonly credit: number;
 }
 
-/** How far an application says that it is with one of a queue's items. */
+/** The progress that an application reports for one item. */
 export interface ItemProgress extends ProgressAge {
   readonly ticket: string;
-  /** Since the application began. */
+  /** The time since the application started on the item. */
   readonly runningMs: number;
 }
 
-/** The last dead item of a queue. */
+/** The most recent dead item of a queue. */
 export interface LastDead {
   readonly ticket: string;
-  /** Of its outcome: the application's own, or `ATTEMPTS_EXHAUSTED`. */
+  /** The code of its outcome: the application's own, or `ATTEMPTS_EXHAUSTED`. */
   readonly code: string;
-  /** Since it died. */
+  /** The time since it died. */
   readonly ageMs: number;
 }
 
-/** Items by state. */
+/** The number of items in each state. */
 export type ItemCounts = { readonly [S in ItemState]: number };
 
-/** What a DemandQueue counted since it began. */
+/** The counters of a DemandQueue since it was created. */
 export interface DemandTotals {
   readonly added: number;
   readonly refused: number;
-  /** Those of them for which there was no room, in the queue or in the line before it. */
+  /** The refusals that were caused by a full queue, or by too many waiting adds. */
   readonly refusedFull: number;
   readonly granted: number;
-  /** Attempts that failed, by the application, by time or by loss. */
+  /** Failed attempts, including lapsed leases. */
   readonly failed: number;
-  /** Leases that ended by time. */
+  /** Attempts that failed because their lease lapsed. */
   readonly lapsed: number;
-  /** Items that were given up after their last attempt. */
+  /** Items that became dead. */
   readonly dead: number;
   readonly staleVerbs: number;
   /** Results of lapsed leases that were still accepted. */
   readonly lateCompletes: number;
-  /** Unfinished items of lost pods that went on here. */
+  /** Unfinished items that this queue took over in a failover. */
   readonly rescued: number;
   readonly deadLettersDropped: number;
   readonly outcomesDropped: number;
-  /** Links closed because of a message that broke the protocol. */
+  /** Channels that were closed because of a protocol violation. */
   readonly malformed: number;
 }
 
-/** A DemandQueue. */
 export interface DemandSnapshot {
   readonly name: string;
   readonly counts: ItemCounts;
-  /** Ready, delayed and leased items and the bytes of their requests. */
+  /**
+   * The number of ready, delayed and leased items. `pendingBytes` is the size of their requests.
+   */
   readonly pendingItems: number;
   readonly pendingBytes: number;
   /** Ready items that cannot be leased now: the queue is paused, or their ordering key is busy. */
   readonly blockedItems: number;
-  /** Adds that wait for room. */
+  /** The number of adds that wait for capacity. */
   readonly waiters: number;
-  /** How long the oldest ready item has been ready; 0 when none is. */
+  /** How long the oldest ready item has been ready. 0 if there is none. */
   readonly oldestReadyMs: number;
   readonly desiredProviders: number;
   readonly maxProviders: number;
-  /** Providers missing to reach desired. */
+  /** How many providers are missing to reach `desiredProviders`. */
   readonly deficit: number;
   readonly providers: readonly ProviderSnapshot[];
-  /** Of the item that is worked on longest of those with a progress; undefined: none has one. */
+  /** The progress of the longest-running item that has reported any. */
   readonly progress: ItemProgress | undefined;
-  /** Adds that were refused lately for want of room, in words; absent: none. */
+  /** A description of recent refusals for lack of capacity, if there were any. */
   readonly lacksRoom?: string;
-  /** The item that died last, if that was lately and it is still dead. */
+  /** The most recent dead item, if it died recently. */
   readonly lastDead?: LastDead;
-  /** Dead items that were dropped lately for want of room, in words; absent: none. */
+  /** A description of dead items that a size limit has recently evicted, if there were any. */
   readonly deadDropped?: string;
-  /** The configuration no longer has the demand, and its items are dropped after this time. */
+  /** Set if the demand was removed from the configuration: the time until its items are dropped. */
   readonly droppedInMs?: number;
   /** Items with an idempotency key or ordering key were added in the last 5 minutes. */
   readonly usesKeys?: boolean;
@@ -91,21 +92,20 @@ export interface DemandSnapshot {
   readonly totals: DemandTotals;
 }
 
-/** A page of items. */
 export interface ItemPage {
   readonly items: readonly ItemSnapshot[];
   /** Whether more items follow the last one. */
   readonly more: boolean;
 }
 
-/** An outcome of the queue's log. */
+/** An entry of the queue's outcome log. */
 export interface OutcomeEntry {
-  /** From 1, no gaps over the life of the queue (dropped ones leave gaps in what is kept). */
+  /** Numbers are consecutive from 1. Evicted outcomes leave gaps among the retained ones. */
   readonly number: number;
   readonly item: ItemSnapshot;
 }
 
-/** How far a link of a capability is. */
+/** The state of a capability's relation to one demand. */
 export type CapabilityLinkState =
   | "joined"
   | "asking"
@@ -114,43 +114,42 @@ export type CapabilityLinkState =
   | "incompatible"
   | "draining";
 
-/** A demand of the capability's route. */
+/** A demand on the capability's route. */
 export interface CapabilityLinkSnapshot {
   readonly demand: string;
   readonly nodeId: NodeId;
   readonly state: CapabilityLinkState;
   readonly score?: number;
   readonly rttMs?: number;
-  /** Leases held of it. */
+  /** The number of leases held from this demand. */
   readonly leased: number;
-  /** Deliveries that may still come. */
+  /** The number of deliveries that may still arrive. */
   readonly credit: number;
-  /** Why it is not joined, one sentence. */
+  /** One sentence that says why the demand is not joined. */
   readonly reason?: string;
 }
 
-/** A CapabilityPool. */
 export interface CapabilitySnapshot {
   readonly name: string;
-  /** Slots in use. */
+  /** The number of slots in use. */
   readonly running: number;
-  /** Slots in all. */
+  /** The total number of slots. */
   readonly slots: number;
   readonly demands: readonly CapabilityLinkSnapshot[];
   readonly waitingPulls: number;
   readonly presences: number;
-  /** Verbs that the demands have not confirmed. */
+  /** The number of settlements that the demands have not confirmed yet. */
   readonly unsettled: number;
-  /** How long nothing has been held; 0 while something is. */
+  /** The time since the pool last held a lease. 0 while it holds one. */
   readonly idleMs: number;
   readonly quiesced: boolean;
   readonly draining: boolean;
-  /** Why the application gets nothing, one sentence; absent when it can. */
+  /** One sentence that says why the application gets no items. Absent if it can get them. */
   readonly notDelivering?: string;
-  /** Pushes find no listener, no route, or an application that is not ready. */
+  /** Push delivery finds no listener, no route, or an application that is not ready. */
   readonly hasObstacle: boolean;
-  /** Leases that ran out lately before a result came, in words; absent: none. */
+  /** A description of leases that recently expired without a result, if there were any. */
   readonly lostLeases?: string;
-  /** Results that were refused lately, in words; absent: none. */
+  /** A description of results that were recently refused, if there were any. */
   readonly refusedResults?: string;
 }

@@ -1,18 +1,17 @@
-/** A demand as the provider remembers it: made, tried, forgotten. */
+/** The life cycle of a `Target`, which is a provider's record of one demand. */
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Candidate } from "./capability-events.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import type { Target } from "./held-lease.ts";
 
-/** First and last delay before a target that failed is tried again, ms. */
+/** The base and the cap of the backoff before a failed target is tried again. */
 const retryFirstMs = 500;
 const retryLastMs = 30_000;
 
-/** Weight of the newest try in the error rate. */
+/** The weight of the latest attempt in the error rate, which is a moving average. */
 const errorWeight = 0.2;
 
-/** A demand that was not known before. */
 export function newTarget(candidate: Candidate): Target {
   return {
     key: targetKey(candidate.nodeId, candidate.demand),
@@ -39,18 +38,17 @@ export function newTarget(candidate: Candidate): Target {
   };
 }
 
-/** Names a demand of a node. */
 export function targetKey(nodeId: NodeId, demand: string): string {
   return `${nodeId}/${demand}`;
 }
 
-/** Forgets a demand that is neither announced nor linked nor owed anything. */
+/** Removes a target that is no longer announced and has neither a channel nor leases. */
 export function forgetIfGone(state: CapabilityState, target: Target): void {
   if (target.announced || target.link !== undefined || target.leases.size > 0) return;
   state.targets.delete(target.key);
 }
 
-/** A try to reach or keep a demand went well or not. */
+/** Records whether connecting, or staying connected, succeeded. A failure starts a backoff. */
 export function countTry(
   state: CapabilityState,
   target: Target,
@@ -65,14 +63,14 @@ export function countTry(
   target.retryAtMs = nowMs + Math.round(ceilingMs * (0.5 + 0.5 * state.components.random.next()));
 }
 
-/** Demands that are joined or on the way to it. */
+/** The number of demands that are joined or being joined. */
 export function activeCount(state: CapabilityState): number {
   let count = 0;
   for (const target of state.targets.values()) if (target.chosen) count += 1;
   return count;
 }
 
-/** True while the demand has to hear of leases: to renew or to settle them. */
+/** Whether the pool holds leases of this demand that it must renew or settle. */
 export function owes(target: Target): boolean {
   for (const lease of target.leases.values()) {
     if (lease.phase === "running" || lease.phase === "settling") return true;

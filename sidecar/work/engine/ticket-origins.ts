@@ -1,12 +1,14 @@
-/** The origin of a ticket is the start of a sidecar that issued it. It survives every move. */
+/**
+ * A ticket's origin is the sidecar incarnation that issued it. It stays the same when items move.
+ */
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
 import type { TicketParts } from "./ticket.ts";
 
-/** Origins that one queue remembers. */
+/** The number of origins that one queue remembers. */
 const maxOrigins = 1_000;
 
 /**
- * The order of lists: by origin, the earliest start first, and then in the order of adding. It does
+ * The order of item listings: by origin, earliest incarnation first, and then by sequence. It does
  * not depend on where an item is, so a cursor stays valid when a queue moves.
  */
 export function compareTickets(one: TicketParts, other: TicketParts): number {
@@ -16,9 +18,9 @@ export function compareTickets(one: TicketParts, other: TicketParts): number {
 }
 
 /**
- * The origins whose items a queue has adopted, each with the highest sequence that came. A queue
- * moves as a whole, so an item up to that sequence that is not here has ended and was dropped.
- * Nothing is known of later items: a power cut takes the end of a write-ahead log.
+ * The origins whose items a queue has adopted, each with the highest adopted sequence. A queue
+ * moves as a whole, so a missing item up to that sequence has ended and was evicted. Nothing is
+ * known about later items, because a power cut can truncate a write-ahead log.
  */
 export class AdoptedOrigins {
   readonly #highest = new RecentMap<string, number>(maxOrigins);
@@ -28,7 +30,7 @@ export class AdoptedOrigins {
     if (ticket.sequence > (this.#highest.get(key) ?? 0)) this.#highest.set(key, ticket.sequence);
   }
 
-  /** Whether the item would have come to this queue, unless it was dropped before. */
+  /** Whether this queue would have adopted the item, unless it had been evicted before. */
   covers(ticket: TicketParts): boolean {
     return ticket.sequence <= (this.#highest.get(keyOf(ticket)) ?? 0);
   }

@@ -1,6 +1,7 @@
 /**
- * The two opaque names that applications see: a ticket for an item, base64url of a work.v1.Ticket;
- * a lease token for one delivery of it, the ticket, a dot and base64url of a work.v1.LeaseToken.
+ * The two opaque identifiers that applications see. A ticket identifies an item, and is the
+ * base64url of a work.v1.Ticket. A lease token identifies one delivery, and consists of the ticket,
+ * a dot and the base64url of a work.v1.LeaseToken.
  */
 import { LeaseTokenSchema, TicketSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
@@ -17,10 +18,12 @@ import {
   varintAt,
 } from "./token-bytes.ts";
 
-/** Longest text that is looked at: a node id and a Demand's name have at most 63 bytes each. */
+/**
+ * Longer strings are rejected unparsed. A node id and a Demand's name have at most 63 bytes each.
+ */
 const maxTextLength = 256;
 
-/** An item's name. */
+/** The decoded fields of a ticket. */
 export interface TicketParts {
   readonly demand: string;
   readonly nodeId: NodeId;
@@ -28,14 +31,14 @@ export interface TicketParts {
   readonly sequence: number;
 }
 
-/** A delivery's name. */
+/** The decoded fields of a lease token. */
 export interface LeaseTokenParts {
   readonly ticket: TicketParts;
   readonly delivery: number;
   readonly providerIncarnation: Incarnation;
 }
 
-/** The refusal for a ticket of which no queue of this start knows anything. */
+/** The refusal for a ticket that no queue of this incarnation knows. */
 export const lostItem: WorkRefusal = {
   code: "QUEUE_LOST",
   detail:
@@ -44,14 +47,15 @@ export const lostItem: WorkRefusal = {
 };
 
 /**
- * The numbers and tickets of the items of one node's start. Its Demands share the numbers, and a
- * ticket names its Demand, so that every pod can tell whether it is the right one to ask.
+ * Issues the sequences and tickets of one incarnation of a node. All its Demands share one counter.
+ * A ticket names its Demand, so that every pod can tell whether it is the right one to ask.
  *
- * Programs give tickets to those who wait for a result, so nobody may guess the ticket of another:
- * each has a mark, made from its number and a secret key. Nothing is kept for it. Only this start
- * can check a mark: others, such as a queue that goes on in another pod, keep the whole text of a
- * ticket and compare that.
- * Cost: about 0.4 µs a ticket, since all but number and mark is encoded once.
+ * Programs give tickets to their own clients, so one ticket must not reveal another. Each ticket
+ * therefore has a MAC of its sequence under a secret key, which needs no storage. Only this
+ * incarnation can verify the MAC. A queue that adopts the item stores the whole ticket and compares
+ * that instead.
+ *
+ * A ticket takes about 0.4 µs, because everything except sequence and MAC is encoded only once.
  */
 export class Tickets {
   readonly #self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
@@ -62,7 +66,7 @@ export class Tickets {
   readonly #tail: readonly number[];
   #counter = { last: 0 };
 
-  /** @param key 16 random bytes that only this start knows. */
+  /** @param key 16 random bytes that only this incarnation knows. */
   constructor(
     self: { readonly nodeId: NodeId; readonly incarnation: Incarnation },
     key: Uint8Array,
@@ -86,26 +90,26 @@ export class Tickets {
     this.#tail = bytes.slice(whole);
   }
 
-  /** The tickets of one Demand of this node. */
+  /** The issuer for one Demand of this node. It shares this issuer's counter. */
   of(demand: string): Tickets {
     const tickets = new Tickets(this.#self, this.#key, demand);
     tickets.#counter = this.#counter;
     return tickets;
   }
 
-  /** @returns the sequence of the next item, from 1. */
+  /** @returns the sequence of the next item. Sequences start at 1. */
   next(): number {
     this.#counter.last += 1;
     return this.#counter.last;
   }
 
-  /** What `parseTicket` would read from the ticket of an item. */
+  /** What `parseTicket` would return for the ticket with this sequence. */
   partsOf(sequence: number): TicketParts {
     const { nodeId, incarnation } = this.#self;
     return { demand: this.#demand, nodeId, incarnation, sequence };
   }
 
-  /** The ticket of an item. */
+  /** The ticket with this sequence. */
   write(sequence: number): string {
     const bytes = [...this.#tail];
     pushVarint(bytes, sequence);
@@ -117,11 +121,12 @@ export class Tickets {
   }
 
   /**
-   * Which item of this start a ticket names. The caller then looks for the sequence in its queues;
-   * in none of them: `droppedOutcome`.
-   * @param parts of `text`, if the caller has parsed it already.
-   * @returns the sequence, or UNKNOWN_TICKET (never was) or QUEUE_LOST (of another node or an
-   *   earlier start: unless another pod has the item, it is gone).
+   * Verifies a ticket of this incarnation. The caller then looks up the sequence in its queues, and
+   * responds with `droppedOutcome` if none has it.
+   * @param parts the parsed `text`, if the caller already has it.
+   * @returns the sequence, UNKNOWN_TICKET if the ticket was never issued, or QUEUE_LOST if it comes
+   *   from another node or an earlier incarnation. In that case the item is gone unless another pod
+   *   has it.
    */
   resolve(text: string, parts = parseTicket(text)): WorkResult<number> {
     if (parts === undefined) return refused(invalidTicket);
@@ -140,20 +145,20 @@ export class Tickets {
 }
 
 /**
- * Makes the lease tokens of one node's start.
- * Cost: about 0.1 µs a token, for most deliveries are the first.
+ * Builds the lease tokens of one incarnation of a node. A token takes about 0.1 µs, because the
+ * suffix is cached and most deliveries are an item's first.
  */
 export class LeaseTokenWriter {
   readonly #incarnation: Incarnation;
   #delivery = -1;
   #tail = "";
 
-  /** @param incarnation of the provider's node. */
+  /** @param incarnation the incarnation of the provider's node. */
   constructor(incarnation: Incarnation) {
     this.#incarnation = incarnation;
   }
 
-  /** @returns undefined when `ticket` cannot be one. */
+  /** @returns undefined if `ticket` is too long or not base64url. */
   write(ticket: string, delivery: number): string | undefined {
     if (ticket.length > maxTextLength || !isBase64Url(ticket)) return undefined;
     if (delivery !== this.#delivery) {
@@ -172,7 +177,7 @@ function tailOf(delivery: number, incarnation: Incarnation): string {
   return `.${base64Url(bytes)}`;
 }
 
-/** @returns what the text names, or undefined when it is no ticket. */
+/** @returns undefined if the string is not a ticket. */
 export function parseTicket(text: string): TicketParts | undefined {
   const bytes = tokenBytes(text);
   if (bytes === undefined) return undefined;
@@ -184,7 +189,10 @@ export function parseTicket(text: string): TicketParts | undefined {
   }
 }
 
-/** Whether `parseTicket` can read it. Quick for what `Tickets` writes: a copy checks each one. */
+/**
+ * Whether `parseTicket` accepts the string. Tickets in the layout that `Tickets` writes take a fast
+ * path, because a backup checks the ticket of every record.
+ */
 export function isTicket(text: string): boolean {
   const bytes = tokenBytes(text);
   return bytes !== undefined && (isAsWritten(bytes) || parseTicket(text) !== undefined);
@@ -196,7 +204,10 @@ function isAsWritten(bytes: Uint8Array): boolean {
   return bytes[markAt] === 0x21 && bytes.length === markAt + 9;
 }
 
-/** Every wait for an outcome reads a ticket, and the generated codec takes microseconds for it. */
+/**
+ * Decodes by hand: each wait for an outcome parses a ticket, and the generated codec takes
+ * microseconds.
+ */
 function partsAsWritten(bytes: Uint8Array): TicketParts {
   const demandEnd = endOfAscii(bytes, 0, 0x2a);
   const idEnd = endOfAscii(bytes, demandEnd, 0x0a);
@@ -214,7 +225,7 @@ function asciiOf(bytes: Uint8Array, from: number, to: number): string {
   return text;
 }
 
-/** @returns NaN unless a short ASCII string with this tag begins at `from`. */
+/** @returns the end offset of the short ASCII field with this tag at `from`, or NaN. */
 function endOfAscii(bytes: Uint8Array, from: number, tag: number): number {
   if (endOfNumber(bytes, from, tag) !== from + 2) return NaN;
   const end = from + 2 + (bytes[from + 1] ?? 0);
@@ -222,7 +233,7 @@ function endOfAscii(bytes: Uint8Array, from: number, tag: number): number {
   return end;
 }
 
-/** @returns what the text names, or undefined when it is no lease token. */
+/** @returns undefined if the string is not a lease token. */
 export function parseLeaseToken(text: string): LeaseTokenParts | undefined {
   const dot = text.indexOf(".");
   const ticket = dot < 0 ? undefined : parseTicket(text.slice(0, dot));
@@ -237,7 +248,7 @@ export function parseLeaseToken(text: string): LeaseTokenParts | undefined {
   }
 }
 
-/** The refusal for a ticket that was given but is in no queue any more. */
+/** The refusal for a valid ticket whose item is no longer in any queue. */
 export function droppedOutcome(): WorkRefusal {
   return {
     code: "OUTCOME_DROPPED",
@@ -249,7 +260,7 @@ export function droppedOutcome(): WorkRefusal {
 
 /**
  * The refusal for a lease that no pool of this node holds.
- * @returns UNKNOWN_LEASE when it is no lease token, else STALE_LEASE.
+ * @returns UNKNOWN_LEASE if the string is not a lease token, otherwise STALE_LEASE.
  */
 export function leaseRefusal(text: string): WorkRefusal {
   return parseLeaseToken(text) === undefined
@@ -276,7 +287,7 @@ function ticketParts(ticket: {
   return { demand: ticket.demand, nodeId: ticket.nodeId, incarnation, sequence };
 }
 
-/** Takes as long wherever the texts differ: a mark cannot be found letter by letter. */
+/** Compares in constant time, so that a MAC cannot be guessed character by character. */
 function isSameText(text: string, expected: string): boolean {
   let difference = text.length ^ expected.length;
   for (let index = 0; index < expected.length; index++) {
@@ -289,7 +300,7 @@ function tokenBytes(text: string): Uint8Array | undefined {
   return text.length === 0 || text.length > maxTextLength ? undefined : fromBase64Url(text);
 }
 
-/** Node ids and names of Demands have at most 63 ASCII characters, checked where they enter. */
+/** Node ids and Demand names were validated on entry: they have at most 63 ASCII characters. */
 function utf8(ascii: string): number[] {
   return Array.from(ascii, (letter) => letter.charCodeAt(0) & 0x7f);
 }

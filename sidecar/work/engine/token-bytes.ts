@@ -1,7 +1,7 @@
 /**
- * Bytes of tickets and lease tokens: varints and unpadded base64url, by hand, because they are made
- * once per item (the generated codec takes about 5 µs for what takes 0.3 µs here). A test holds
- * them equal to the generated codec's.
+ * Hand-written varints and unpadded base64url for tickets and lease tokens. They run once for each
+ * item, and take 0.3 µs where the generated codec takes about 5 µs. A test checks that both produce
+ * the same bytes.
  */
 
 const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -23,8 +23,8 @@ export function pushVarint(bytes: number[], value: number): void {
 }
 
 /**
- * Where a field ends that has this tag and a number from 1 to 2^49 − 1.
- * @returns NaN when no such field begins at `from`.
+ * The end offset of a varint field that has this tag and a value from 1 to 2^49 − 1.
+ * @returns NaN if no such field begins at `from`.
  */
 export function endOfNumber(bytes: Uint8Array, from: number, tag: number): number {
   if (bytes[from] !== tag) return NaN;
@@ -39,12 +39,12 @@ export function varintAt(bytes: Uint8Array, from: number): number {
   return byte < 0x80 ? byte : byte - 0x80 + 0x80 * varintAt(bytes, from + 1);
 }
 
-/** Appends a word of 32 bits, its lowest byte first. */
+/** Appends a 32-bit word in little-endian order. */
 export function pushWord(bytes: number[], word: number): void {
   bytes.push(word & 0xff, (word >>> 8) & 0xff, (word >>> 16) & 0xff, word >>> 24);
 }
 
-/** @returns unpadded base64url of bytes `from` and on. */
+/** Encodes the bytes from offset `from` as unpadded base64url. */
 export function base64Url(bytes: ArrayLike<number>, from = 0): string {
   let text = "";
   let index = from;
@@ -63,7 +63,7 @@ export function base64Url(bytes: ArrayLike<number>, from = 0): string {
   return text;
 }
 
-/** @returns the bytes of unpadded base64url, or undefined when the text is none. */
+/** @returns undefined if the string is not canonical, unpadded base64url. */
 export function fromBase64Url(text: string): Uint8Array | undefined {
   if (text.length % 4 === 1) return undefined;
   const bytes = new Uint8Array(Math.floor((text.length * 3) / 4));
@@ -80,11 +80,11 @@ export function fromBase64Url(text: string): Uint8Array | undefined {
       bytes[length++] = (word >> bits) & 0xff;
     }
   }
-  // Bits left over must be zero, or two texts would name the same ticket.
+  // Leftover bits must be zero, or two strings would decode to the same ticket.
   return (word & ((1 << bits) - 1)) === 0 ? bytes : undefined;
 }
 
-/** True for letters that base64url is made of, one at least. */
+/** Whether the string is not empty and has only base64url characters. */
 export function isBase64Url(text: string): boolean {
   for (let index = 0; index < text.length; index++) {
     if ((sextets[text.charCodeAt(index)] ?? -1) < 0) return false;

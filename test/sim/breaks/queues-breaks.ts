@@ -54,7 +54,7 @@ export const queuesBreaks: readonly SourceBreak[] = [
     name: "delayed-item-leaves-its-key",
     checker: "key-order",
     file: `${room}adoption.ts`,
-    from: "  // Waiting makes it more urgent, wherever it waited.\n",
+    from: "  // Priority aging continues from the previous queue.\n",
     to: '  if (item.state === "delayed") store.ready.remove(item, true);\n',
   },
   {
