@@ -1,4 +1,4 @@
-/** `spillway check`: whether a cluster is set up as it should be, a line for each thing. */
+/** `spillway check`: verifies a cluster's setup and prints one line for each check. */
 import type { Command } from "commander";
 import { checkText, runChecks } from "./cluster/index.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -16,7 +16,6 @@ interface CheckFlags extends ClusterFlags {
   readonly operatorNamespace: string;
 }
 
-/** Adds the command. */
 export function checkCommand(program: Command, { onDone, version }: CommandContext): void {
   const command = program
     .command("check")

@@ -1,7 +1,6 @@
-/** Options that say which cluster, as whom, and where in it. */
+/** The flags that select a cluster, a kubeconfig context and a namespace. */
 import { type Command, InvalidArgumentError } from "commander";
 
-/** What the commands of a cluster take. */
 export interface ClusterFlags {
   readonly namespace?: string;
   readonly kubeconfig?: string;
@@ -15,7 +14,6 @@ export function addKubeconfigOptions(command: Command): Command {
     .option("--context <name>", "context of the kubeconfig (default: the current one)");
 }
 
-/** Where the operator is installed unless told. */
 const defaultOperatorNamespace = "spillway-system";
 
 /** Adds `--operator-namespace`. */
@@ -28,13 +26,15 @@ export function addOperatorNamespaceOption(command: Command): Command {
   );
 }
 
-/** Reads `-n NAMESPACE`. @throws {InvalidArgumentError} */
+/**
+ * Parses `-n NAMESPACE`.
+ * @throws {InvalidArgumentError}
+ */
 export function parseNamespace(text: string): string {
   if (/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(text)) return text;
   throw new InvalidArgumentError("Write the name of a namespace.");
 }
 
-/** Which kubeconfig the flags name. */
 export function kubeconfigOf({ kubeconfig, context }: Omit<ClusterFlags, "namespace">): {
   readonly path?: string;
   readonly context?: string;

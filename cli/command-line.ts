@@ -1,11 +1,10 @@
-/** The command line from its arguments to its exit code. */
 import { CommanderError } from "commander";
 import { packageVersion } from "../runtime/package-version.ts";
 import { createCommands } from "./commands.ts";
 import { type ExitCode, exitCode } from "./exit-code.ts";
 import { type ProcessView, readSurroundings } from "./surroundings.ts";
 
-/** Carries out what `argv` asks for. */
+/** Runs the command in `argv` and returns its exit code. */
 export async function runCommandLine(view: ProcessView): Promise<ExitCode> {
   let code: ExitCode = exitCode.done;
   const commands = createCommands({
@@ -19,7 +18,7 @@ export async function runCommandLine(view: ProcessView): Promise<ExitCode> {
     await commands.parseAsync([...view.argv]);
     return code;
   } catch (error) {
-    // commander has told it already; help and version end the same way.
+    // commander has already printed the message. It also throws for --help and --version.
     if (error instanceof CommanderError) return error.exitCode === 0 ? code : exitCode.refused;
     throw error;
   }

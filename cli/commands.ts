@@ -1,4 +1,3 @@
-/** Every command of `spillway`, with its help. */
 import { Command } from "commander";
 import { configMapYaml, loadManifests } from "./up/index.ts";
 import { checkCommand } from "./check-command.ts";
@@ -12,7 +11,7 @@ import { folderHelp } from "./target.ts";
 import { readReliefCount, runUp, type UpFlags } from "./up-command.ts";
 import { workCommands } from "./work-commands.ts";
 
-/** Builds the command line. */
+/** Builds all commands of `spillway`, with their help. */
 export function createCommands(context: CommandContext): Command {
   const program = new Command("spillway")
     .description("Run work on other pods without a message broker, and share sessions.")

@@ -1,4 +1,4 @@
-/** `spillway init FOLDER`: a folder to start from, copied from this package's own example. */
+/** `spillway init FOLDER`: creates a starter folder from this package's example. */
 import { cpSync, mkdirSync, readdirSync, realpathSync, writeFileSync } from "node:fs";
 import { createRequire, findPackageJSON } from "node:module";
 import { dirname, join, relative, resolve } from "node:path";
@@ -8,7 +8,6 @@ import type { CommandContext } from "./command-context.ts";
 import { answering, exitCode } from "./exit-code.ts";
 import { InputError } from "./input-error.ts";
 
-/** Adds the command. */
 export function initCommand(program: Command, { surroundings, onDone }: CommandContext): void {
   program
     .command("init")
@@ -30,9 +29,9 @@ export function initCommand(program: Command, { surroundings, onDone }: CommandC
 }
 
 /**
- * Node reads .ts files as modules only if the nearest package.json says so. Inside this package
- * (`npx spillway` in a checkout) its own does, and with another one between, programs would not
- * find "spillway".
+ * Node treats .ts files as modules only if the nearest package.json says so. This file is not
+ * written inside this package (`npx spillway` in a checkout): the package's own file applies there,
+ * and a second one would prevent programs from resolving "spillway".
  */
 const packageFile = `${JSON.stringify({ private: true, type: "module" }, undefined, 2)}\n`;
 

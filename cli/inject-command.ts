@@ -1,4 +1,4 @@
-/** `spillway inject`: manifests with sidecars, where no policy of the API server adds them. */
+/** `spillway inject`: adds sidecars to manifests, for clusters that do not inject them. */
 import type { Command } from "commander";
 import { at, textsAt } from "../operator/injection/index.ts";
 import { readInjectionSettings } from "./cluster/index.ts";
@@ -22,7 +22,6 @@ interface InjectFlags extends ClusterFlags {
   readonly operatorNamespace: string;
 }
 
-/** Adds the command. */
 export function injectCommand(program: Command, { onDone }: CommandContext): void {
   const command = program
     .command("inject")

@@ -1,4 +1,4 @@
-/** Manifests with sidecars in their pods: everything else passes as it is. */
+/** Adds sidecars to the pods in a YAML text, and leaves everything else unchanged. */
 import { isDeepStrictEqual } from "node:util";
 import {
   at,
@@ -16,29 +16,28 @@ import {
 import { InputError } from "./input-error.ts";
 import { readYaml } from "./yaml-text.ts";
 
-/** A pod, or the template of one, inside of a document. */
+/** A pod or pod template in a document. */
 interface FoundPod {
   /** Such as `Deployment web`. */
   readonly name: string;
   readonly path: readonly (string | number)[];
   readonly pod: Json;
-  /** What it was found in, and where there. */
+  /** The object that contains the pod. */
   readonly holder: Json;
   readonly place: PodPlace;
 }
 
-/** Manifests with sidecars. */
 export interface InjectedText {
   readonly text: string;
-  /** Pods and templates of pods that were found, those that opted out too. */
+  /** The number of pods and pod templates, including those that opted out. */
   readonly podCount: number;
   readonly documentCount: number;
 }
 
 /**
- * Manifests with a sidecar in every pod and pod template that does not opt out.
- * @param name how the text is called in messages.
- * @throws {InputError} `REFUSED` with a line for each refusal; `INPUT_INVALID`.
+ * Adds a sidecar to every pod and pod template that does not opt out.
+ * @param name The input's name in messages.
+ * @throws {InputError} `REFUSED` with a line for each refusal, or `INPUT_INVALID`.
  */
 export function injectedText(
   name: string,
@@ -70,7 +69,7 @@ export function injectedText(
   return { text: printed, podCount: found.flat().length, documentCount: yaml.values.length };
 }
 
-/** Pods of a manifest, or of each of a List. */
+/** The pods in a manifest, or in the items of a List. */
 function podsIn(manifest: Json, path: FoundPod["path"]): FoundPod[] {
   const texts = textsAt(manifest, []);
   const [kind = "", apiVersion = ""] = [texts.get("kind"), texts.get("apiVersion")];

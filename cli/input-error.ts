@@ -1,20 +1,17 @@
-/** The one error of this room: what a person gave it cannot be used. */
-
-/** Everything that can be wrong with it. */
 export type InputErrorCode =
   /** A file cannot be read. */
   | "INPUT_UNREADABLE"
-  /** Its text is not what it should be. */
+  /** Its content is invalid. */
   | "INPUT_INVALID"
-  /** What it asks for is refused. */
+  /** The input is valid, but the request is refused. */
   | "REFUSED";
 
-/** See the head of the file. */
+/** The user's input cannot be used. */
 export class InputError extends Error {
   override readonly name = "InputError";
   readonly code: InputErrorCode;
 
-  /** @param problems a sentence each, with what to do. */
+  /** @param problems One sentence each, with a remedy. */
   constructor(code: InputErrorCode, problems: readonly string[], options?: ErrorOptions) {
     super(problems.join("\n"), options);
     this.code = code;

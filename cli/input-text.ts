@@ -1,20 +1,17 @@
-/** Text that a person names by a file, or by `-` for standard input. */
+/** Reads a file, or standard input for `-`. */
 import { createReadStream } from "node:fs";
 import { InputError } from "./input-error.ts";
 import { errorMessage } from "../runtime/error-message.ts";
 
-/** Longest text, bytes; manifests of a whole cluster fit. */
+/** Enough for the manifests of a whole cluster. */
 const maxBytes = 64 * 2 ** 20;
 
-/** How it is told in messages. */
+/** The input's name in messages. */
 export function inputName(file: string): string {
   return file === "-" ? "standard input" : file;
 }
 
-/**
- * Reads a text to its end.
- * @throws {InputError} `INPUT_UNREADABLE`; `INPUT_INVALID` when it is too long.
- */
+/** @throws {InputError} `INPUT_UNREADABLE`, or `INPUT_INVALID` if the input is too long. */
 export async function readInput(file: string): Promise<string> {
   const stream: AsyncIterable<unknown> = file === "-" ? process.stdin : createReadStream(file);
   const chunks: Buffer[] = [];

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * Entry of the `spillway` command. The only reader of process.env in cli. Everything that
- * an older Node could not even load is imported after its version is known.
+ * The entry point of `spillway`, and the only reader of process.env in `cli`. The rest is imported
+ * after the check of Node's version, because an older Node could not even load it.
  */
 import { nodeVersionProblem } from "../runtime/node-version.ts";
 
@@ -17,5 +17,5 @@ const code = await runCommandLine({
   cwd: process.cwd(),
   isTerminal: process.stdout.isTTY,
 });
-// Programs that were killed may have left handles behind; output to a pipe must get out first.
+// Exit explicitly, because killed programs may have left handles open. Flush a pipe first.
 process.stdout.write("", () => process.exit(code));

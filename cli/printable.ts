@@ -1,7 +1,7 @@
 /**
- * Text for a terminal. Sidecars and applications wrote parts of it: a control character of theirs
- * could move the cursor and write over what else is told. Each is shown as JSON escapes it, so that
- * JSON still says the same.
+ * Escapes control characters for a terminal. Parts of the output come from sidecars and
+ * applications, which could otherwise move the cursor and overwrite other output. The escapes are
+ * those of JSON, so JSON output keeps its meaning.
  */
 export function printable(text: string): string {
   return text.replaceAll(/[^\P{Cc}\n\t]/gu, escaped);

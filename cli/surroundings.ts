@@ -1,20 +1,19 @@
-/** What the command line finds around itself. Read once, in main, and passed down. */
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, relative } from "node:path";
 import type { StateRoots } from "./up/index.ts";
 
-/** See the head of the file. */
+/** What the command takes from its process. It is read once at the start and passed down. */
 export interface Surroundings {
   readonly environment: { readonly PATH: string; readonly HOME: string };
   readonly stateRoots: StateRoots;
-  /** Standard output shows colours. */
+  /** Whether to use colours on standard output. */
   readonly colour: boolean;
-  /** How a person calls this program from here. */
+  /** How the user invokes this command from the current folder. */
   readonly ownCommand: string;
 }
 
-/** What of the process is looked at. */
+/** The parts of `process` that the command reads. */
 export interface ProcessView {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly argv: readonly string[];
@@ -22,12 +21,12 @@ export interface ProcessView {
   readonly isTerminal: boolean;
 }
 
-/** Linux's folder in memory; others have none. */
+/** The tmpfs of Linux. Other systems have none. */
 const memoryFolder = "/dev/shm";
 
 /**
- * Reads PATH, HOME, XDG_RUNTIME_DIR, XDG_STATE_HOME and NO_COLOR (https://no-color.org).
- * Output that is no terminal gets the same lines without colours; `--json` asks for JSON lines.
+ * Reads PATH, HOME, XDG_RUNTIME_DIR, XDG_STATE_HOME and NO_COLOR (https://no-color.org). If the
+ * output is not a terminal, it gets the same lines without colours. Only `--json` selects JSON.
  */
 export function readSurroundings({ env, argv, cwd, isTerminal }: ProcessView): Surroundings {
   const runtimeFolder = env["XDG_RUNTIME_DIR"];
@@ -47,12 +46,12 @@ export function readSurroundings({ env, argv, cwd, isTerminal }: ProcessView): S
   };
 }
 
-/** The compiled entry in the package's own folder. */
+/** The compiled entry point, relative to the package's folder. */
 const ownScript = "dist/cli/main.js";
 
 /**
- * An installed program is called by its name; in the package's own folder, and where the package is
- * a dependency, npx finds it and the Node it needs; any other file is called by its path.
+ * An installed command is invoked by its name. In the package's own folder, or where the package is
+ * a dependency, npx finds it and the Node that it needs. Any other script is invoked by its path.
  */
 function ownCommand(script: string, cwd: string): string {
   if (basename(script) === "spillway") {

@@ -1,4 +1,4 @@
-/** `spillway table FILE`: a session table in numbers, while others use it; or its removal. */
+/** `spillway table FILE`: prints the statistics of a session table, even in use, or removes it. */
 import type { Command } from "commander";
 import {
   type RemovedTable,
@@ -9,7 +9,6 @@ import {
 import type { CommandContext } from "./command-context.ts";
 import { answering, exitCode } from "./exit-code.ts";
 
-/** Adds the command. */
 export function tableCommand(program: Command, { onDone }: CommandContext): void {
   program
     .command("table")
@@ -46,7 +45,6 @@ function removedText(file: string, { fileBytes, attachedCount }: RemovedTable): 
   );
 }
 
-/** The numbers in lines for a person. */
 export function tableText(report: TableReport): string {
   const { geometry, counts, byAge } = report;
   const percent = ((100 * report.entries) / report.capacity).toFixed(1);

@@ -1,4 +1,3 @@
-/** Where a command looks: a folder of this machine, or a namespace of a cluster. */
 import type { Command } from "commander";
 import { ClusterNamespace } from "./cluster/index.ts";
 import type { Place } from "./inspect/index.ts";
@@ -11,7 +10,7 @@ import {
 } from "./cluster-flags.ts";
 import type { Surroundings } from "./surroundings.ts";
 
-/** See the head of the file. */
+/** What a command operates on: a local folder, or a namespace of a cluster. */
 export type Target =
   | { readonly kind: "folder"; readonly folder: string }
   | {
@@ -20,10 +19,9 @@ export type Target =
       readonly kubeconfig: { readonly path?: string; readonly context?: string };
     };
 
-/** What is said of a folder in `--help`. */
 export const folderHelp = "folder with manifests, .proto files and apps.yaml";
 
-/** Adds what names a cluster in the place of a folder. */
+/** Adds the options that select a namespace instead of a folder. */
 export function addTargetOptions(command: Command): Command {
   const withNamespace = command.option(
     "-n, --namespace <name>",
@@ -34,9 +32,10 @@ export function addTargetOptions(command: Command): Command {
 }
 
 /**
- * Takes the folder from the front of the words, unless a namespace is named.
- * @param rest names of the words that must follow.
- * @returns the target and those words; ends the command with its usage when the count is wrong.
+ * Takes the folder from the front of the arguments, unless `-n` is given. If the number of
+ * arguments is wrong, the command exits with its usage.
+ * @param rest The names of the arguments that must follow.
+ * @returns The target and the remaining arguments.
  */
 export function takeTarget(
   command: Command,
@@ -57,8 +56,8 @@ export function takeTarget(
 }
 
 /**
- * Does something with the sidecars of a target.
- * @param demand whose queue they should hold. @default any
+ * Calls `act` with the sidecars of a target.
+ * @param demand In a cluster, selects the sidecars that should have its queue. By default, all.
  */
 export async function withPlaces<T>(
   { target, demand }: { readonly target: Target; readonly demand?: string },
@@ -71,7 +70,7 @@ export async function withPlaces<T>(
   );
 }
 
-/** Does something with a namespace of a cluster, and closes the way to it. */
+/** Opens a namespace, calls `act`, and closes the connections. */
 export async function withNamespace<T>(
   target: Extract<Target, { readonly kind: "cluster" }>,
   act: (namespace: ClusterNamespace) => Promise<T>,

@@ -11,30 +11,29 @@ import {
 import { type ExitCode, exitCode, failureText, isRefusal } from "./exit-code.ts";
 import type { Surroundings } from "./surroundings.ts";
 
-/** Flags of the command. */
 export interface UpFlags {
   readonly json?: true;
   readonly relief: number;
 }
 
-/** Of three copies two make a majority; of two each one would be needed. */
+/** 2 is not allowed: a majority of two replicas needs both, so it tolerates no failure. */
 const reliefCounts = ["1", "3", "4", "5", "6", "7", "8", "9"];
 
-/** @throws {InvalidArgumentError} for a number of sidecars that cannot keep sessions. */
+/** @throws {InvalidArgumentError} If the number of relief nodes is not allowed. */
 export function readReliefCount(text: string): number {
   if (reliefCounts.includes(text)) return Number(text);
   throw new InvalidArgumentError(`It is ${JSON.stringify(text)}. Write 1, or 3 to 9.`);
 }
 
 /**
- * npm passes a Ctrl-C on that the terminal has sent to us already: two signals within this time,
- * ms, are one.
+ * Two signals within this time count as one, because npm forwards a Ctrl-C that the terminal has
+ * already sent us.
  */
 const sameSignalMs = 1_000;
 
 /**
- * Runs a folder until SIGINT, SIGTERM, SIGHUP or the end of standard output; then ends it in order.
- * A further signal kills everything at once.
+ * Runs a folder until SIGINT, SIGTERM, SIGHUP or the end of standard output, and then stops it
+ * gracefully. A second signal kills everything at once.
  */
 export async function runUp(
   folder: string,
@@ -79,7 +78,10 @@ export async function runUp(
   }
 }
 
-/** Resolves with what asked for the end. @param again called when it is asked for once more. */
+/**
+ * Resolves with the reason for stopping.
+ * @param again Called for a second request to stop.
+ */
 async function stopRequest(again: () => void): Promise<string> {
   return new Promise((resolve) => {
     let firstAtMs: number | undefined;
@@ -92,7 +94,7 @@ async function stopRequest(again: () => void): Promise<string> {
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
       process.on(signal, () => ask(signal));
     }
-    // Whoever read our output is gone: nobody would see what runs on.
+    // The reader of our output has gone, so nobody would see what keeps running.
     process.stdout.on("error", () => ask("end of the output"));
   });
 }

@@ -1,4 +1,4 @@
-/** `status`, `send`, `explain`, `redrive`, `sessions`: of a folder, or of a cluster's namespace. */
+/** The commands `status`, `send`, `explain`, `redrive` and `sessions`. */
 import type { Command } from "commander";
 import { clusterSections } from "./cluster/index.ts";
 import {
@@ -20,7 +20,7 @@ import { printable } from "./printable.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { addTargetOptions, takeTarget, type Target, withNamespace, withPlaces } from "./target.ts";
 
-/** How long `send --wait` waits unless told, seconds. */
+/** The default of `send --wait`. */
 const defaultWaitSeconds = 30;
 
 interface JsonFlag {
@@ -45,7 +45,6 @@ interface SessionsFlags extends JsonFlag {
   readonly end?: string;
 }
 
-/** Adds the five commands. */
 export function workCommands(program: Command, context: CommandContext): void {
   statusCommand(program, context);
   sendCommand(program, context);
@@ -78,7 +77,7 @@ interface Seen {
   readonly sections: StatusSections;
 }
 
-/** @returns undefined when nothing runs there, which is told. */
+/** Prints a message and returns undefined if the folder is not running. */
 async function lookAt(target: Target, surroundings: Surroundings): Promise<Seen | undefined> {
   if (target.kind === "cluster") {
     const status = await withNamespace(target, (namespace) => namespace.status(Date.now()));

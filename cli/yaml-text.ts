@@ -1,7 +1,7 @@
 /**
- * YAML that is changed at a few places and stays as it is elsewhere, with its comments, and with
- * each text, number and truth as it was written. So it is parsed twice: as kubectl reads it, and
- * with every scalar as a text, to be printed again.
+ * Edits YAML in a few places and preserves the rest, including comments and the spelling of each
+ * scalar. The text is therefore parsed twice: once as kubectl reads it, and once with all scalars
+ * as strings, for printing.
  */
 import {
   type Document,
@@ -17,13 +17,12 @@ import type { Addition, Json } from "../operator/injection/index.ts";
 import { InputError } from "./input-error.ts";
 import { errorMessage } from "../runtime/error-message.ts";
 
-/** Documents in one text. */
 const maxDocuments = 10_000;
 
-/** Nodes that aliases may unfold to: a few lines of YAML can name billions. */
+/** Limits alias expansion: a few lines of YAML can expand to billions of nodes. */
 const maxAliasCount = 100;
 
-/** As kubectl reads: 0644 is octal, `yes` is true, `<<` merges. */
+/** As kubectl parses: 0644 is octal, `yes` is true, and `<<` merges. */
 const asRead = { version: "1.1", merge: true } as const;
 
 const asWritten = { schema: "failsafe", customTags: ["null" as const], keepSourceTokens: true };
@@ -34,20 +33,18 @@ const asJson = {
   doubleQuotedAsJSON: true,
 } as const;
 
-/** The documents of a text. */
 export interface YamlText {
-  /** As kubectl would read them; null for an empty one. */
+  /** The documents as kubectl would read them. An empty one is null. */
   readonly values: readonly Json[];
-  /** Puts something into a document. @param index of the document. */
+  /** Applies an addition to the document at `index`. */
   readonly add: (index: number, addition: Addition) => void;
-  /** The text with what was added. */
+  /** The text with all additions. */
   readonly print: () => string;
 }
 
 /**
- * Reads a text of one or more documents.
- * @param name how the text is called in messages.
- * @throws {InputError} `INPUT_INVALID`
+ * @param name The input's name in messages.
+ * @throws {InputError} `INPUT_INVALID`.
  */
 export function readYaml(name: string, text: string): YamlText {
   const read: Document[] = [...parseAllDocuments(text, asRead)];
@@ -87,7 +84,7 @@ export function readYaml(name: string, text: string): YamlText {
   };
 }
 
-/** What is added at one place must not appear at another that shares its node. */
+/** Expands aliases, so that an addition does not also appear wherever its node is shared. */
 function withoutAliases(document: Document): void {
   visit(document, {
     Alias: (_, alias) => {
@@ -99,7 +96,7 @@ function withoutAliases(document: Document): void {
   });
 }
 
-/** JSON stays JSON: kubectl reads what begins with a brace as that, at least if it is long. */
+/** JSON must stay JSON: kubectl parses input that begins with a brace as JSON, at least if long. */
 function isJson({ contents }: Document): boolean {
   return isCollection(contents) && contents.flow === true;
 }
@@ -107,7 +104,7 @@ function isJson({ contents }: Document): boolean {
 function addTo(document: Document, { at: path, value }: Addition): void {
   const text = isJson(document) ? JSON.stringify(value) : stringify(value, asRead);
   const node = parseDocument(text, asWritten).contents;
-  // An empty list can be written in brackets alone; what follows it need not.
+  // An empty list is written in flow style, but the members that are added later need not be.
   if (isCollection(node)) node.flow = false;
   const step = path.at(-1);
   const parent = document.getIn(path.slice(0, -1));
@@ -116,7 +113,7 @@ function addTo(document: Document, { at: path, value }: Addition): void {
   else parent.items.splice(Number(step), 0, node);
 }
 
-/** What YAML may hold and JSON does not, such as dates, as its text. */
+/** Values that JSON lacks, such as dates, become strings. */
 function jsonOf(value: unknown): Json {
   switch (typeof value) {
     case "string":

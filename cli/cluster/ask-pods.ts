@@ -1,21 +1,19 @@
 import { ClusterError } from "./cluster-error.ts";
 import type { Pod } from "./resources.ts";
 
-/** Sidecars that one command asks at most, and at a time. */
+/** The maximum number of sidecars that one command queries. */
 export const maxAsked = 100;
 const askedAtOnce = 8;
 
-/** What pods answered. */
 export interface PodAnswers<T> {
   readonly answers: ReadonlyMap<Pod, T>;
-  /** What held for all of them and ended the asking. */
+  /** The error that stopped the queries because it applies to all pods. */
   readonly notAsked: ClusterError | undefined;
 }
 
 /**
- * Asks pods in their order, a few at a time.
- * @param pods the first `maxAsked` of them are asked.
- * @param ask a ClusterError that it throws holds for all: no further one is asked.
+ * Queries the first `maxQueriedPods` pods in order, a few at a time.
+ * @param query If it throws a ClusterError, no further pod is queried.
  */
 export async function askPods<T>(
   pods: readonly Pod[],

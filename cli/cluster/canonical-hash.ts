@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-/** The first 12 hex digits of SHA-256 over a value, whatever the order of its fields. */
+/** The first 12 hex digits of a value's SHA-256, independent of the order of its fields. */
 export function hashOf(value: unknown): string {
   return createHash("sha256").update(canonical(value)).digest("hex").slice(0, 12);
 }

@@ -1,14 +1,14 @@
-/** One thing that `spillway check` looked at. */
+/** The result of one check of `spillway check`. */
 export interface CheckLine {
-  /** `skipped`: a permission to look is missing, or the cluster knows no such thing; neither. */
+  /** `skipped` is neither good nor bad: a permission is missing, or the check does not apply. */
   readonly verdict: "ok" | "bad" | "skipped";
-  /** What was looked at. */
+  /** What was checked. */
   readonly subject: string;
-  /** What was seen and, when it is bad, what to do. */
+  /** What was found and, if it is bad, what to do. */
   readonly text: string;
 }
 
-/** @returns lines with a newline at the end. */
+/** Formats aligned lines, each ending in a newline. */
 export function checkText(lines: readonly CheckLine[]): string {
   const width = Math.max(...lines.map(({ subject }) => subject.length));
   return lines
@@ -18,12 +18,10 @@ export function checkText(lines: readonly CheckLine[]): string {
     .join("");
 }
 
-/** Looked at, and as it should be. */
 export function good(subject: string, text: string): CheckLine {
   return { verdict: "ok", subject, text };
 }
 
-/** Looked at, and not as it should be. */
 export function bad(subject: string, text: string): CheckLine {
   return { verdict: "bad", subject, text };
 }

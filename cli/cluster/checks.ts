@@ -1,4 +1,4 @@
-/** What `spillway check` judges, each from what was read. Pure but for certificates. */
+/** The basic checks of `spillway check`, over objects that have already been read. No I/O. */
 import { X509Certificate } from "node:crypto";
 import {
   hasSidecar,
@@ -15,22 +15,22 @@ import { gitVersionOf, minorOf } from "./minor-version.ts";
 import type { ConfigMap, InstalledDefinition, Pod } from "./resources.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** Oldest minor version of Kubernetes 1 with native sidecars and admission policies. */
+/** The oldest Kubernetes 1.x with native sidecars and admission policies. */
 const leastMinor = 30;
 
-/** From this one on injection needs no webhook: MutatingAdmissionPolicy v1. */
+/** From this version on, MutatingAdmissionPolicy v1 replaces the webhook. */
 const policyMinor = 36;
 
-/** A certificate that ends within this is reported, ms: 30 days. */
+/** A CA that expires within 30 days is reported. */
 const soonMs = 30 * 24 * 3_600_000;
 
-/** Names that one line tells at most. */
+/** The maximum number of names in one line. */
 const maxNames = 10;
 
 const noOperator = "Install the operator, or name its namespace with --operator-namespace.";
 const kubectlApply = "kubectl apply --server-side -f crds/";
 
-/** The API server. @param answer of `/version`. */
+/** @param response The response of `/version`. */
 export function checkVersion(answer: unknown, server: string): CheckLine {
   const subject = "API server";
   const version = gitVersionOf(answer);
@@ -48,7 +48,10 @@ export function checkVersion(answer: unknown, server: string): CheckLine {
   return good(subject, `${version} at ${server}${webhook}`);
 }
 
-/** A definition against what this version writes. @param installed undefined: it is not there. */
+/**
+ * Compares a CRD with the one of this version.
+ * @param installed Undefined if it does not exist.
+ */
 export function checkDefinition(
   kind: DefinedKind,
   installed: InstalledDefinition | undefined,
@@ -77,18 +80,23 @@ export function checkDefinition(
     : bad(name, `schema ${theirs ?? ""}, this version has ${mine ?? ""}. Update: ${update}`);
 }
 
-/** What brings a definition up. Helm owns the fields of those that it made: kubectl conflicts. */
+/**
+ * The command that updates a CRD. If Helm created it, Helm owns its fields and kubectl conflicts.
+ */
 function updateOf({ metadata }: InstalledDefinition): string {
   const release = metadata.annotations?.["meta.helm.sh/release-name"];
   if (release === undefined) return kubectlApply;
   const namespace = metadata.annotations?.["meta.helm.sh/release-namespace"] ?? "NAMESPACE";
-  // Where kubectl made one of them meanwhile, Helm takes it only when it is told to.
+  // If kubectl has created one of the CRDs meanwhile, Helm needs --take-ownership to adopt it.
   const options = `-n ${namespace} --reset-then-reuse-values --take-ownership`;
   const helm = `helm upgrade ${release} helm/spillway ${options}`;
   return `${helm}. If you set crds.enabled to false: ${kubectlApply} --force-conflicts`;
 }
 
-/** The leader of the operator. @param lease undefined: there is none. */
+/**
+ * Checks that an operator holds and renews the Lease.
+ * @param lease Undefined if it does not exist.
+ */
 export function checkLeader(
   lease: Lease | undefined,
   namespace: string,
@@ -104,7 +112,7 @@ export function checkLeader(
     return bad(subject, `no operator is the leader: the last one has stopped. ${remedy}`);
   }
   const ageSeconds = Math.max(0, Math.round((nowEpochMs - Date.parse(renewTime)) / 1_000));
-  // Clocks of two machines differ; one whole life more is no reason to worry.
+  // Allow one more lease duration for clock skew between the two machines.
   if (!(ageSeconds <= 2 * leaseDurationSeconds)) {
     const remedy = `To see the state of the operator: kubectl get pods -n ${namespace}`;
     return bad(
@@ -144,7 +152,10 @@ export function checkOperatorPods(
   );
 }
 
-/** The authorities that sidecars trust. @param config undefined: it is not there. */
+/**
+ * Checks the CAs that sidecars trust.
+ * @param config Undefined if it does not exist.
+ */
 export function checkTrust(
   config: ConfigMap | undefined,
   namespace: string,
@@ -176,9 +187,8 @@ export function checkTrust(
 }
 
 /**
- * Pods that opted in and have no sidecar, and those whose label says something else of it than
- * their containers.
- * @param namespaces those that were read; a missing one is taken as not opted in.
+ * Finds pods that opted in and have no sidecar, and pods whose `injected` label is wrong.
+ * @param namespaces The namespaces that were read. Any other counts as not opted in.
  */
 export function checkInjection(
   pods: readonly Pod[],

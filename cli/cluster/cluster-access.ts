@@ -1,4 +1,3 @@
-/** The way to a cluster with a person's own kubeconfig: requests, and where they go. */
 import {
   ApiClient,
   ApiError,
@@ -15,22 +14,21 @@ import {
 } from "../../operator/kubernetes/index.ts";
 import { ClusterError, clusterErrorOf } from "./cluster-error.ts";
 
-/** Objects of one page. */
 const pageLimit = 500;
 
-/** Objects of one list at most; a namespace with more is shown in part. */
+/** A longer list is truncated. */
 const maxObjects = 5_000;
 
-/** For each request with its repetitions; a person waits for it, ms. */
+/** For one request including its retries. Short, because a person is waiting. */
 const timeoutMs = 6_000;
 
 /** The API server waits up to 30 s for a webhook, and then says which one did not respond. */
 const admissionTimeoutMs = 35_000;
 
-/** Where the client library goes when no kubeconfig is there at all. */
+/** The server that the client library falls back to if there is no kubeconfig. */
 const nowhere = "http://localhost:8080";
 
-/** See the head of the file. Every error is a ClusterError. */
+/** A client of the API server with the user's own kubeconfig. It throws only ClusterErrors. */
 export class ClusterAccess {
   readonly credentials: Credentials;
   readonly #client: ApiClient;
@@ -52,7 +50,7 @@ export class ClusterAccess {
     }
   }
 
-  /** One object; undefined when there is none. */
+  /** Returns undefined if the object does not exist. */
   async find<T extends ApiObject>(
     type: ResourceType<T>,
     place: ObjectPlace,
@@ -65,7 +63,7 @@ export class ClusterAccess {
     }
   }
 
-  /** Every object of a selection, in pages; undefined when the type is not served. */
+  /** Reads all pages. Returns undefined if the API server does not serve the type. */
   async list<T extends ApiObject>(
     type: ResourceType<T>,
     selection: Selection,
@@ -100,7 +98,7 @@ export class ClusterAccess {
     }
   }
 
-  /** Any other request. */
+  /** Sends any other request. */
   async request(raw: RawRequest): Promise<unknown> {
     try {
       return await this.#client.request({ timeoutMs, ...raw });
@@ -109,7 +107,6 @@ export class ClusterAccess {
     }
   }
 
-  /** Closes its connections. */
   close(): Promise<void> {
     return this.#client.close();
   }

@@ -1,41 +1,36 @@
-/**
- * The one error of this room: what a person's own permissions, kubeconfig or cluster do not allow,
- * in one sentence with the remedy.
- */
 import { ApiError } from "../../operator/kubernetes/index.ts";
 
-/** Everything that can be refused here. */
 export type ClusterErrorCode =
   /** No kubeconfig names a cluster. */
   | "NO_KUBECONFIG"
-  /** A kubeconfig is there and cannot be used. */
+  /** A kubeconfig exists but cannot be used. */
   | "KUBECONFIG_INVALID"
-  /** The API server does not answer. */
+  /** The API server does not respond. */
   | "UNREACHABLE"
-  /** The API server does not know who asks. */
+  /** The API server does not accept the credentials. */
   | "UNAUTHORIZED"
   /** A permission is missing. */
   | "FORBIDDEN"
-  /** There is no such namespace. */
+  /** The namespace does not exist. */
   | "NO_NAMESPACE"
-  /** The definitions of the resources are not installed. */
+  /** The CRDs are not installed. */
   | "NOT_INSTALLED"
-  /** The settings of injection are not there. */
+  /** The injection ConfigMap does not exist. */
   | "NO_SETTINGS"
   /** There is no Demand of that name. */
   | "UNKNOWN_DEMAND"
-  /** No pod with a sidecar is there to be asked. */
+  /** No pod with a sidecar is running. */
   | "NO_PODS"
-  /** The pod does not exist any more. */
+  /** The pod no longer exists. */
   | "POD_GONE"
-  /** The pod is there, and nothing accepts the connection in it. */
+  /** The pod exists, but nothing in it listens on the port. */
   | "FORWARD_REFUSED"
-  /** The port forward did not come about, or broke. */
+  /** The port forward could not be opened, or was interrupted. */
   | "FORWARD_FAILED"
-  /** The API server answered what it should not. */
+  /** The API server sent an unexpected response. */
   | "API_FAILED";
 
-/** Codes that hold for every pod alike: asking the next one is of no use. */
+/** Codes that apply to all pods, so that trying the next pod is pointless. */
 const general: ReadonlySet<ClusterErrorCode> = new Set([
   "NO_KUBECONFIG",
   "KUBECONFIG_INVALID",
@@ -44,13 +39,13 @@ const general: ReadonlySet<ClusterErrorCode> = new Set([
   "FORBIDDEN",
 ]);
 
-/** A refusal of this room. */
+/** A failure caused by the user's permissions, kubeconfig or cluster, with its remedy. */
 export class ClusterError extends Error {
   override readonly name = "ClusterError";
   readonly code: ClusterErrorCode;
-  /** What is wrong: a clause without a full stop. */
+  /** What is wrong, as a clause without a full stop. */
   readonly text: string;
-  /** What to do: a sentence. */
+  /** What to do, as a sentence. */
   readonly remedy: string;
 
   constructor(
@@ -64,36 +59,35 @@ export class ClusterError extends Error {
     this.remedy = what.remedy;
   }
 
-  /** Whether it holds for every pod alike. */
   get isGeneral(): boolean {
     return general.has(this.code);
   }
 }
 
 /**
- * `User "x" cannot list resource "pods" in API group "" in the namespace "y"`, as every API server
- * words it. Source: k8s.io/apiserver, `responsewriters.forbiddenMessage`.
+ * Matches `User "x" cannot list resource "pods" in API group "" in the namespace "y"`, which is the
+ * wording of every API server. Source: k8s.io/apiserver, `responsewriters.forbiddenMessage`.
  */
 const forbidden = new RegExp(
   'User "([^"]*)" cannot (\\S+) resource "([^"]+)" in API group "([^"]*)"' +
     '(?: in the namespace "([^"]*)")?',
 );
 
-/** A permission, as RBAC names it. */
+/** An RBAC permission. */
 export interface Permission {
   readonly user: string;
   readonly verb: string;
-  /** With its subresource: `pods/portforward`. */
+  /** Includes the subresource: `pods/portforward`. */
   readonly resource: string;
   readonly group: string;
-  /** Undefined: in the whole cluster. */
+  /** Undefined means cluster-wide. */
   readonly namespace: string | undefined;
 }
 
 /**
- * The missing permission in words.
- * @param said by the API server.
- * @param likely what is missing where the API server does not say.
+ * An error that names the missing permission.
+ * @param serverMessage The API server's message.
+ * @param likely The permission to name if that message names none.
  */
 export function forbiddenError(said: string, likely?: Permission): ClusterError {
   const permission = permissionIn(said) ?? likely;
@@ -127,7 +121,7 @@ function permissionIn(said: string): Permission | undefined {
   return { user, verb, resource, group, namespace };
 }
 
-/** What a request to the API server came to, in words. */
+/** Converts an error of the API client. Any other error is rethrown. */
 export function clusterErrorOf(error: unknown, server: string): ClusterError {
   if (error instanceof ClusterError) return error;
   if (!(error instanceof ApiError)) throw error;
@@ -166,7 +160,6 @@ export function clusterErrorOf(error: unknown, server: string): ClusterError {
   }
 }
 
-/** The API server does not accept the credentials. */
 export function unauthorized(options?: ErrorOptions): ClusterError {
   const text = "the API server does not accept the credentials of the kubeconfig";
   const remedy = "Log in again. To see who you are: kubectl auth whoami";

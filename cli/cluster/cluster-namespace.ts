@@ -1,4 +1,3 @@
-/** One namespace of a cluster: its sidecars as places, its state. */
 import { askSidecar, type Place } from "../inspect/index.ts";
 import { labels } from "../../operator/manifests/index.ts";
 import type { KubeconfigOptions } from "../../operator/kubernetes/index.ts";
@@ -22,15 +21,14 @@ import { isRunning, type Pod, types } from "./resources.ts";
 import { needlesslySharedNodes } from "./shared-nodes.ts";
 import { strandedClaims } from "./stranded-claims.ts";
 
-/** Which namespace, with whose permissions. */
 export interface NamespaceOptions {
-  /** Its name. Whether it exists is asked where nothing is found in it. */
+  /** Its existence is checked only if nothing is found in it. */
   readonly namespace: string;
   /** @default as kubectl finds it */
   readonly kubeconfig: KubeconfigOptions;
 }
 
-/** See the head of the file. Every refusal is a ClusterError. */
+/** The sidecars and the status of one namespace. Expected failures are ClusterErrors. */
 export class ClusterNamespace {
   readonly #access: ClusterAccess;
   readonly #namespace: string;
@@ -45,14 +43,13 @@ export class ClusterNamespace {
     return new ClusterNamespace(await ClusterAccess.open(options.kubeconfig), options.namespace);
   }
 
-  /** Closes its connections. */
   close(): Promise<void> {
     return this.#access.close();
   }
 
   /**
-   * Sidecars to be asked, by name.
-   * @throws {ClusterError} `NO_PODS`, `NO_NAMESPACE` among others.
+   * The running sidecars, sorted by name.
+   * @throws {ClusterError} `NO_PODS` or `NO_NAMESPACE`, among others.
    */
   async places(): Promise<Place[]> {
     const pods = await this.#pods();
@@ -61,8 +58,8 @@ export class ClusterNamespace {
   }
 
   /**
-   * Sidecars that should hold a Demand's queue, by name.
-   * @throws {ClusterError} `UNKNOWN_DEMAND`, `NOT_INSTALLED`, `NO_PODS` among others.
+   * The running sidecars that should have a queue of the Demand, sorted by name.
+   * @throws {ClusterError} `UNKNOWN_DEMAND`, `NOT_INSTALLED` or `NO_PODS`, among others.
    */
   async placesOfDemand(name: string): Promise<Place[]> {
     const demands = await this.#demands();
@@ -75,8 +72,8 @@ export class ClusterNamespace {
   }
 
   /**
-   * Pods, resources and, where they answer, live numbers.
-   * @throws {ClusterError} `NOT_INSTALLED`, `NO_NAMESPACE` among others.
+   * Reads pods and resources, and live numbers from the sidecars that respond.
+   * @throws {ClusterError} `NOT_INSTALLED` or `NO_NAMESPACE`, among others.
    */
   async status(nowEpochMs: number): Promise<ClusterStatus> {
     const demands = await this.#demands();
@@ -117,7 +114,7 @@ export class ClusterNamespace {
     return placeOfPod(this.#access.credentials, pod);
   }
 
-  /** Pods that carry a sidecar, by name. */
+  /** The pods with the `injected` label, sorted by name. */
   async #pods(): Promise<Pod[]> {
     const selection = { namespace: this.#namespace, labelSelector: labels.injected };
     const pods = (await this.#access.list(types.pods, selection)) ?? [];
@@ -138,7 +135,7 @@ export class ClusterNamespace {
     );
   }
 
-  /** An installation of before session tiers does not know them; `check` says so. */
+  /** An older installation lacks this CRD. That is no error here: `spillway check` reports it. */
   async #tiers(): Promise<ReadStored<StoredSessionTier>[]> {
     const found = await this.#access.list(types.tiers, { namespace: this.#namespace });
     return (found ?? []).map((item) =>

@@ -1,6 +1,6 @@
 /**
- * The state of a namespace: pods, what the operator wrote into the status of each resource, and
- * live numbers of the sidecars that answered. Pure.
+ * Builds the status of a namespace from its pods, the status that the operator wrote into each
+ * resource, and live numbers from the sidecars that responded. No I/O.
  */
 import {
   type CapabilityStatus,
@@ -32,51 +32,53 @@ import { contractNames } from "../../runtime/pure/contract-names.ts";
 import type { ClusterError } from "./cluster-error.ts";
 import { hasFinished, isOnLostNode, isRunning, type Pod } from "./resources.ts";
 
-/** A pod with a sidecar, and what its sidecar said. */
+/** A pod with a sidecar, and that sidecar's report. */
 export interface ObservedPod {
   readonly pod: Pod;
-  /** Undefined: it was not asked. */
+  /** Undefined if the sidecar was not queried. */
   readonly report: SidecarReport | undefined;
 }
 
-/** What was seen of a namespace. */
 export interface ObservedNamespace {
   readonly namespace: string;
   readonly pods: readonly ObservedPod[];
   readonly demands: readonly ReadStored<StoredDemand>[];
   readonly capabilities: readonly ReadStored<StoredCapability>[];
   readonly tiers: readonly ReadStored<StoredSessionTier>[];
-  /** Claims that may hold a queue which no sidecar reads. Absent: none. */
+  /**
+   * Claims that may hold a queue that no sidecar reads.
+   * @default none
+   */
   readonly stranded?: readonly Problem[];
-  /** Why no sidecar could be asked. */
+  /** The error that prevented querying the sidecars. */
   readonly notAsked: ClusterError | undefined;
   /** Messages about relief pods that share a node without need. @default none */
   readonly sharedNodes?: readonly string[];
   readonly nowEpochMs: number;
 }
 
-/** A pod of `spillway status -n NAMESPACE --json`. */
+/** A pod in `spillway status -n NAMESPACE --json`. */
 export interface PodStatus {
   readonly name: string;
-  /** metadata.uid, which is the id of its node. */
+  /** The pod's `metadata.uid`, which is also the id of its Spillway node. */
   readonly nodeId: string;
   /** `status.phase`, or `Terminating`. `Unknown` if its node has stopped reporting. */
   readonly phase: string;
   readonly ready: boolean;
-  /** Whether its sidecar answered; null: it was not asked. */
+  /** Whether its sidecar responded. Null if it was not queried. */
   readonly sidecarAnswers: boolean | null;
-  /** It is ending: where its items are. */
+  /** For a terminating pod: where its items are. */
   readonly stopping?: string;
 }
 
-/** What a resource of the cluster has beside its sums. */
+/** The fields that a resource has only in a cluster. */
 interface FromResource {
-  /** False: from the status that the operator wrote, not from the sidecars. */
+  /** False if the numbers come from the resource's status and not from the sidecars. */
   readonly live: boolean;
   readonly conditions: readonly Condition[];
 }
 
-/** `spillway status -n NAMESPACE --json`: the shape of a folder's, with pods for programs. */
+/** `spillway status -n NAMESPACE --json`. Like a folder's status, with pods instead of programs. */
 export interface ClusterStatus extends ToldProblems {
   readonly pods: readonly PodStatus[];
   readonly demands: readonly (DemandStatus & FromResource)[];
@@ -85,7 +87,6 @@ export interface ClusterStatus extends ToldProblems {
   readonly tiers: readonly (TierStatus & FromResource)[];
 }
 
-/** Puts the status together. */
 export function clusterStatus(seen: ObservedNamespace): ClusterStatus {
   const names = seen.pods.map(({ pod }) => ({ name: pod.metadata.name, nodeId: uidOf(pod) }));
   const finished = finishedResources(seen);
@@ -119,12 +120,12 @@ export function clusterStatus(seen: ObservedNamespace): ClusterStatus {
   };
 }
 
-/** Whether it is worth asking the sidecar of a pod. */
+/** Whether it is worth querying the pod's sidecar. */
 export function canRespond(pod: Pod): boolean {
   return isRunning(pod) && !isOnLostNode(pod);
 }
 
-/** Names of the resources whose pods have all finished, as those of a Job do. */
+/** The names of the resources whose pods have all finished, as those of a Job do. */
 function finishedResources({ pods, demands, capabilities, tiers }: ObservedNamespace) {
   const namesOf = <Stored extends StoredDemand | StoredCapability | StoredSessionTier>(
     all: readonly ReadStored<Stored>[],
@@ -145,7 +146,7 @@ function finishedResources({ pods, demands, capabilities, tiers }: ObservedNames
   };
 }
 
-/** It is no problem that a worker gets no items when all its producers have finished. */
+/** A worker that gets no items is not a problem if all its producers have finished. */
 function withoutIdleWorkers(
   report: SidecarReport,
   demands: ObservedNamespace["demands"],
@@ -164,7 +165,7 @@ function withoutIdleWorkers(
   return { ...report, capabilities };
 }
 
-/** As a person reads it. */
+/** The sections of the text output. */
 export function clusterSections({ pods, ...work }: ClusterStatus): StatusSections {
   const words = { true: "sidecar answers", false: "sidecar does not answer", null: "not asked" };
   const rows = pods.map(({ name, phase, ready, sidecarAnswers, stopping = "" }) => [
@@ -199,7 +200,7 @@ function phaseOf(pod: Pod): string {
     : "Terminating";
 }
 
-/** Where the items of a pod are that is ending; empty: it is not, or has none. */
+/** Describes where a terminating pod's items are. Empty if it has none or is not terminating. */
 function stoppingText(report: SidecarReport | undefined): string {
   if (report?.ok !== true) return "";
   const texts = report.demands.flatMap(({ name, isEnding, counts, copy }) => {
@@ -304,7 +305,7 @@ function podProblems({ pod, report }: ObservedPod, namespace: string): Problem[]
   return problems;
 }
 
-/** What the first container that is not ready tells; empty: nothing. */
+/** Describes the first container that is not ready. Empty if there is nothing to say. */
 function whyNot({ metadata, status }: Pod, namespace: string): string {
   const found = status?.containerStatuses?.find(({ ready }) => ready !== true);
   const { name = "", restartCount = 0, state, lastState } = found ?? {};
@@ -319,7 +320,7 @@ function whyNot({ metadata, status }: Pod, namespace: string): string {
   return reason === undefined ? "" : `: its container ${name} waits (${reason})`;
 }
 
-/** Without an operator, old losses stay in a status. */
+/** Filters by age, because old losses stay in a status while no operator runs. */
 function lossProblems({ demands, tiers, nowEpochMs }: ObservedNamespace): Problem[] {
   return [
     ...demands.flatMap(({ resource: { metadata, status } }) =>
@@ -351,14 +352,15 @@ function notAskedProblems({ pods, notAsked }: ObservedNamespace): Problem[] {
   return [problem("NOT_ALL_ASKED", found)];
 }
 
-/** What the sidecars tell better, and with numbers. */
+/** Reasons that the sidecars' live reports cover better, and with numbers. */
 const toldLive: ReadonlySet<string> = new Set([
   ...["ApplicationNotAccepting", "BelowDesired", "NoProviders"],
 ]);
 
 /**
- * Each reason once: a spec that is refused makes several conditions bad.
- * @param finished names of resources whose pods have all finished: they lack no pods.
+ * Reports each reason once, because a refused spec makes several conditions bad.
+ * @param finished The names of resources whose pods have all finished. `NoPods` is expected for
+ *   them.
  */
 export function conditionProblems(
   kind: string,
@@ -379,7 +381,7 @@ export function conditionProblems(
   });
 }
 
-/** @returns undefined when the condition is as it should be, or says nothing of work. */
+/** Returns undefined if the condition is healthy or does not affect the work. */
 function whatIsWrong({ type, status, reason }: Condition): string | undefined {
   switch (type) {
     case "Accepted":
@@ -388,10 +390,10 @@ function whatIsWrong({ type, status, reason }: Condition): string | undefined {
     case "Degraded":
       return status === "True" ? "is degraded" : undefined;
     case "Progressing":
-      // The operator is told to leave it alone.
+      // Reconciliation is paused.
       return status === "Unknown" ? "is not updated" : undefined;
     case "Redundant":
-      // A small cluster is no problem. `shared-nodes.ts` reports pods that could be spread.
+      // A small cluster is not a problem. `shared-nodes.ts` reports pods that could be spread.
       return status === "True" || reason === "TooFewMachines"
         ? undefined
         : "would lose data if a pod were lost";

@@ -13,12 +13,11 @@ import { isMissingPermission } from "./cluster-error.ts";
 import { saidOf } from "./injection-checks.ts";
 import { type ConfigMap, types } from "./resources.ts";
 
-/** Where pods are tried. */
 export interface DryRunScope {
   /** The only namespace to try. Without it, those with the label for sidecars are tried. */
   readonly namespace: string | undefined;
   readonly operatorNamespace: string;
-  /** The ConfigMap of injection, or undefined if the user may not read it. */
+  /** The injection ConfigMap, or undefined if the user may not read it. */
   readonly config: ConfigMap | undefined;
 }
 
@@ -33,7 +32,7 @@ interface Trial {
 }
 
 const subject = "new pods";
-/** Each namespace costs one or two requests. */
+/** Each namespace takes one or two requests. */
 const maxNamespaces = 20;
 const maxMessageLength = 1_000;
 

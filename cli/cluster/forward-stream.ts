@@ -1,22 +1,23 @@
 /**
- * One forwarded connection as a stream of bytes. Each message of the web socket begins with the
- * number of a channel: 0 carries data both ways, 1 what went wrong. The first message of each
- * channel from the pod is the port, two bytes.
+ * The port-forward protocol over a WebSocket. Each message begins with a channel number: 0 carries
+ * data in both directions, and 1 carries errors. The pod's first message on each channel begins
+ * with the port, in two bytes.
+ *
  * Source: k8s.io/kubelet, `portforward/websocket.go` (v4.channel.k8s.io).
  */
 import { Duplex } from "node:stream";
 
-/** Words of the protocol, in the order of preference. */
+/** The WebSocket subprotocols, in order of preference. */
 export const forwardProtocols = ["v4.channel.k8s.io"] as const;
 
-/** What is used of a web socket. */
+/** The part of a WebSocket that is used here. */
 export interface MessageSocket {
   send(data: Uint8Array, sent: (error?: Error | null) => void): void;
-  /** Stops and goes on reading. */
+  /** Pauses reading. */
   pause(): void;
   resume(): void;
   close(): void;
-  /** Drops it without a word. */
+  /** Closes without the closing handshake. */
   terminate(): void;
   onMessage(listener: (message: Uint8Array) => void): void;
   onClose(listener: (reason: string) => void): void;
@@ -25,17 +26,17 @@ export interface MessageSocket {
 const dataChannel = 0;
 const errorChannel = 1;
 const portBytes = 2;
-/** Characters of an error that are kept. */
+/** A longer error message is truncated. */
 const maxErrorLength = 2_000;
 
-/** See the head of the file. Ends with an error when the pod said what went wrong. */
+/** One forwarded connection as a byte stream. A message on the error channel destroys it. */
 export class ForwardStream extends Duplex {
   readonly #socket: MessageSocket;
-  /** Channels whose port has come. */
+  /** The channels whose port prefix has been received. */
   readonly #begun = new Set<number>();
   #refusal = "";
 
-  /** @param errorOf makes an error of what the pod said, or of a connection that broke. */
+  /** @param toError Converts the pod's error message, or the reason for an abnormal close. */
   constructor(socket: MessageSocket, errorOf: (said: string) => Error) {
     super();
     this.#socket = socket;
@@ -64,7 +65,7 @@ export class ForwardStream extends Duplex {
     this.#socket.send(message, done);
   }
 
-  /** The protocol cannot say that one direction has ended. */
+  /** The protocol has no half-close. */
   override _final(done: (error?: Error | null) => void): void {
     this.#socket.close();
     done();
@@ -87,7 +88,7 @@ export class ForwardStream extends Duplex {
       return;
     }
     this.#refusal = (this.#refusal + new TextDecoder().decode(rest)).slice(0, maxErrorLength);
-    // The pod says one thing and then leaves the connection open.
+    // The kubelet sends one error and then leaves the connection open.
     this.#socket.close();
   }
 }

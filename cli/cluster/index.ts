@@ -1,8 +1,9 @@
 /**
- * A namespace of a cluster as `spillway` sees it: its sidecars through port forwards, its
- * resources, the health of the installation; all with the permissions of the person who asks.
- * Invariant: stores nothing in the cluster; no permission but those of the kubeconfig.
- * Imported by cli.
+ * The command's view of a cluster: the sidecars of a namespace through port forwards, its
+ * resources, and the health of the installation.
+ *
+ * Invariant: this module stores nothing in the cluster, and has only the permissions of the user's
+ * kubeconfig. Imported by `cli`.
  */
 export { type CheckLine, checkText } from "./check-line.ts";
 export { ClusterError, type ClusterErrorCode } from "./cluster-error.ts";

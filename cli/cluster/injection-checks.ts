@@ -1,4 +1,4 @@
-/** What `spillway check` says of the way in which pods get their sidecar. Pure. */
+/** The checks of the injection mode and of the webhook. No I/O. */
 import type { InjectionWay, Manifest } from "../../operator/manifests/index.ts";
 import { injectionWays, ownObjects } from "../../operator/manifests/index.ts";
 import { hashOf } from "./canonical-hash.ts";
@@ -6,21 +6,21 @@ import { bad, type CheckLine, good } from "./check-line.ts";
 import { namespaceInstead } from "./namespace-instead.ts";
 import type { ConfigMap, InstalledWebhook } from "./resources.ts";
 
-/** What an installation says of itself in the ConfigMap of injection. */
+/** What the injection ConfigMap says about the installation. */
 export interface SaidOfInjection {
-  /** Undefined: it does not say, or could not be read. */
+  /** Undefined if the ConfigMap names no mode or could not be read. */
   readonly way: InjectionWay | undefined;
-  /** An empty list is every namespace. */
+  /** An empty list means all namespaces. */
   readonly watchNamespaces: readonly string[];
 }
 
-/** What stands in the API server. */
+/** The injection objects that exist in the cluster. */
 export interface FoundInjection {
   readonly hasPolicy: boolean;
   readonly hasWebhook: boolean;
 }
 
-/** Reads the ConfigMap. @param config undefined: it is not there. */
+/** @param config Undefined if it does not exist. */
 export function saidOf(config: ConfigMap | undefined): SaidOfInjection {
   const { injection, watchNamespaces = "" } = config?.data ?? {};
   return {
@@ -29,7 +29,7 @@ export function saidOf(config: ConfigMap | undefined): SaidOfInjection {
   };
 }
 
-/** The way that is to be in force: what the installation says, else what is found. */
+/** The configured mode, or else the mode that the existing objects imply. */
 export function wayOf(
   { way }: SaidOfInjection,
   { hasPolicy, hasWebhook }: FoundInjection,
@@ -43,7 +43,7 @@ const subject = "injection";
 const name = ownObjects.webhookConfiguration;
 const apply = "Apply the manifests of this version again";
 
-/** The way itself, and whether what stands in the API server belongs to it. */
+/** Checks that there is a mode, and that no object of another mode is left over. */
 export function checkWay(way: InjectionWay | undefined, found: FoundInjection): CheckLine {
   if (way === undefined) {
     return bad(
@@ -62,8 +62,8 @@ export function checkWay(way: InjectionWay | undefined, found: FoundInjection): 
 }
 
 /**
- * The webhook against what this version writes.
- * @param trustBundle PEM of the authorities that sign its certificate; undefined: not known.
+ * Compares the webhook configuration with the one of this version.
+ * @param trustBundle The CAs that sign the webhook's certificate, as PEM. Undefined if unknown.
  */
 export function checkWebhook(
   expected: Manifest,
@@ -96,7 +96,7 @@ function withoutBundle(webhook: NonNullable<InstalledWebhook["webhooks"]>[number
   return { ...webhook, clientConfig: { ...webhook.clientConfig, caBundle: undefined } };
 }
 
-/** In which the webhooks are others than expected. */
+/** Explains how the installed webhooks differ from the expected ones. */
 function otherWebhook(expected: unknown, seen: unknown): string {
   const [, ours = ""] =
     /"service":{[^}]*"namespace":"([^"]+)"/.exec(JSON.stringify(expected)) ?? [];

@@ -5,9 +5,8 @@ import { ClusterError } from "./cluster-error.ts";
 import { types } from "./resources.ts";
 
 /**
- * What an installation says of every sidecar.
- * @param operatorNamespace where it is installed.
- * @throws {ClusterError} `NO_SETTINGS` when it is not there, or one of the way to the cluster.
+ * Reads the injection settings from the cluster.
+ * @throws {ClusterError} `NO_SETTINGS` if they do not exist, or an error of the connection.
  */
 export async function readInjectionSettings(
   kubeconfig: KubeconfigOptions,

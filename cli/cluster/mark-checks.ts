@@ -1,4 +1,4 @@
-/** What `spillway check` says of labels and annotations of ours that were let pass. Pure. */
+/** Finds invalid Spillway labels and annotations that admission has let through. No I/O. */
 import {
   type Form,
   madePodLabels,
@@ -11,20 +11,20 @@ import type { ApiObject } from "../../operator/kubernetes/index.ts";
 import { nearestName } from "../../resources/index.ts";
 import { bad, type CheckLine, good } from "./check-line.ts";
 
-/** Marks that one line tells at most. */
+/** The maximum number of findings in one line. */
 const maxTold = 10;
 
 const prefix = `${labels.inject.split("/", 1)[0] ?? ""}/`;
 
 type Forms = Readonly<Record<string, Form>>;
 
-/** What is known on a kind of objects. */
+/** The keys that a kind of object may have. */
 interface Known {
   readonly labels: Forms;
   readonly annotations: Forms;
 }
 
-/** Labels and annotations of pods that are not known, or whose values mean nothing. */
+/** Finds unknown keys and invalid values on pods. */
 export function checkWords(pods: readonly ApiObject[]): CheckLine {
   const subject = "annotations";
   const known = { labels: madePodLabels, annotations: podAnnotations };
@@ -34,8 +34,9 @@ export function checkWords(pods: readonly ApiObject[]): CheckLine {
 }
 
 /**
- * The same of namespaces, and those that opted in and are not watched.
- * @param watchNamespaces of the operator; an empty list is every one.
+ * Finds unknown keys and invalid values on namespaces, and namespaces that opted in but are not
+ * watched.
+ * @param watchNamespaces The operator's list. An empty list means all.
  */
 export function checkNamespaces(
   namespaces: readonly ApiObject[],

@@ -3,8 +3,8 @@ import { ClusterError } from "./cluster-error.ts";
 import { types } from "./resources.ts";
 
 /**
- * Refuses a namespace that does not exist. Whoever may not look whether it does passes: a person of
- * one namespace often may not.
+ * Throws if a namespace does not exist. It passes if the user may not read namespaces, which is
+ * common for users of a single namespace.
  * @throws {ClusterError} `NO_NAMESPACE`.
  */
 export async function refuseMissing(access: ClusterAccess, name: string): Promise<void> {

@@ -1,9 +1,10 @@
-/** Finds that a stored object is the expected one, but for the namespace of the operator. Pure. */
 import { hashOf } from "./canonical-hash.ts";
 
 /**
- * The namespace that stands wherever an expected value names `ours`.
- * @returns undefined when none does, or more than that differs.
+ * Detects an object that is as expected, except that it was installed for an operator in another
+ * namespace.
+ * @returns The namespace that replaces `ours` in `found`. Undefined if nothing differs, or more
+ *   does.
  */
 export function namespaceInstead(
   expected: unknown,
@@ -15,7 +16,7 @@ export function namespaceInstead(
   return names.size === 1 ? name : undefined;
 }
 
-/** What stands for `ours` at each place that differs; undefined at a place where more does. */
+/** For each difference, the name that replaces `ours`, or undefined if it is another difference. */
 function differences(expected: unknown, found: unknown, ours: string): (string | undefined)[] {
   if (hashOf(expected) === hashOf(found)) return [];
   if (typeof expected === "string" && typeof found === "string") {

@@ -8,12 +8,12 @@ import { errorMessage } from "../../runtime/error-message.ts";
 /** Opens one connection to the operations listener of a pod. */
 export type OpenConnection = () => Promise<Duplex>;
 
-/** A name that says nothing: the listener takes calls by address only. */
+/** A placeholder. The listener accepts only an IP address as `Host`. */
 const host = "127.0.0.1:17080";
 
 /**
- * Asks over a connection of its own.
- * @throws {ClusterError} what holds for every pod alike; all else is an answer without `ok`.
+ * Sends one request over a new connection.
+ * @throws {ClusterError} If the error applies to all pods. Other failures are returned.
  */
 export async function callPod(open: OpenConnection, call: Call): Promise<Answer> {
   const late = AbortSignal.timeout(call.timeoutMs);

@@ -4,13 +4,13 @@ import { callPod } from "./pod-call.ts";
 import { openForward } from "./port-forward.ts";
 import type { Pod } from "./resources.ts";
 
-/** Name of the port of a sidecar's operations listener, on the loopback of its pod. */
+/** The name of the port of a sidecar's operations listener, on its pod's loopback. */
 const opsPortName = "spillway-ops";
 
-/** The port where a pod names none: an older version injected it. */
+/** For a pod without that named port, which an older version injected. */
 const defaultOpsPort = 17_080;
 
-/** The sidecar of a pod, through port forwards with a person's credentials. */
+/** A pod's sidecar, reached through port forwards with the user's credentials. */
 export function placeOfPod(credentials: Credentials, pod: Pod): Place {
   const { name, namespace = "", uid = "" } = pod.metadata;
   const target = { namespace, pod: name, port: opsPortOf(pod) };
@@ -21,7 +21,7 @@ export function placeOfPod(credentials: Credentials, pod: Pod): Place {
   };
 }
 
-/** Where a pod's sidecar listens for operations; sidecars are init containers. */
+/** The port of the operations listener. Sidecars are init containers. */
 export function opsPortOf({ spec }: Pod): number {
   const ports = (spec?.initContainers ?? []).flatMap((container) => container.ports ?? []);
   return ports.find(({ name }) => name === opsPortName)?.containerPort ?? defaultOpsPort;

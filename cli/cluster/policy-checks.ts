@@ -1,4 +1,4 @@
-/** What `spillway check` says of admission policies: there, in force, and this version's. Pure. */
+/** Checks that the admission policies exist, are bound, and match this version. No I/O. */
 import { installedPolicies } from "../../operator/injection/index.ts";
 import type { Manifest } from "../../operator/manifests/index.ts";
 import type { ApiObject } from "../../operator/kubernetes/index.ts";
@@ -9,7 +9,7 @@ import { namespaceInstead } from "./namespace-instead.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** A policy, as far as it is compared; one that mutates has no status. */
+/** The fields of a policy that are compared. A mutating policy has no status. */
 export interface InstalledPolicy extends ApiObject {
   readonly spec?: Fields;
   readonly status?: {
@@ -22,22 +22,21 @@ export interface InstalledPolicy extends ApiObject {
   };
 }
 
-/** Its binding. */
 export interface InstalledBinding extends ApiObject {
   readonly spec?: Fields;
 }
 
-/** A policy as this version writes it, and what puts it in force. */
+/** A policy and its bindings as this version defines them. */
 export interface ExpectedPolicy {
   readonly policy: Manifest;
   readonly bindings: readonly Manifest[];
 }
 
-/** What was found of it. */
+/** The same objects as they exist in the cluster. */
 export interface FoundPolicy {
-  /** Undefined: it is not there. */
+  /** Undefined if it does not exist. */
   readonly policy: InstalledPolicy | undefined;
-  /** In the order of those that are expected. Undefined: it is not there. */
+  /** In the order of the expected bindings. A missing one is undefined. */
   readonly bindings: readonly (InstalledBinding | undefined)[];
 }
 
@@ -57,22 +56,21 @@ export function policiesIn(manifests: readonly Manifest[]): ExpectedPolicy[] {
 const apply = "Apply the manifests of this version again";
 const elsewhere = `${apply}, or set the operator's namespace with --operator-namespace`;
 
-/** Longest part of the API server's own words that a line quotes, characters. */
+/** How many characters of the API server's warning are quoted. */
 const maxWarningLength = 200;
 
-/** From this minor version of Kubernetes 1 on there are such policies, as version v1. */
+/** The oldest Kubernetes 1.x that serves admission policies as v1. */
 const leastMinor = 30;
 
-/** Names a policy in a line: one that refuses and one that mutates may have the same name. */
+/** A policy's name in the output. A validating and a mutating policy may have the same name. */
 export function subjectOf({ kind, metadata }: Manifest): string {
   return kind === "MutatingAdmissionPolicy" ? `${metadata.name} (mutating)` : metadata.name;
 }
 
 /**
- * The line of a policy on an API server that is too old for any.
- * @param subject of the line.
- * @param version answer of `/version`.
- * @returns undefined when it is not, or does not tell its version.
+ * The line for a policy if the API server is too old for policies.
+ * @param version The response of `/version`.
+ * @returns Undefined if the API server is new enough or its version is unknown.
  */
 export function policiesLacking(subject: string, version: unknown): CheckLine | undefined {
   const minor = minorOf(version);
@@ -81,8 +79,8 @@ export function policiesLacking(subject: string, version: unknown): CheckLine | 
 }
 
 /**
- * A policy and its bindings against what this version writes.
- * @param operatorNamespace where the operator is; the policies that bound it name it.
+ * Compares a policy and its bindings with those of this version.
+ * @param operatorNamespace The policies that restrict the operator contain this name.
  */
 export function checkPolicy(
   { policy: plain, bindings }: ExpectedPolicy,
@@ -113,7 +111,7 @@ export function checkPolicy(
   return good(subject, `installed${whose}, and right for this version`);
 }
 
-/** In which the policy itself is another than expected. */
+/** Explains how a policy's spec differs from the expected one, if it does. */
 function specTrouble(expected: Fields, found: Fields, operatorNamespace: string) {
   const changed = differing(expected, found);
   if (changed.length === 0) return undefined;
@@ -123,7 +121,7 @@ function specTrouble(expected: Fields, found: Fields, operatorNamespace: string)
     : `is for an operator in ${other}, not in ${operatorNamespace}. ${elsewhere}.`;
 }
 
-/** What is so while a policy is missing. */
+/** The consequence of a missing policy. */
 function withoutIt({ kind }: Manifest): string {
   return kind === "MutatingAdmissionPolicy" ? "it adds no sidecars" : "it refuses nothing";
 }
@@ -136,7 +134,7 @@ function typeWarning({ kind, metadata }: Manifest, { status }: InstalledPolicy) 
   return `has errors on this API server: ${said}. ${remedy}`;
 }
 
-/** Why a policy is not in force, or not as it should be. */
+/** Explains which binding is missing or differs, if one does. */
 function bindingTrouble(
   expected: readonly Manifest[],
   found: FoundPolicy["bindings"],
@@ -160,7 +158,7 @@ function bindingTrouble(
   return undefined;
 }
 
-/** The ServiceAccount that a policy names; undefined for one that names none. */
+/** The ServiceAccount that a policy restricts, if any. */
 function guardedBy({ spec = {} }: InstalledPolicy) {
   const text = JSON.stringify(spec["matchConditions"] ?? []);
   const [, namespace, serviceAccount] =
@@ -171,8 +169,8 @@ function guardedBy({ spec = {} }: InstalledPolicy) {
 }
 
 /**
- * What the API server fills in. Source: Kubernetes API, MatchResources.
- * @param field where the resources are named; left as it is where it is absent.
+ * Adds the defaults that the API server fills in. Source: Kubernetes API, MatchResources.
+ * @param field The field with the MatchResources. If it is absent, nothing is added.
  */
 function withDefaults(spec: Fields, field: "matchConstraints" | "matchResources"): Fields {
   if (spec[field] === undefined) return spec;
@@ -184,7 +182,7 @@ function withDefaults(spec: Fields, field: "matchConstraints" | "matchResources"
   return { ...spec, [field]: { ...filled, resourceRules } };
 }
 
-/** Names of the fields that differ, in alphabetical order. */
+/** The names of the fields that differ, sorted. */
 function differing(expected: Fields, found: Fields): string[] {
   const names = new Set([...Object.keys(expected), ...Object.keys(found)]);
   return [...names].filter((name) => hashOf(expected[name]) !== hashOf(found[name])).toSorted();

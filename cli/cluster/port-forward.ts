@@ -1,4 +1,4 @@
-/** Opens connections to a port of a pod, with a person's own permissions. */
+/** Opens connections to a port of a pod, with the user's own permissions. */
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocket } from "ws";
@@ -8,24 +8,22 @@ import { ClusterError, forbiddenError, unauthorized } from "./cluster-error.ts";
 import { openTunnel } from "./proxy-tunnel.ts";
 import { ForwardStream, forwardProtocols, type MessageSocket } from "./forward-stream.ts";
 
-/** A port of a pod. */
 export interface ForwardTarget {
   readonly namespace: string;
   readonly pod: string;
-  /** Inside the pod, on its loopback. */
+  /** On the pod's loopback. */
   readonly port: number;
 }
 
-/** Longest time until a connection is there, ms. */
 const openTimeoutMs = 10_000;
 
-/** Longest refusal that is read, bytes. */
+/** How much of an error response is read. */
 const maxRefusalBytes = 64 * 1024;
 
 /**
- * Opens one connection.
- * @throws {ClusterError} `FORBIDDEN`, `UNAUTHORIZED`, `POD_GONE`, `FORWARD_FAILED`, `UNREACHABLE`;
- *   that nothing listens in the pod (`FORWARD_REFUSED`) comes as the error of the stream.
+ * Opens one connection. If nothing listens in the pod, the stream fails later with
+ * `FORWARD_REFUSED`.
+ * @throws {ClusterError} `FORBIDDEN`, `UNAUTHORIZED`, `POD_GONE`, `FORWARD_FAILED`, `UNREACHABLE`.
  */
 export async function openForward(
   credentials: Credentials,
@@ -92,7 +90,7 @@ function messageSocketOf(socket: WebSocket): MessageSocket {
     },
     onClose: (listener) => {
       socket.on("close", (code, reason) => {
-        // 1000: in order; 1005, 1006: no word, as a kubelet that has said all it had to.
+        // 1000 is a normal close. 1005 and 1006 have no status, as when a kubelet is finished.
         const isPlain = code === 1_000 || code === 1_005 || code === 1_006;
         listener(isPlain ? "" : `closed with ${String(code)} ${reason.toString()}`.trim());
       });
@@ -100,7 +98,7 @@ function messageSocketOf(socket: WebSocket): MessageSocket {
   };
 }
 
-/** What the kubelet said on the error channel, or why the web socket ended. */
+/** Converts the kubelet's message on the error channel, or the reason why the WebSocket closed. */
 function saidError(said: string, { namespace, pod, port }: ForwardTarget): ClusterError {
   if (!/connection refused/i.test(said)) {
     const text = `the port forward to pod ${pod} was interrupted: ${said.trim()}`;
@@ -111,7 +109,7 @@ function saidError(said: string, { namespace, pod, port }: ForwardTarget): Clust
   return new ClusterError("FORWARD_REFUSED", { text, remedy });
 }
 
-/** What the API server answered in the place of a web socket. */
+/** Converts the API server's response to an upgrade request that it refused. */
 async function refusalOf(answer: IncomingMessage, target: ForwardTarget): Promise<ClusterError> {
   const { namespace, pod } = target;
   const said = await messageOf(answer);
@@ -119,7 +117,7 @@ async function refusalOf(answer: IncomingMessage, target: ForwardTarget): Promis
     case 401:
       return unauthorized();
     case 403:
-      // Since 1.35 an upgrade needs the verb create too, and its refusal says nothing.
+      // Since 1.35 an upgrade also needs the verb create, and the refusal does not say so.
       return forbiddenError(said, {
         user: "you",
         verb: "create",
@@ -139,7 +137,7 @@ async function refusalOf(answer: IncomingMessage, target: ForwardTarget): Promis
   }
 }
 
-/** The sentence of a Status, else the beginning of what came. */
+/** The message of a Status object, or else the beginning of the body. */
 async function messageOf(answer: IncomingMessage): Promise<string> {
   let text = "";
   try {
@@ -148,7 +146,7 @@ async function messageOf(answer: IncomingMessage): Promise<string> {
       if (text.length > maxRefusalBytes) break;
     }
   } catch {
-    // What was read until the connection ended is all there is to quote.
+    // Quote what was read before the connection closed.
   }
   try {
     const status: unknown = JSON.parse(text);
@@ -156,7 +154,7 @@ async function messageOf(answer: IncomingMessage): Promise<string> {
       return String(status.message);
     }
   } catch {
-    // Kubelets and proxies answer plain text.
+    // Kubelets and proxies respond with plain text.
   }
   return text.slice(0, 300).trim() || `status ${String(answer.statusCode)}`;
 }

@@ -1,6 +1,6 @@
 /**
- * A connection through the HTTP or HTTPS proxy of a kubeconfig: CONNECT, as the requests of the
- * runtime go. Source: RFC 9110, §9.3.6.
+ * A CONNECT tunnel through the HTTP or HTTPS proxy of a kubeconfig, like the one that the API
+ * client uses. Source: RFC 9110, §9.3.6.
  */
 import { type IncomingMessage, request as requestPlain } from "node:http";
 import { request as requestTls } from "node:https";
@@ -10,23 +10,21 @@ import { connect as connectTls } from "node:tls";
 import type { TlsOptions } from "../../operator/kubernetes/index.ts";
 import { ClusterError } from "./cluster-error.ts";
 
-/** Which way, and where to. */
 export interface TunnelTarget {
-  /** Address of the proxy, with user and password where it wants them; these are never told. */
+  /** The proxy's URL. It may have a user and a password, which never appear in messages. */
   readonly proxy: string;
-  /** Address of the API server, http or https; the proxy finds its name. */
+  /** The API server's URL, http or https. The proxy resolves its name. */
   readonly server: URL;
-  /** Of the connection to the API server. The proxy's own is judged by the system's authorities. */
+  /** For the connection to the API server. The proxy is verified with the system's CAs. */
   readonly tls: TlsOptions;
-  /** Longest time until the proxy has answered, ms. */
+  /** How long to wait for the proxy's response. */
   readonly timeoutMs: number;
 }
 
 /**
- * Opens one connection. To an https server TLS begins with its first bytes: that it fails is an
- * error of the stream.
- * @throws {ClusterError} `UNREACHABLE` when the proxy does not answer or refuses, with its status,
- *   and when its address cannot be used; user and password are not in it.
+ * Opens one connection. For an https server, a failed TLS handshake is an error of the stream.
+ * @throws {ClusterError} `UNREACHABLE` if the proxy does not respond or refuses, or if its URL is
+ *   invalid.
  */
 export async function openTunnel({ proxy, server, tls, timeoutMs }: TunnelTarget): Promise<Duplex> {
   const host = server.hostname.replace(/^\[|\]$/g, "");
@@ -81,7 +79,7 @@ function connectTo(
   });
 }
 
-/** Basic, as in the address. Source: RFC 7617. */
+/** Basic authentication from the URL. Source: RFC 7617. */
 function credentialsOf({ username, password }: URL): Record<string, string> {
   if (username === "" && password === "") return {};
   const pair = `${decoded(username)}:${decoded(password)}`;
@@ -92,7 +90,7 @@ function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    // The error names the text: it is not told.
+    // The original error is dropped, because it could reveal the password.
     throw unreachable(
       "the proxy-url of the kubeconfig has an invalid % in its user or password. Write %25 for %",
     );

@@ -1,4 +1,4 @@
-/** What `spillway check` says of Demands, Capabilities and SessionTiers. Pure. */
+/** The checks of Demands, Capabilities and SessionTiers. No I/O. */
 import { annotations, namespaceFull } from "../../operator/manifests/index.ts";
 import { type Condition, selects } from "../../resources/index.ts";
 import { bad, type CheckLine, good } from "./check-line.ts";
@@ -11,26 +11,25 @@ import {
   type Pod,
 } from "./resources.ts";
 
-/** A resource as it was found. */
 export interface FoundResource {
   readonly kind: "Demand" | "Capability" | "SessionTier";
   readonly object: OwnResource;
 }
 
-/** Sentences of a namespace that are told at most, and characters of one. */
+/** The maximum number of messages in one line, and the maximum length of each. */
 const maxTold = 5;
 const maxLength = 1_000;
 
-/** Namespaces that get a line of their own; the others are named in the last one. */
+/** How many namespaces get their own line. The others are named in the last line. */
 const maxNamespaces = 20;
 
-/** Reasons that pass by themselves, and those that somebody chose. */
+/** Reasons that are transient or that the user chose. */
 const ordinary: ReadonlySet<Condition["reason"]> = new Set(["Scaling", "Paused"]);
 
 /**
- * Repeats what the operator found wrong with resources, a line for each namespace. One without a
- * status is not told here: the line of the operator, or that of the namespaces, says why nobody has
- * looked at it.
+ * Repeats the problems in the resources' conditions, one line for each namespace. A resource
+ * without a status is left out: the line about the operator or about namespaces explains why it has
+ * none.
  */
 export function checkResources(found: readonly FoundResource[]): CheckLine[] {
   const wrong = [...Map.groupBy(found, ({ object }) => object.metadata.namespace ?? "")]
@@ -68,9 +67,10 @@ function problemsOf({ kind, object: { metadata, status } }: FoundResource): stri
 }
 
 /**
- * No status tells of a full namespace, because the operator writes none there.
- * @param events those with the reason `NamespaceFull`.
- * @returns a line if some of them are recent; else none.
+ * Finds namespaces that exceed their quota in the operator. Only events show this, because the
+ * operator writes no status there.
+ * @param events The events with the reason `NamespaceFull`.
+ * @returns One line if some of them are recent, otherwise none.
  */
 export function checkRoom(events: readonly DatedEvent[], nowEpochMs: number): CheckLine[] {
   const recentMs = 2 * namespaceFull.gapMs;
@@ -86,7 +86,7 @@ export function checkRoom(events: readonly DatedEvent[], nowEpochMs: number): Ch
   return [bad("full namespaces", text)];
 }
 
-/** @returns a line if there are messages about relief pods that share a node; else none. */
+/** Returns one line if there are messages about relief pods that share a node, otherwise none. */
 export function checkSharedNodes(messages: readonly string[]): CheckLine[] {
   if (messages.length === 0) return [];
   const more = messages.length > maxTold ? [`And ${messages.length - maxTold} more.`] : [];
@@ -94,8 +94,8 @@ export function checkSharedNodes(messages: readonly string[]): CheckLine[] {
 }
 
 /**
- * Queues need a pod that stays, or another one that goes on with them.
- * @returns a line when all running pods of a Demand belong to Jobs; else none.
+ * A queue needs a pod that keeps running, or another pod that takes it over.
+ * @returns One line if all running pods of a Demand belong to Jobs, otherwise none.
  */
 export function checkQueues(demands: readonly OwnResource[], pods: readonly Pod[]): CheckLine[] {
   const running = pods.filter(isRunning);

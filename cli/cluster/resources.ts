@@ -1,4 +1,4 @@
-/** The kinds that are read here, as far as they are looked at. */
+/** The Kubernetes kinds that the command reads, with only the fields that it uses. */
 import {
   type ApiObject,
   type Event,
@@ -11,7 +11,7 @@ import type { InstalledBinding, InstalledPolicy } from "./policy-checks.ts";
 /** An event in the core group, which the role `view` may read. */
 export type DatedEvent = Pick<Event, "metadata" | "eventTime" | "series">;
 
-/** A pod. Source: Kubernetes API, `core/v1` Pod. */
+/** Source: Kubernetes API, `core/v1` Pod. */
 export interface Pod extends ApiObject {
   readonly spec?: {
     readonly nodeName?: string;
@@ -43,7 +43,7 @@ export interface Taint {
   readonly effect?: string;
 }
 
-/** A node of the cluster. Source: Kubernetes API, `core/v1` Node. */
+/** Source: Kubernetes API, `core/v1` Node. */
 export interface KubernetesNode extends ApiObject {
   readonly spec?: { readonly unschedulable?: boolean; readonly taints?: readonly Taint[] };
   readonly status?: {
@@ -51,7 +51,6 @@ export interface KubernetesNode extends ApiObject {
   };
 }
 
-/** A container of a pod, as far as it tells why it does not run. */
 export interface ContainerStatus {
   readonly name: string;
   readonly ready?: boolean;
@@ -63,7 +62,6 @@ export interface ContainerStatus {
   readonly lastState?: { readonly terminated?: { readonly exitCode?: number } };
 }
 
-/** A Deployment, as far as it says how its pods are replaced. */
 export interface Deployment extends ApiObject {
   readonly spec?: {
     readonly strategy?: { readonly type?: string };
@@ -71,14 +69,13 @@ export interface Deployment extends ApiObject {
   };
 }
 
-/** A ConfigMap. */
 export interface ConfigMap extends ApiObject {
   readonly data?: Readonly<Record<string, string>>;
 }
 
-/** A Demand, Capability or SessionTier, as far as each has the same. */
+/** A Demand, Capability or SessionTier. */
 export interface OwnResource extends ApiObject {
-  /** Of a Demand or Capability. */
+  /** Only a Demand or a Capability has these fields. */
   readonly spec?: {
     readonly selector?: Selector;
     readonly queue?: { readonly durability?: string };
@@ -86,7 +83,7 @@ export interface OwnResource extends ApiObject {
   readonly status?: { readonly conditions?: readonly Condition[] };
 }
 
-/** A CustomResourceDefinition, as far as it is compared. */
+/** A CustomResourceDefinition. */
 export interface InstalledDefinition extends ApiObject {
   readonly spec?: {
     readonly versions?: readonly {
@@ -100,7 +97,7 @@ export interface InstalledDefinition extends ApiObject {
   };
 }
 
-/** A MutatingWebhookConfiguration, as far as it is compared. */
+/** A MutatingWebhookConfiguration. */
 export interface InstalledWebhook extends ApiObject {
   readonly webhooks?: readonly {
     readonly clientConfig?: { readonly caBundle?: string };
@@ -115,7 +112,6 @@ const admission = {
 const core = { group: "", version: "v1" } as const;
 const own = { group: apiGroup, version: "v1alpha1", namespaced: true } as const;
 
-/** What is read. */
 export const types = {
   pods: resourceType<Pod>({ ...core, plural: "pods", kind: "Pod", namespaced: true }),
   events: resourceType<DatedEvent>({ ...core, plural: "events", kind: "Event", namespaced: true }),
@@ -177,7 +173,7 @@ export const types = {
   leases,
 } as const;
 
-/** Whether a pod runs and is not on its way out. */
+/** Whether a pod is running and not terminating. */
 export function isRunning({ metadata, status }: Pod): boolean {
   return status?.phase === "Running" && metadata.deletionTimestamp === undefined;
 }

@@ -1,4 +1,4 @@
-/** Reads what `spillway check` judges. */
+/** Reads the objects that `spillway check` needs, and runs all checks on them. */
 import { askVersion } from "../inspect/index.ts";
 import {
   admissionOf,
@@ -45,31 +45,33 @@ import { type ConfigMap, type InstalledWebhook, isRunning, types } from "./resou
 import { needlesslySharedNodes } from "./shared-nodes.ts";
 import { checkCommandVersion, checkSidecarVersions } from "./version-checks.ts";
 
-/** What is checked. */
 export interface CheckOptions {
   /** @default as kubectl finds it */
   readonly kubeconfig: KubeconfigOptions;
-  /** Pods of this namespace alone. @default all namespaces */
+  /**
+   * Restricts the checks of pods and resources to this namespace.
+   * @default all namespaces
+   */
   readonly namespace: string | undefined;
-  /** Where the operator keeps its Lease and the trust bundle. */
+  /** The namespace with the operator's Lease and the trust bundle. */
   readonly operatorNamespace: string;
-  /** The wall clock of the person's machine, ms since 1970. */
+  /** The wall clock of the user's machine. */
   readonly nowEpochMs: number;
-  /** Of this command. */
+  /** The version of this command. */
   readonly version: string;
 }
 
-/** The ConfigMap that the operator writes, asked for once. */
+/** The injection ConfigMap. It is requested once and shared by the checks. */
 type Injection = Promise<ConfigMap | undefined>;
 
 /**
- * Checks a cluster, a line for each thing. What the person may not read is skipped, and said.
- * @throws {ClusterError} when the cluster cannot be asked at all.
+ * Checks a cluster. A check that the user has no permission for is reported as skipped.
+ * @throws {ClusterError} If the cluster cannot be queried at all.
  */
 export async function runChecks(options: CheckOptions): Promise<CheckLine[]> {
   const access = await ClusterAccess.open(options.kubeconfig);
   try {
-    // First and alone: who cannot get this gets nothing, and one error says why.
+    // This goes first and alone: if it fails, everything would, and one error is enough.
     const version = await access.request({ method: "GET", path: "/version" });
     const { namespace, operatorNamespace } = options;
     if (namespace !== undefined) await refuseMissing(access, namespace);
@@ -104,16 +106,15 @@ function definitionChecks(access: ClusterAccess): Promise<CheckLine[]>[] {
   });
 }
 
-/** What admission is judged by. */
 interface AdmissionAsked {
   readonly access: ClusterAccess;
-  /** Answer of `/version`. */
+  /** The response of `/version`. */
   readonly version: unknown;
   readonly injection: Injection;
   readonly options: CheckOptions;
 }
 
-/** Every policy that this version has, then the way of injection. */
+/** Checks every policy of this version, and then the injection mode. */
 async function admissionChecks(asked: AdmissionAsked): Promise<CheckLine[]> {
   const { access, injection, options } = asked;
   const { operatorNamespace } = options;
@@ -215,7 +216,7 @@ async function podChecks(
         ? access.list(types.namespaces, {})
         : access.find(types.namespaces, { name: namespace }).then((it) => (it ? [it] : [])),
     ]);
-    // Who may not read them is told so by the line of the resources.
+    // If the user may not read Demands, the line about resources says so.
     const demands = await access.list(types.demands, { namespace }).catch(() => undefined);
     const config = await injection.catch(() => undefined);
     const operator = versionIn(config);
@@ -261,7 +262,7 @@ function versionIn(injection: ConfigMap | undefined): string | undefined {
   return injection?.data?.["operatorVersion"];
 }
 
-/** A check that the person has no permission for is a line that says so. */
+/** Turns a missing permission into a `skipped` line. */
 async function allowed(subject: string, check: () => Promise<CheckLine[]>): Promise<CheckLine[]> {
   try {
     return await check();

@@ -19,7 +19,7 @@ interface Candidate {
 /** Relief pods of one tier on one node. */
 interface SharedNode {
   readonly node: string;
-  /** Two or more, by name. */
+  /** Two or more, sorted by name. */
   readonly together: readonly Pod[];
   /** All scheduled pods of their tier. */
   readonly all: readonly Pod[];

@@ -10,7 +10,7 @@ import { type Problem, problem } from "../inspect/index.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 import { ClusterError } from "./cluster-error.ts";
 
-/** A StatefulSet, as far as it says which claims are in use. */
+/** The fields of a StatefulSet that determine which claims are in use. */
 interface StatefulSet extends ApiObject {
   readonly spec?: {
     readonly replicas?: number;
@@ -40,7 +40,7 @@ const volumeClaims = resourceType({
   namespaced: true,
 });
 
-/** What is already known of the namespace. */
+/** What the caller has already read. */
 interface Seen {
   readonly namespace: string;
   readonly demands: readonly ReadStored<StoredDemand>[];
@@ -48,7 +48,7 @@ interface Seen {
 }
 
 /**
- * A problem for each such claim. A user who may not list StatefulSets and claims gets none.
+ * One problem for each such claim. None if the user may not list StatefulSets and claims.
  * @throws {ClusterError}
  */
 export async function strandedClaims(
@@ -81,7 +81,7 @@ export async function strandedClaims(
   });
 }
 
-/** @returns the pod of a queue's claim, if the StatefulSet no longer asks for that pod. */
+/** Returns the name of a queue claim's pod if the StatefulSet no longer has that replica. */
 function removedReplicaOf(claim: string, { metadata, spec = {} }: StatefulSet): string | undefined {
   const volume = spec.template?.metadata?.annotations?.[annotations.stateVolume];
   // Source: Kubernetes names such a claim TEMPLATE-SET-ORDINAL.

@@ -1,17 +1,14 @@
-/** What `spillway check` says of versions: command, operator, sidecars. Pure. */
+/** Compares the versions of the command, the operator and the sidecars. No I/O. */
 import type { SidecarVersion } from "../inspect/index.ts";
 import { restartCommand } from "../../operator/manifests/index.ts";
 import { bad, type CheckLine, good } from "./check-line.ts";
 import type { ClusterError } from "./cluster-error.ts";
 import type { Pod } from "./resources.ts";
 
-/** Names, and commands, that one line tells at most. */
+/** The maximum number of names, and of commands, in one line. */
 const maxNames = 10;
 
-/**
- * This command against the operator.
- * @param operator version that the operator wrote; undefined: it has not written one.
- */
+/** @param operator The version that the operator wrote, or undefined if it has not written one. */
 export function checkCommandVersion(command: string, operator: string | undefined): CheckLine {
   const subject = "command";
   if (operator === undefined) {
@@ -26,16 +23,15 @@ export function checkCommandVersion(command: string, operator: string | undefine
   return bad(subject, `${command}, the operator is ${operator}: ${what}. ${remedy}.`);
 }
 
-/** What sidecars answered. */
 export interface SidecarVersions {
-  /** Of the operator; undefined: not known. */
+  /** The operator's version, if it is known. */
   readonly operator: string | undefined;
-  /** Of this command. */
+  /** The version of this command. */
   readonly command: string;
-  /** Running pods with a sidecar; those that were not asked are not in `answers`. */
+  /** The running pods with a sidecar. Those that were not queried are not in `results`. */
   readonly pods: readonly Pod[];
   readonly answers: ReadonlyMap<Pod, SidecarVersion>;
-  /** What held for all of them and ended the asking. */
+  /** The error that stopped the queries because it applies to all pods. */
   readonly notAsked: ClusterError | undefined;
 }
 
@@ -44,7 +40,7 @@ interface Told {
   readonly version: string | undefined;
 }
 
-/** The sidecars against the operator; against this command while its version is not known. */
+/** Compares the sidecars with the operator, or with this command if that version is unknown. */
 export function checkSidecarVersions(seen: SidecarVersions): CheckLine {
   const subject = "sidecar versions";
   const { answers, command, notAsked, operator, pods } = seen;
@@ -107,8 +103,8 @@ function namesOf(told: readonly Told[]): string {
 }
 
 /**
- * Below 0: older. A version that is not told is older than any that is; one that is no three
- * numbers is compared as text. Source: Semantic Versioning 2.0.0, §11, without build metadata.
+ * Negative if `version` is older. An unknown version is older than all others. One that is not a
+ * semantic version is compared as a string. Source: Semantic Versioning 2.0.0, §11.
  */
 export function compare(version: string | undefined, reference: string): number {
   if (version === reference) return 0;

@@ -1,13 +1,13 @@
-/** Items of a demand that died lately: one bad input makes one, a bad release makes them all. */
 import { type Problem, problem } from "./problem.ts";
 import type { ReportedDemand } from "./sidecar-report.ts";
 
-/** What may stand in a command that people copy: sidecars tell names and tickets. */
+/** Names and tickets come from sidecars. Only safe ones go into a command that users paste. */
 const plainWord = /^\w[-\w.]{0,255}$/;
 
 /**
- * @param queues of the demand, one for each sidecar.
- * @param target how commands name the folder or the namespace: `demo`, `-n shop`.
+ * Reports items that died recently. One bad input kills one item, and a bad release kills all.
+ * @param queues The Demand's queues, one for each sidecar.
+ * @param target The folder or namespace as a command argument: `demo`, `-n shop`.
  */
 export function deadProblems(
   name: string,

@@ -1,30 +1,28 @@
-/** Ends sessions of a tag: one by its handle, or all, as "sign out everywhere" does. */
+/** Revokes sessions with a tag: one by its handle, or all of them ("sign out everywhere"). */
 import { z } from "zod";
 import { InspectError } from "./inspect-error.ts";
 import { findSessions } from "./list-sessions.ts";
 import type { Place } from "./place.ts";
 import { reasonOf } from "./sidecar-problem.ts";
 
-/** Which sessions are meant. */
 export interface EndRequest {
   readonly tier: string;
   readonly tag: string;
-  /** A handle of the list, or `all`. */
+  /** A handle from `spillway sessions`, or `all`. */
   readonly which: string;
 }
 
-/** What came of it. */
 export interface EndAnswer {
-  /** As `spillway sessions --end --json` prints it. */
+  /** The output of `spillway sessions --end --json`. */
   readonly body: {
-    /** Handles of the sessions that were ended. */
+    /** The handles of the revoked sessions. */
     readonly ended: readonly string[];
-    /** Pods that could not be asked, a sentence for each. */
+    /** One message for each pod that could not be queried. */
     readonly problems: readonly string[];
   };
-  /** As a person reads it, lines with a newline at the end. */
+  /** The text output, ending in a newline. */
   readonly text: string;
-  /** False when a pod could not be asked. */
+  /** False if a pod could not be queried. */
   readonly good: boolean;
 }
 
@@ -32,8 +30,8 @@ const timeoutMs = 10_000;
 const revoked = z.object({ revokedAt: z.string() });
 
 /**
- * Ends them at each pod that has them; one is enough where pods share their sessions.
- * @throws {InspectError} `UNKNOWN_SESSION`, and as `findSessions`.
+ * Revokes the sessions at each pod that has them. One pod is enough for shared sessions.
+ * @throws {InspectError} `UNKNOWN_SESSION`, and the errors of `findSessions`.
  */
 export async function endSessions(
   places: readonly Place[],

@@ -1,4 +1,4 @@
-/** Why an item is not moving: asks the sidecar whose queue holds it; its answer in lines. */
+/** `spillway explain`: asks the sidecar with the item's queue why the item is not moving. */
 import { z } from "zod";
 import { askStatus, InspectError } from "./inspect-error.ts";
 import { type Answer, type Place, withNames } from "./place.ts";
@@ -15,27 +15,26 @@ const explanation = z.object({
   ),
 });
 
-/** What the sidecar answered. */
 export interface ExplainAnswer {
-  /** As `spillway explain --json` prints it. */
+  /** The output of `spillway explain --json`. */
   readonly body: unknown;
-  /** As a person reads it, lines with a newline at the end. */
+  /** The text output, ending in a newline. */
   readonly text: string;
-  /** False when the item is not known any more, or not yet. */
+  /** False if the item is no longer known, or not known yet. */
   readonly good: boolean;
 }
 
 const timeoutMs = 10_000;
 
-/** Characters of a refused ticket that are told. */
+/** How many characters of an invalid ticket are quoted. */
 const maxToldTicket = 64;
 
-/** Sidecars that are asked at most until one answers, without those that lack the Demand. */
+/** The maximum number of sidecars to try. Those without the Demand do not count. */
 const maxAsked = 20;
 
 /**
- * Asks the sidecar that gave the ticket, then others: each pod of the Demand finds the item.
- * @param ticket as an add answered it; opaque.
+ * Queries the sidecar that issued the ticket first, and then the others, because every pod of the
+ * Demand can find the item.
  * @throws {InspectError} `NOTHING_ANSWERS`, `ARGUMENT_INVALID`, `INPUT_REFUSED`.
  */
 export async function explainItem(
@@ -59,7 +58,7 @@ interface Asked {
   readonly answer: Extract<Answer, { readonly ok: true }>;
 }
 
-/** A ticket holds the id of the node that gave it. */
+/** A ticket contains the id of the node that issued it. */
 function givenFirst(places: readonly Place[], ticket: string): readonly Place[] {
   const content = Buffer.from(ticket, "base64url");
   const gave = places.filter(({ nodeId }) => nodeId !== "" && content.includes(nodeId));
@@ -67,8 +66,8 @@ function givenFirst(places: readonly Place[], ticket: string): readonly Place[] 
 }
 
 /**
- * Refusals, the most telling first; other codes come before all of them. A sidecar without the
- * Demand or without a configuration knows nothing about the item.
+ * Refusal codes, the most informative first. Other codes rank before all of them. A sidecar without
+ * the Demand or without a configuration knows nothing about the item.
  */
 const refusalOrder = [
   "OUTCOME_DROPPED",
@@ -82,7 +81,7 @@ function codeOf({ answer }: Asked): string {
   return problemOf(answer.body)?.code ?? "";
 }
 
-/** @returns the first answer that explains; else the one that says most. */
+/** Returns the first explanation, or else the most informative refusal. */
 async function askEach(places: readonly Place[], ticket: string): Promise<Asked> {
   let silence: InspectError | undefined;
   const refusals: Asked[] = [];
@@ -98,7 +97,7 @@ async function askEach(places: readonly Place[], ticket: string): Promise<Asked>
   }
   const rank = (asked: Asked): number => refusalOrder.indexOf(codeOf(asked));
   const [best] = refusals.sort((one, other) => rank(one) - rank(other));
-  // The silent sidecar may be the only one that has the Demand.
+  // The sidecar that did not respond may be the only one that has the Demand.
   const isInconclusive = best === undefined || (silence && codeOf(best) === "UNKNOWN_DEMAND");
   if (!isInconclusive) return best;
   const remedy = "Start programs with sidecars first.";

@@ -1,4 +1,4 @@
-/** Why a user is signed in at a pod, or is not: asks each pod that has the tier. */
+/** `spillway explain --session`: asks each pod of a tier why it has a session, or does not. */
 import { z } from "zod";
 import { askStatus, InspectError } from "./inspect-error.ts";
 import type { Place } from "./place.ts";
@@ -6,27 +6,26 @@ import { problemOf, reasonOf, refuseBadInput } from "./sidecar-problem.ts";
 
 const explanation = z.object({ isThere: z.boolean(), message: z.string(), scope: z.string() });
 
-/** What the pods answered. */
 export interface ExplainedSession {
-  /** As `spillway explain --session --json` prints it. */
+  /** The output of `spillway explain --session --json`. */
   readonly body: {
     readonly pods: readonly {
       readonly name: string;
-      /** Absent: it did not tell. */
+      /** Absent if the pod did not say. */
       readonly isThere?: boolean;
       readonly message: string;
     }[];
   };
-  /** As a person reads it, lines with a newline at the end. */
+  /** The text output, ending in a newline. */
   readonly text: string;
-  /** Whether every pod has it. */
+  /** Whether every pod has the session. */
   readonly good: boolean;
 }
 
 const timeoutMs = 10_000;
 
 /**
- * @param id of the session, as programs have it. It is not told again.
+ * @param id The session id that programs use. It is never printed.
  * @throws {InspectError} `INPUT_REFUSED`, `UNKNOWN_TIER`, `NOTHING_ANSWERS`.
  */
 export async function explainSession(

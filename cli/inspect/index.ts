@@ -1,8 +1,9 @@
 /**
- * What a person asks of sidecars, whatever way leads to them: the state of work, one item added,
- * why an item is not moving, dead items tried again. The same of a folder and of a cluster.
- * Invariant: opens nothing; a sidecar is a name and a function that asks its operations listener.
- * Imported by cli/up, cli/cluster and cli.
+ * The commands that query sidecars: status, send, explain, redrive and sessions. They work the same
+ * for a folder and for a cluster.
+ *
+ * Invariant: this module opens no connection. It gets each sidecar as a `SidecarEndpoint`. Imported
+ * by `cli/up`, `cli/cluster` and `cli`.
  */
 export { type EndAnswer, endSessions } from "./end-sessions.ts";
 export { type ExplainAnswer, explainItem } from "./explain-item.ts";

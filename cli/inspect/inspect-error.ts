@@ -1,8 +1,7 @@
-/** Everything that can be refused here. */
 export type InspectErrorCode =
-  /** What stands on the command line is refused. */
+  /** A command-line argument is invalid. */
   | "ARGUMENT_INVALID"
-  /** The sidecar found what was given malformed, and did nothing. */
+  /** The sidecar refused the input as malformed, and did nothing. */
   | "INPUT_REFUSED"
   /** No sidecar has the demand. */
   | "UNKNOWN_DEMAND"
@@ -10,20 +9,20 @@ export type InspectErrorCode =
   | "UNKNOWN_TIER"
   /** No session of the tag has the handle. */
   | "UNKNOWN_SESSION"
-  /** No sidecar can be asked. */
+  /** No sidecar responds. */
   | "NOTHING_ANSWERS";
 
-/** What to do when a sidecar does not answer and nobody knows better. */
+/** The default remedy for a sidecar that does not respond. */
 export const askStatus = "See its state with spillway status.";
 
-/** A refusal of this room: what is wrong, and what to do. */
+/** An expected failure of a query, with its remedy. */
 export class InspectError extends Error {
   override readonly name = "InspectError";
   readonly code: InspectErrorCode;
 
   /**
-   * @param text what is wrong, a clause.
-   * @param remedy what to do, a sentence.
+   * @param text What is wrong, as a clause.
+   * @param remedy What to do, as a sentence.
    */
   constructor(code: InspectErrorCode, text: string, remedy: string) {
     super(`${text.replace(/\.$/, "")}. ${remedy}`);

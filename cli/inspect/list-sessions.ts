@@ -1,4 +1,4 @@
-/** When the sessions of a tag were used, such as those of one user: of all pods of a tier. */
+/** Lists the sessions with a tag, such as those of one user, across all pods of a tier. */
 import { z } from "zod";
 import { formatSeconds } from "../../runtime/pure/duration-format.ts";
 import { askStatus, InspectError } from "./inspect-error.ts";
@@ -17,33 +17,31 @@ const page = z.object({
   next: z.string().optional(),
 });
 
-/** Which sessions are meant. */
 export interface SessionsRequest {
   readonly tier: string;
   readonly tag: string;
-  /** Since 1970. */
+  /** The wall clock. */
   readonly nowMs: number;
 }
 
-/** What sidecars answered. */
 export interface SessionsAnswer {
-  /** As `spillway sessions --json` prints it. */
+  /** The output of `spillway sessions --json`. */
   readonly body: {
-    /** `place`: the program or pod that has it, where pods do not share their sessions. */
+    /** `place` is the program or pod that has the session. Absent for shared sessions. */
     readonly sessions: readonly (z.output<typeof session> & { readonly place?: string })[];
-    /** Pods that could not be asked, a sentence for each. */
+    /** One message for each pod that could not be queried. */
     readonly problems: readonly string[];
   };
-  /** As a person reads it, lines with a newline at the end. */
+  /** The text output, ending in a newline. */
   readonly text: string;
-  /** False when a pod could not be asked. */
+  /** False if a pod could not be queried. */
   readonly good: boolean;
 }
 
 const timeoutMs = 10_000;
 const pageSessions = 1_000;
 
-/** Lists the sessions of a tag. @throws {InspectError} as `findSessions`. */
+/** @throws {InspectError} The errors of `findSessions`. */
 export async function listSessions(
   places: readonly Place[],
   request: SessionsRequest,
@@ -55,17 +53,17 @@ export async function listSessions(
   return answerOf({ sessions, problems }, request.nowMs);
 }
 
-/** What one pod knows of a tag. */
+/** One pod's sessions with a tag. */
 interface FoundSessions {
   readonly place: Place;
   readonly sessions: readonly z.output<typeof session>[];
-  /** They are those of all pods. */
+  /** If true, the list covers all pods. */
   readonly isShared: boolean;
 }
 
 /**
- * Asks one pod where all share their sessions, else each.
- * @returns what each pod knows that was asked, and a sentence for each that does not answer.
+ * Queries one pod if the sessions are shared, and otherwise every pod.
+ * @returns The sessions of each pod, and a message for each pod that did not respond.
  * @throws {InspectError} `INPUT_REFUSED`, `UNKNOWN_TIER`, `NOTHING_ANSWERS`.
  */
 export async function findSessions(
@@ -93,7 +91,7 @@ export async function findSessions(
   throw new InspectError("UNKNOWN_TIER", text, "spillway status lists the existing ones.");
 }
 
-/** @returns undefined: it has no such tier; a text: why it cannot tell. */
+/** Returns undefined if the sidecar does not have the tier, and the reason if the query failed. */
 async function sessionsAt(
   place: Place,
   tier: string,

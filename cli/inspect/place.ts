@@ -1,41 +1,41 @@
-/** A sidecar that can be asked, whatever way leads to its operations listener. */
+/** The interface to a sidecar's operations listener, independent of how it is reached. */
 
-/** An answer, or why there is none (one clause). */
+/** An HTTP response, or a clause that says why there is none. */
 export type Answer =
   | { readonly ok: true; readonly status: number; readonly body: unknown }
   | {
       readonly ok: false;
       readonly reason: string;
-      /** What to do, a sentence. @default that status tells more */
+      /**
+       * What to do, as a sentence.
+       * @default a hint to run `spillway status`
+       */
       readonly remedy?: string;
     };
 
-/** A call of the operations listener. */
 export interface Call {
   readonly method: "GET" | "POST";
-  /** Path and query. */
+  /** Includes the query. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** JSON text. */
+  /** JSON. */
   readonly body?: string;
-  /** Longest time for the whole answer, ms. */
+  /** Covers the whole response. */
   readonly timeoutMs: number;
 }
 
-/** Longest answer that is read, bytes. */
 export const maxAnswerBytes = 64 * 1024 * 1024;
 
-/** A sidecar and its name. */
 export interface Place {
-  /** For people: `web-0`, the name of the program or of the pod. */
+  /** The name of the program or pod, such as `web-0`. */
   readonly name: string;
-  /** Of its node, as tickets and peers name it. */
+  /** The id in tickets and peer lists. */
   readonly nodeId: string;
-  /** Rejects only with what holds for every place alike: a permission, the way to all of them. */
+  /** Rejects only if the error applies to all sidecars, such as a missing permission. */
   ask(call: Call): Promise<Answer>;
 }
 
-/** The body of an answer: JSON where it is, else its text. */
+/** Parses a body as JSON, or returns it as a string if it is not JSON. */
 export function bodyOf(text: string): unknown {
   if (text === "") return undefined;
   try {
@@ -45,7 +45,7 @@ export function bodyOf(text: string): unknown {
   }
 }
 
-/** Names of places say more to a person than ids of nodes. */
+/** Replaces node ids with the names that users know. */
 export function withNames(text: string, places: readonly Pick<Place, "name" | "nodeId">[]): string {
   let named = text;
   for (const { nodeId, name } of places) if (nodeId !== "") named = named.replaceAll(nodeId, name);

@@ -1,8 +1,8 @@
-/** What `spillway status` finds wrong: a sentence for people, a code for programs. */
+/** The problems that `spillway status` reports: a message for people and a code for scripts. */
 
 /**
- * Every kind of problem. Closed: scripts match on them, docs/errors.md lists them, and each has its
- * row in docs/what-can-break.md.
+ * All problem codes. Scripts match on them, docs/errors.md lists them, and each has a row in
+ * docs/what-can-break.md.
  */
 export const problemCodes = [
   /** No provider is connected to any queue of a Demand. */
@@ -73,23 +73,20 @@ export const problemCodes = [
   "CHANGE_NOT_IN_EFFECT",
 ] as const;
 
-/** One of the closed list. */
 export type ProblemCode = (typeof problemCodes)[number];
 
-/** One thing that is wrong. */
 export interface Problem {
   readonly code: ProblemCode;
   /** A sentence. */
   readonly text: string;
 }
 
-/** Problems as `spillway status --json` has them: two lists of the same order. */
+/** Problems in `spillway status --json`: two lists in the same order. */
 export interface ToldProblems {
   readonly problems: readonly string[];
   readonly problemCodes: readonly ProblemCode[];
 }
 
-/** Puts them into the shape of `--json`. */
 export function toldProblems(found: readonly Problem[]): ToldProblems {
   return {
     problems: found.map(({ text }) => text),
@@ -97,12 +94,12 @@ export function toldProblems(found: readonly Problem[]): ToldProblems {
   };
 }
 
-/** A problem; its text may be a clause. */
+/** @param text A clause or a sentence. */
 export function problem(code: ProblemCode, text: string): Problem {
   return { code, text: sentence(text) };
 }
 
-/** A clause as a sentence. */
+/** Adds a full stop if there is none. */
 export function sentence(text: string): string {
   return text.endsWith(".") ? text : `${text}.`;
 }

@@ -1,37 +1,35 @@
-/** Tries the dead items of a demand again, in the queues of all its sidecars. */
+/** `spillway redrive`: retries the dead items of a Demand, in all its queues. */
 import { z } from "zod";
 import { askStatus, InspectError } from "./inspect-error.ts";
 import type { Place } from "./place.ts";
 import { problemOf, reasonOf, refuseBadInput } from "./sidecar-problem.ts";
 
-/** Which dead items are meant. */
 export interface RedriveRequest {
   readonly demand: string;
-  /** Code of their outcome; undefined: any. */
+  /** Only items whose outcome has this code. */
   readonly code: string | undefined;
-  /** A duration such as `1h`; undefined: any age. */
+  /** Only items older than this duration, such as `1h`. */
   readonly olderThan: string | undefined;
-  /** At most so many, over all queues; 0 only counts them. */
+  /** The maximum over all queues. 0 only counts the items. */
   readonly limit: number;
 }
 
-/** What came of it. */
 export interface RedriveAnswer {
-  /** As `spillway redrive --json` prints it. */
+  /** The output of `spillway redrive --json`. */
   readonly body: {
     readonly redriven: number;
-    /** Others that were meant, and are still dead. */
+    /** The number of matching items that are still dead. */
     readonly left: number;
-    /** Queues that could not be asked, a sentence for each. */
+    /** One message for each queue that could not be queried. */
     readonly problems: readonly string[];
   };
-  /** As a person reads it, lines with a newline at the end. */
+  /** The text output, ending in a newline. */
   readonly text: string;
-  /** False when a queue could not be asked, or none had room. */
+  /** False if a queue could not be queried, or if all were full. */
   readonly good: boolean;
 }
 
-/** Items that one command redrives at most. */
+/** The maximum number of items for one command. */
 export const maxRedrive = 1_000;
 
 const timeoutMs = 10_000;
@@ -39,8 +37,9 @@ const timeoutMs = 10_000;
 const redriveResult = z.object({ redriven: z.number(), left: z.number() });
 
 /**
- * Asks one sidecar after the other until the limit is reached, and the others how many are left.
- * @param places all that may hold a queue of the demand.
+ * Redrives at one sidecar after another until the limit is reached. The remaining sidecars only
+ * count their items.
+ * @param endpoints All sidecars that may have a queue of the Demand.
  * @throws {InspectError} `INPUT_REFUSED`, `UNKNOWN_DEMAND`, `NOTHING_ANSWERS`.
  */
 export async function redriveItems(

@@ -1,34 +1,33 @@
-/** Adds one item to the queue of a sidecar. */
+/** `spillway send`: adds one item to the queue of a sidecar. */
 import { askStatus, InspectError } from "./inspect-error.ts";
 import type { Answer, Place } from "./place.ts";
 import { refuseBadInput } from "./sidecar-problem.ts";
 import { demandsOf } from "./sidecar-report.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** What is sent. */
 export interface SendRequest {
   readonly demand: string;
-  /** The request: a message by the protobuf JSON mapping, or any value of a JSON contract. */
+  /** A message in the protobuf JSON mapping, or any value for a JSON contract. */
   readonly json: string;
-  /** Wait for the outcome this long; undefined: only for the ticket. */
+  /** How long to wait for the outcome. If undefined, only the ticket is awaited. */
   readonly waitSeconds: number | undefined;
 }
 
-/** The sidecar's answer: HTTP status and body. */
+/** The sidecar's HTTP response. */
 export interface SendAnswer {
   readonly status: number;
   readonly body: unknown;
-  /** The item has an outcome that is a result, or was accepted without waiting for one. */
+  /** Whether the item was accepted and, if it already has an outcome, succeeded. */
   readonly good: boolean;
 }
 
-/** Longest wait of the API, seconds. */
+/** The longest wait that the API allows. */
 export const maxWaitSeconds = 300;
 
-/** Time beyond the wait for the answer to come. */
+/** The time that the response may take beyond the wait. */
 const answerMs = 10_000;
 
-/** Sidecars that are asked for the demand at most. */
+/** The maximum number of sidecars that are searched for the Demand. */
 const maxAsked = 20;
 
 /** @throws {InspectError} `ARGUMENT_INVALID`. */
@@ -43,8 +42,8 @@ export function refuseBadJson(json: string): void {
 }
 
 /**
- * Sends the item to the first sidecar that holds the demand's queue.
- * @param places those that may hold it, in the order in which they are asked.
+ * Sends the item to the first sidecar that has a queue of the Demand.
+ * @param endpoints The candidates, in the order in which they are tried.
  * @throws {InspectError} `ARGUMENT_INVALID`, `INPUT_REFUSED`, `UNKNOWN_DEMAND`, `NOTHING_ANSWERS`.
  */
 export async function sendItem(
@@ -77,7 +76,7 @@ async function findHost(places: readonly Place[], demand: string): Promise<Place
     }
     answered = true;
     for (const { name, droppedInSeconds } of held.entries) {
-      // A removed demand takes no items; another sidecar may have it now.
+      // A removed Demand accepts no items. Another sidecar may have it now.
       if (droppedInSeconds === undefined) names.add(name);
     }
     if (names.has(demand)) return place;

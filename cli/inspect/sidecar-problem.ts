@@ -1,4 +1,4 @@
-/** What a sidecar answered in the place of what was asked for. */
+/** Parses the error responses of a sidecar. */
 import { z } from "zod";
 import { InspectError } from "./inspect-error.ts";
 import type { Answer } from "./place.ts";
@@ -10,10 +10,10 @@ const problem = z.object({
   value: z.union([z.string(), z.number()]).optional(),
 });
 
-/** A problem of the API, as far as it is told here. */
+/** The fields of an API problem (RFC 9457) that the command prints. */
 export type SidecarProblem = z.output<typeof problem>;
 
-/** Problems whose cause stands on the command line: nothing was done, and nothing will be. */
+/** Codes that mean the command line is at fault. Nothing was done, and a retry cannot help. */
 const badInput: ReadonlySet<string> = new Set([
   "INVALID_ARGUMENT",
   "INVALID_PAYLOAD",
@@ -21,13 +21,13 @@ const badInput: ReadonlySet<string> = new Set([
   "UNKNOWN_TICKET",
 ]);
 
-/** @returns undefined when the body is no problem. */
+/** Returns undefined if the body is not a problem. */
 export function problemOf(body: unknown): SidecarProblem | undefined {
   const told = problem.safeParse(body);
   return told.success ? told.data : undefined;
 }
 
-/** Why an answer is not the one that was wanted, a clause. */
+/** Describes an unexpected result, as a clause. */
 export function reasonOf(answer: Answer): string {
   if (!answer.ok) return answer.reason;
   const told = problemOf(answer.body);
@@ -37,8 +37,8 @@ export function reasonOf(answer: Answer): string {
 }
 
 /**
- * @param what was refused, a noun: `"abc"`, `the request message`.
- * @throws {InspectError} `INPUT_REFUSED` when the body says that the input is at fault.
+ * @param what The input as a noun phrase: `"abc"`, `the request message`.
+ * @throws {InspectError} `INPUT_REFUSED` if the body says that the input is at fault.
  */
 export function refuseBadInput(body: unknown, what: string): void {
   const told = problemOf(body);

@@ -1,10 +1,10 @@
-/** What one sidecar says of itself: its demands, capabilities, tiers and peers. */
+/** Fetches one sidecar's report of its demands, capabilities, tiers and peers. */
 import { z } from "zod";
 import type { Answer, Place } from "./place.ts";
 
 const count = z.number().default(0);
 
-/** Counts by state; states that are not told are empty. */
+/** Item counts by state. A missing state counts as 0. */
 const counts = z.object({
   ready: count,
   leased: count,
@@ -22,7 +22,7 @@ const provider = z.object({
   credit: count,
 });
 
-/** Full names of the messages: what a demand and a capability must share. */
+/** The full names of the messages, which a demand and a capability must share. */
 const route = { request: z.string(), response: z.string() };
 
 const progress = z.object({
@@ -71,7 +71,7 @@ const capability = z.object({
 
 const tier = z.object({
   name: z.string(),
-  /** Only where programs share the sessions: the table has copies. */
+  /** Set only for shared sessions, where the table is a cache. */
   sharedTable: z.string().optional(),
   entries: count,
   capacity: count,
@@ -96,21 +96,17 @@ const pages = {
   peers: z.object({ peers: z.array(peer), next }),
 };
 
-/** How far an item of a demand is. */
+/** The progress of an item. */
 export type ReportedProgress = z.output<typeof progress>;
-/** A demand of one sidecar. */
 export type ReportedDemand = z.output<typeof demand>;
-/** A capability of one sidecar. */
 export type ReportedCapability = z.output<typeof capability>;
-/** The front of a session tier. */
 export type ReportedTier = z.output<typeof tier>;
-/** A peer of one sidecar. */
 export type ReportedPeer = z.output<typeof peer>;
 
-/** What there is in the place of an answer. */
+/** A request that got no response. */
 export type Silence = Extract<Answer, { ok: false }>;
 
-/** A report of a sidecar that answered. */
+/** The report of a sidecar that responded. */
 export interface GoodReport {
   readonly ok: true;
   readonly demands: readonly ReportedDemand[];
@@ -124,13 +120,13 @@ export type SidecarReport = GoodReport | Silence;
 
 const timeoutMs = 5_000;
 
-/** One that takes longer for a whole list is not waited for: others want to be told. */
+/** The limit for all pages of a list, so that one slow sidecar does not delay the whole status. */
 const listTimeoutMs = 10_000;
 
-/** Pages that are asked for at most, 50 entries each by default. */
+/** A page has 50 entries by default. */
 const maxPages = 100;
 
-/** Asks one sidecar for everything. Rejects as `Place.ask` does. */
+/** Rejects only if `SidecarEndpoint.request` does. */
 export async function askSidecar(place: Pick<Place, "ask">): Promise<SidecarReport> {
   const [demands, capabilities, tiers, peers] = await Promise.all([
     demandsOf(place),
@@ -151,12 +147,12 @@ export async function askSidecar(place: Pick<Place, "ask">): Promise<SidecarRepo
   };
 }
 
-/** Asks one sidecar for the demands whose queues it holds. Rejects as `Place.ask` does. */
+/** The demands whose queues a sidecar has. Rejects only if `SidecarEndpoint.request` does. */
 export function demandsOf(place: Pick<Place, "ask">): Promise<Entries<ReportedDemand>> {
   return readPages(place, "/v1/demands", pages.demands, (page) => page.demands);
 }
 
-/** A sidecar of before session tiers has none: it does not know the route. */
+/** An older sidecar does not know this route, and has no tiers. */
 function tiersOf(place: Pick<Place, "ask">): Promise<Entries<ReportedTier>> {
   const ask: Place["ask"] = async (call) => {
     const answer = await place.ask(call);
@@ -165,7 +161,7 @@ function tiersOf(place: Pick<Place, "ask">): Promise<Entries<ReportedTier>> {
   return readPages({ ask }, "/v1/tiers", pages.tiers, (page) => page.tiers);
 }
 
-/** All entries of a paged list, or why there are none. */
+/** All entries of a paged list, or why they could not be fetched. */
 type Entries<T> = { readonly ok: true; readonly entries: readonly T[] } | Silence;
 
 async function readPages<P extends { next?: string | undefined }, T>(

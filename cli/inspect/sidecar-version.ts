@@ -1,4 +1,3 @@
-/** Which version of the program a sidecar is. */
 import { z } from "zod";
 import type { Place } from "./place.ts";
 import type { Silence } from "./sidecar-report.ts";
@@ -11,12 +10,12 @@ const timeoutMs = 5_000;
 export type SidecarVersion =
   | {
       readonly ok: true;
-      /** Undefined: the sidecar is of a version that does not tell. */
+      /** Undefined if the sidecar is too old to report its version. */
       readonly version: string | undefined;
     }
   | Silence;
 
-/** Asks one sidecar. Rejects as `Place.ask` does. */
+/** Rejects only if `SidecarEndpoint.request` does. */
 export async function askVersion(place: Pick<Place, "ask">): Promise<SidecarVersion> {
   const answer = await place.ask({ method: "GET", path: "/v1/version", timeoutMs });
   if (!answer.ok) return answer;

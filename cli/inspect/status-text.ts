@@ -1,25 +1,27 @@
-/** The state of work as a person reads it: the same of a folder and of a cluster. */
+/** The text output of `spillway status`, for both a folder and a cluster. */
 import type { ReportedProgress } from "./sidecar-report.ts";
 import type { TierStatus } from "./tier-status.ts";
 import type { CapabilityStatus, DemandStatus } from "./work-status.ts";
 
-/** What is shown. */
 export interface StatusSections {
-  /** Where sidecars are: programs of a folder, pods of a namespace. */
+  /** The programs of a folder, or the pods of a namespace. */
   readonly places: {
     readonly title: string;
     readonly rows: readonly (readonly string[])[];
   };
   readonly demands: readonly DemandStatus[];
   readonly capabilities: readonly (CapabilityStatus & {
-    /** Where the demands are only counted. @default the length of `demands` */
+    /**
+     * Used if only the number of connected demands is known.
+     * @default the length of `demands`
+     */
     readonly connections?: number;
   })[];
   readonly tiers: readonly TierStatus[];
   readonly problems: readonly string[];
 }
 
-/** @returns lines with a newline at the end. */
+/** The result ends in a newline. */
 export function statusText({ places, ...work }: StatusSections): string {
   const demands = work.demands.map((demand) => {
     const { name, counts, progress } = demand;

@@ -1,24 +1,23 @@
-/** The state of session tiers from reports of sidecars. Pure. */
 import type { ReportedTier } from "./sidecar-report.ts";
 
 /** A session tier, summed over its fronts. */
 export interface TierStatus {
   readonly name: string;
-  /** Sidecars whose programs read and write it. */
+  /** The number of sidecars whose programs use the tier. */
   readonly fronts: number;
-  /** Programs share its sessions: their tables have copies. Absent: each has its own. */
+  /** Set if the sessions are shared and the tables are caches. */
   readonly shared?: true;
-  /** Sessions in their tables. */
+  /** The number of sessions in all tables. */
   readonly entries: number;
-  /** Sessions that the tables keep at least. */
+  /** The guaranteed capacity of all tables, in sessions. */
   readonly capacity: number;
-  /** Reads by where the session was. */
+  /** Hits, by where the session was found. */
   readonly hits: { readonly front: number };
   readonly misses: number;
   readonly evictions: number;
 }
 
-/** Sums the tables of one tier. @param tables of its fronts, each once. */
+/** @param tables One table for each front. */
 export function sumTier(name: string, tables: readonly ReportedTier[]): TierStatus {
   const sum = (of: (table: ReportedTier) => number): number =>
     tables.reduce((total, table) => total + of(table), 0);

@@ -1,7 +1,4 @@
-/**
- * The state of work from reports of sidecars: sums over queues, and every problem as a sentence.
- * Pure: who is asked, and how, is another's.
- */
+/** Aggregates the sidecars' reports into sums over all queues and a list of problems. No I/O. */
 import { deadProblems } from "./dead-problems.ts";
 import { type Problem, problem } from "./problem.ts";
 import type {
@@ -12,16 +9,15 @@ import type {
 } from "./sidecar-report.ts";
 import { sumTier, type TierStatus } from "./tier-status.ts";
 
-/** A provider of a demand, over all of its queues. */
+/** A provider, summed over all queues of a demand. */
 export interface ProviderStatus {
   readonly id: string;
-  /** The longest of its connections; null while unknown. */
+  /** The highest round-trip time of its connections. Null if unknown. */
   readonly rttMs: number | null;
   readonly leased: number;
   readonly credit: number;
 }
 
-/** Items of a demand by state. */
 export interface DemandCounts {
   readonly ready: number;
   readonly leased: number;
@@ -34,16 +30,16 @@ export interface DemandCounts {
 export interface DemandStatus {
   readonly name: string;
   readonly counts: DemandCounts;
-  /** Of the oldest over all queues; 0 when nothing is ready. */
+  /** The maximum over all queues. 0 if no item is ready. */
   readonly oldestReadySeconds: number;
-  /** Of each queue, as in the manifest. */
+  /** For each queue, as in the manifest. */
   readonly desiredProviders: number;
-  /** Of each queue, as in the manifest. */
+  /** For each queue, as in the manifest. */
   readonly maxProviders: number;
-  /** Of the queue that has the fewest. */
+  /** The minimum over all queues. */
   readonly connectedProviders: number;
   readonly providers: readonly ProviderStatus[];
-  /** Of the item that is worked on longest of those with a progress, over all queues. */
+  /** The progress of the longest-running item that has reported any. */
   readonly progress?: ReportedProgress;
 }
 
@@ -52,19 +48,18 @@ export interface CapabilityStatus {
   readonly name: string;
   readonly running: number;
   readonly slots: number;
-  /** Names of the demands that are connected, sorted. */
+  /** The names of the connected demands, sorted. */
   readonly demands: readonly string[];
 }
 
-/** What a sidecar said, and who it is. */
 export interface ObservedSidecar {
-  /** For people: `web-0`. */
+  /** The name of the program or pod, such as `web-0`. */
   readonly name: string;
   readonly nodeId: string;
   readonly report: SidecarReport;
 }
 
-/** Demands, capabilities and tiers over all sidecars, and what is wrong with them. */
+/** Demands, capabilities and tiers over all sidecars, and their problems. */
 export interface WorkStatus {
   readonly demands: readonly DemandStatus[];
   readonly capabilities: readonly CapabilityStatus[];
@@ -73,8 +68,8 @@ export interface WorkStatus {
 }
 
 /**
- * Puts the reports together. Sidecars that did not answer add nothing.
- * @param target how commands name the folder or the namespace: `demo`, `-n shop`.
+ * Sidecars that did not respond are left out.
+ * @param target The folder or namespace as a command argument: `demo`, `-n shop`.
  */
 export function workStatus(observed: readonly ObservedSidecar[], target: string): WorkStatus {
   const reports = observed.flatMap(({ report }) => (report.ok ? [report] : []));
@@ -93,7 +88,7 @@ export function workStatus(observed: readonly ObservedSidecar[], target: string)
         return [
           ...demandProblems(demand, queues, hasMisfit(demand.name, reports)),
           ...keyProblems(demand.name, queues.filter(isInForce)),
-          // A removed demand redrives nothing.
+          // The items of a removed demand cannot be redriven.
           ...deadProblems(demand.name, queues.filter(isInForce), target),
         ];
       }),
@@ -169,14 +164,14 @@ function isInForce({ droppedInSeconds }: ReportedDemand): boolean {
   return droppedInSeconds === undefined;
 }
 
-/** Somebody would work for the demand, and their contracts differ. */
+/** Whether a provider would work for the demand, but has an incompatible contract. */
 function hasMisfit(name: string, reports: readonly GoodReport[]): boolean {
   return reports
     .flatMap(({ capabilities }) => capabilities.flatMap(({ demands }) => demands))
     .some(({ demand, state }) => demand === name && state === "incompatible");
 }
 
-/** @param isMisfitTold a capability's problem says why there is no provider. */
+/** @param isMismatchReported A capability's problem already explains why there is no provider. */
 function demandProblems(
   demand: DemandStatus,
   queues: readonly ReportedDemand[],
@@ -185,7 +180,7 @@ function demandProblems(
   const { name, providers, desiredProviders, connectedProviders, counts } = demand;
   const which = queues.length === 1 ? `The Demand ${name}` : `A queue of the Demand ${name}`;
   const problems = removalProblems(name, queues);
-  // Nobody is to come to a queue that takes nothing and gives out nothing.
+  // A removed demand neither accepts nor grants items, so it needs no providers.
   if (!queues.some(isInForce)) return problems;
   if (providers.length === 0) {
     const verb = counts.ready === 1 ? "waits" : "wait";
@@ -206,7 +201,7 @@ function demandProblems(
   return problems;
 }
 
-/** A queue knows only its own keys. One with keys is enough: the next request may go elsewhere. */
+/** A queue knows only its own keys. One queue with keys is enough: a retry may go to another. */
 function keyProblems(name: string, queues: readonly ReportedDemand[]): Problem[] {
   if (queues.length < 2 || !queues.some(({ usesKeys }) => usesKeys === true)) return [];
   const text =
@@ -272,7 +267,7 @@ function tierProblems({ name: of, report }: ObservedSidecar): Problem[] {
       ...(notServing === undefined
         ? []
         : [problem("TIER_NOT_SERVING", `${at} keeps no sessions: ${notServing}`)]),
-      // Where programs share sessions a copy made room: nobody is signed out.
+      // With shared sessions, an eviction only drops a cache entry and signs nobody out.
       ...(recentEvictions === 0 || sharedTable !== undefined
         ? []
         : [problem("SESSIONS_EVICTED", `${at} is full: ${evicted}. ${remedy}`)]),
@@ -280,7 +275,7 @@ function tierProblems({ name: of, report }: ObservedSidecar): Problem[] {
   });
 }
 
-/** Two nodes that are not connected are a fault only where a queue lacks the provider behind it. */
+/** A missing connection is a problem only if a queue lacks providers and the peer could be one. */
 function peerProblems(one: ObservedSidecar, all: readonly ObservedSidecar[]): Problem[] {
   if (!one.report.ok) return [];
   const wanting = one.report.demands.filter((it) => it.providers.length < it.desiredProviders);

@@ -1,6 +1,7 @@
 /**
- * State folders of folders that are gone: their `up` was killed, and no later `up` of the same
- * folder will ever clear them. One is removed only when it is ours by owner, mode, name and record.
+ * Removes the state folders of deleted projects. Their `up` was killed, and no later `up` of the
+ * same project will clean up after it. A state folder is removed only if its owner, mode, name and
+ * run record all show that it is ours.
  */
 import { existsSync } from "node:fs";
 import { basename } from "node:path";
@@ -10,9 +11,9 @@ import { readRunRecord, type RunRecord } from "./run-record.ts";
 import { removeStateFolder, stateFoldersIn } from "./state-folder.ts";
 
 /**
- * Removes them, with what their runs left running.
- * @param parent folder that holds state folders.
- * @returns the folders that were removed.
+ * Also kills the processes that those runs left behind.
+ * @param parent A folder that contains state folders.
+ * @returns The removed folders.
  */
 export async function removeAbandoned(parent: string): Promise<readonly string[]> {
   const removed: string[] = [];
@@ -24,14 +25,14 @@ export async function removeAbandoned(parent: string): Promise<readonly string[]
       removeStateFolder(path);
       removed.push(path);
     } catch {
-      // Somebody else removes it too, or it may not be removed: no reason not to start.
+      // Another process is removing it too, or we may not. Neither should prevent the start.
     }
   }
   return removed;
 }
 
 function isAbandoned(path: string, { folder, name, up, bootId: boot }: RunRecord): boolean {
-  // A copy of a record in another folder speaks of another run.
+  // A record that was copied into another folder describes another run.
   const hash8 = projectHash({ path: folder, name });
   if (!basename(path).endsWith(`-${hash8}`) || existsSync(folder)) return false;
   return boot !== bootId() || !isAlive(up);

@@ -1,9 +1,8 @@
-/** apps.yaml: the programs of the folder, each with the place where it stands. */
+/** Reads apps.yaml, and keeps the source position of each program. */
 import { type App, check, type FieldPath, schemas } from "../../resources/index.ts";
 import { LocalError, type Problem } from "./local-error.ts";
 import { fieldProblem, type LocatedDocument, problemOf } from "./located-document.ts";
 
-/** A program and where it stands. */
 export interface LocatedApp {
   readonly app: App;
   readonly document: LocatedDocument;
@@ -11,13 +10,9 @@ export interface LocatedApp {
   readonly path: FieldPath;
 }
 
-/** Name of the file. */
 export const appsFileName = "apps.yaml";
 
-/**
- * Checks the file.
- * @throws {LocalError} `APPS_INVALID`.
- */
+/** @throws {LocalError} `APPS_INVALID`. */
 export function readApps(file: string, documents: readonly LocatedDocument[]): LocatedApp[] {
   const [document, second] = documents;
   if (document === undefined || second !== undefined) {
@@ -36,7 +31,7 @@ export function readApps(file: string, documents: readonly LocatedDocument[]): L
   return apps;
 }
 
-/** Two programs of one name, or whose ports run into each other. */
+/** Finds programs with the same name or the same port. */
 function doubles(apps: readonly LocatedApp[]): Problem[] {
   const names = new Set<string>();
   const ports = new Map<number, string>();

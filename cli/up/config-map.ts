@@ -1,12 +1,12 @@
-/** The ConfigMaps that a cluster needs in the place of the folder's .proto files. */
+/** The ConfigMaps that replace the folder's .proto files in a cluster. */
 import { stringify } from "yaml";
 import { labels } from "../../operator/manifests/index.ts";
 import type { DescriptorConfigMap } from "./contracts.ts";
 
 /**
- * Writes ConfigMaps for `kubectl apply -f -`: the bytes are those that `up` gives the sidecars, in
- * `binaryData` since they are no text.
- * @returns YAML, one document each; empty when no contract refers to a ConfigMap.
+ * Formats ConfigMaps for `kubectl apply -f -`. Their `binaryData` has the same bytes that `up`
+ * gives the sidecars.
+ * @returns One YAML document for each. Empty if no contract refers to a ConfigMap.
  */
 export function configMapYaml(maps: readonly DescriptorConfigMap[]): string {
   return maps
@@ -15,7 +15,7 @@ export function configMapYaml(maps: readonly DescriptorConfigMap[]): string {
       const map = {
         apiVersion: "v1",
         kind: "ConfigMap",
-        // With the label the operator sees it at once.
+        // The label makes the operator notice changes at once.
         metadata: { name, labels: { [labels.contract]: "true" } },
         binaryData: Object.fromEntries(data),
       };

@@ -1,7 +1,6 @@
 /**
- * Finds the message descriptors that each contract speaks of. A `configMapRef` is satisfied by the
- * folder's .proto files: `spillway contract` writes the same bytes into that ConfigMap for a
- * cluster.
+ * Finds the message descriptors of each contract. The folder's .proto files stand in for a
+ * `configMapRef`. For a cluster, `spillway contract` writes the same bytes into that ConfigMap.
  */
 import { createHash } from "node:crypto";
 import {
@@ -18,24 +17,24 @@ import { fieldProblem } from "./located-document.ts";
 import type { Located } from "./manifests.ts";
 import { type CompiledProtos, messagesOf } from "./proto-files.ts";
 
-/** An encoded FileDescriptorSet and its name. */
+/** An encoded FileDescriptorSet and its hash. */
 export interface DescriptorSetBytes {
   /** SHA-256, hex. */
   readonly hash: string;
   readonly content: Uint8Array;
 }
 
-/** A resource whose messages are found. A JSON contract has no descriptor set. */
+/** A resource with its descriptor set. A JSON contract has none. */
 export type Resolved<T> = Located<T> & { readonly descriptorSet: DescriptorSetBytes | undefined };
 
-/** A ConfigMap that the folder's protos stand for. */
+/** A ConfigMap that is generated from the folder's .proto files. */
 export interface DescriptorConfigMap {
   readonly name: string;
   /** By key, sorted. */
   readonly sets: ReadonlyMap<string, DescriptorSetBytes>;
 }
 
-/** What became of the contracts. Complete only without problems. */
+/** Complete only if there are no problems. */
 export interface ResolvedContracts {
   readonly demands: readonly Resolved<Demand>[];
   readonly capabilities: readonly Resolved<Capability>[];
@@ -49,9 +48,8 @@ type Resource = Located<Demand | Capability> & { readonly contract: ProtobufCont
 type Prune = (descriptorSet: Uint8Array, messages: readonly string[]) => Promise<Uint8Array>;
 
 /**
- * Resolves every contract.
- * @param protos the folder's own; undefined when it has none.
- * @param prune keeps of a set only what the named messages need.
+ * @param protos The folder's compiled .proto files, or undefined if it has none.
+ * @param prune Reduces a descriptor set to what the given messages need.
  */
 export async function resolveContracts(
   resources: {
@@ -121,13 +119,13 @@ function messageProblems(it: Resource, protos: CompiledProtos | undefined): Prob
   });
 }
 
-/** A name with the right last part is what was meant, whatever the package. */
+/** Falls back to a message with the same short name in any package. */
 function nearestMessage(name: string, messages: readonly string[]): string | undefined {
   const last = (full: string): string => full.slice(full.lastIndexOf(".") + 1);
   return nearestName(name, messages) ?? messages.find((full) => last(full) === last(name));
 }
 
-/** The key of a set: `configMap/key`, or the text itself where it stands in the manifest. */
+/** Identifies a descriptor set: `configMap/key`, or its base64 if it is inline. */
 function referenceOf({ contract }: Resource): string {
   const { configMapRef, descriptorSet } = contract.schema;
   return configMapRef === undefined
@@ -135,7 +133,7 @@ function referenceOf({ contract }: Resource): string {
     : `${configMapRef.name}/${configMapRef.key}`;
 }
 
-/** One set per ConfigMap key, holding what all the contracts that name it need. */
+/** One descriptor set for each ConfigMap key, with all that the contracts with that key need. */
 async function pruneByReference(
   all: readonly Resource[],
   protos: CompiledProtos | undefined,
@@ -160,7 +158,7 @@ async function pruneByReference(
   return sets;
 }
 
-/** Retains as many of the types that an `Any` may hold as a descriptor set has capacity for. */
+/** Keeps as many of the types that an `Any` may hold as fit into a descriptor set. */
 async function pruneForAny(
   from: Uint8Array,
   messages: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Who the sidecars of a folder are to each other: an authority per run, a leaf each, one key for
- * announcements.
+ * The credentials with which a folder's sidecars authenticate each other: a CA for each run, a
+ * certificate for each sidecar, and a shared key for announcements.
  */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -9,15 +9,15 @@ import { createCa, issueLeaf, type IssuedCertificate } from "../../runtime/certi
 import type { FolderName } from "./folder-name.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 
-/** Certificates live as long as a run may: it makes new ones at each start. */
+/** Longer than any run. Each start creates new certificates. */
 const validForMs = 365 * 24 * 3_600_000;
 
-/** Bytes of the key that announcements are marked with. */
+/** The size of the key for the MAC of announcements. */
 const clusterKeyBytes = 32;
 
 /**
- * Makes the authority and the cluster key. The authority's private key stays in memory.
- * @param nowMs wall clock, ms since 1970.
+ * Creates the CA and the cluster key. The CA's private key stays in memory.
+ * @param nowMs The wall clock.
  */
 export async function makeClusterCredentials(
   stateFolder: string,
@@ -31,14 +31,14 @@ export async function makeClusterCredentials(
   return authority;
 }
 
-/** Issues the leaf of one node and writes it where its configuration says. Cost: 7–10 ms. */
+/** Issues a node's certificate and writes it to the node's paths. Takes 7 to 10 ms. */
 export async function makeNodeCredentials(
   authority: IssuedCertificate,
   node: {
     readonly folder: FolderName;
     readonly nodeId: string;
     readonly paths: ReplicaPaths;
-    /** Wall clock, ms since 1970. */
+    /** The wall clock. */
     readonly nowMs: number;
   },
 ): Promise<void> {

@@ -1,25 +1,26 @@
 /**
- * The UDP port on which the sidecars of a run hear each other, held for as long as it lasts. Else
- * another user of the machine could hold it alone, and nobody would hear of anybody.
+ * Reserves the UDP port for a run's multicast discovery until the run ends. Otherwise another user
+ * of the machine could bind it exclusively, and the sidecars would not find each other.
  */
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 
-/** A port that others may share, and nobody can have alone. */
+/** A port that is bound with SO_REUSEADDR: others can share it, but cannot take it. */
 export interface DiscoveryPort {
   readonly port: number;
   close(): void;
 }
 
-/** As sidecars have it unless they are told another one. */
+/** The sidecars' default. */
 const usualPort = 7_077;
 const group = "239.255.77.77";
 const { first, count } = { first: 20_000, count: 10_000 };
 const tries = 20;
 
 /**
- * The usual port, else one of a range, at last any that the system gives.
- * @param random 0 … 1. @throws what the system says when there is none.
+ * Tries the default port, then random ports of a range, and finally lets the system choose.
+ * @param random Returns a number from 0 to 1.
+ * @throws The system's error if no port is available.
  */
 export async function holdDiscoveryPort(random: () => number): Promise<DiscoveryPort> {
   for (let left = tries; ; left -= 1) {
@@ -39,6 +40,6 @@ async function bind(socket: Socket, port: number): Promise<void> {
   const listening = once(socket, "listening");
   socket.bind({ address: group, port, exclusive: true });
   await listening;
-  // Nothing is heard here: it is in no group.
+  // This socket joins no group, so it receives nothing.
   socket.unref();
 }

@@ -1,11 +1,10 @@
-/** Finds a command as the system would, before anything is started with it. */
 import { accessSync, constants, statSync } from "node:fs";
 import { delimiter, isAbsolute, join, resolve } from "node:path";
 
 /**
- * Where a command lies.
- * @param command a name, looked up in `searchPath`, or a path, relative to `folder`.
- * @returns the absolute path; undefined when no file that may be run is there.
+ * Resolves a command as the system would, without starting it.
+ * @param command A name to look up in `searchPath`, or a path relative to `folder`.
+ * @returns The absolute path, or undefined if there is no such executable file.
  */
 export function findExecutable(
   command: string,

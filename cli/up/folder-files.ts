@@ -9,27 +9,22 @@ import { type LocatedDocument, parseLocatedDocuments } from "./located-document.
 import type { ProtoFile } from "./proto-selection.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** Bounds of a folder. */
 export const folderLimits = { fileBytes: 2 * 1024 * 1024, manifestFiles: 500, folders: 20_000 };
 
-/** What lies in a folder. */
 export interface FolderFiles {
-  /** Names of the manifest files, sorted. */
+  /** The names of the manifest files, sorted. */
   readonly manifests: readonly string[];
   readonly hasApps: boolean;
-  /** Paths of the .proto files, relative to the folder, the shallowest first. */
+  /** The paths of the .proto files, relative to the folder, the shallowest first. */
   readonly protos: readonly string[];
 }
 
-/** @returns whether a file of the folder's top level is a manifest by its name. */
+/** Whether a top-level file is a manifest, judged by its name. */
 export function isManifestName(name: string): boolean {
   return /\.ya?ml$/.test(name) && name !== appsFileName && !/^buf(\.|$)/.test(name);
 }
 
-/**
- * Lists a folder.
- * @throws {LocalError} `FOLDER_UNREADABLE`.
- */
+/** @throws {LocalError} `FOLDER_UNREADABLE`. */
 export function listFolder(folder: FolderName): FolderFiles {
   const files = entriesOf(folder.path).filter((entry) => !entry.isDirectory());
   const names = files.map(({ name }) => name);
@@ -46,7 +41,7 @@ export function listFolder(folder: FolderName): FolderFiles {
   };
 }
 
-/** Walks the folder and its links, but not what package managers and hidden tools put there. */
+/** Follows symbolic links. Skips hidden folders and those of package managers. */
 function listProtos(folder: FolderName): string[] {
   const protos: string[] = [];
   const seen = new Set<string>();
@@ -70,7 +65,7 @@ const packageFolders = ["node_modules", "site-packages"];
 /** A folder with one of these is a Python environment, or a cache such as Cargo's `target`. */
 const environmentMarkers = ["pyvenv.cfg", "conda-meta", "CACHEDIR.TAG"];
 
-/** None if it is no folder, or is closed to us, as the data of a database in a container is. */
+/** Empty if the path was seen, is not a folder, or is unreadable (such as a container's data). */
 function unseenEntriesOf(path: string, seen: Set<string>): Dirent[] {
   try {
     const real = realpathSync(path);
@@ -82,7 +77,7 @@ function unseenEntriesOf(path: string, seen: Set<string>): Dirent[] {
   }
 }
 
-/** Reads .proto files. One that cannot be read is left out: no contract may need it. */
+/** Skips files that cannot be read, because no contract may need them. */
 export function readProtos(folder: FolderName, paths: readonly string[]): ProtoFile[] {
   return paths.flatMap((path) => {
     try {
@@ -101,13 +96,13 @@ function entriesOf(path: string) {
   }
 }
 
-/** Text without any of these words cannot be meant as one of our manifests. */
+/** A file that contains none of these words is not meant as a Spillway manifest. */
 const ownWords = new RegExp(`\\b(${[apiGroup, ...definedKinds].join("|")})\\b`);
 
 /**
- * Reads the documents of one YAML file. A file of another tool may be a template, or very large, so
- * it has no problems: it has no documents then.
- * @returns its documents, or the first problem of a file that is no YAML.
+ * Reads the documents of one YAML file. Another tool's file may be a template or very large. If
+ * such a file cannot be parsed, it yields no documents and no problem.
+ * @returns The documents, or the first problem of a file that is not valid YAML.
  * @throws {LocalError} `FOLDER_UNREADABLE`.
  */
 export function readDocuments(

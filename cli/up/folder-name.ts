@@ -1,7 +1,7 @@
 /**
- * The identity of a project, from which its state folders, cluster id and node ids follow. It is
- * the `name` in apps.yaml, or else the folder's real path. With a name, each release may have a
- * folder of its own and still finds the state of the one before.
+ * The identity of a project, from which its state folders, cluster id and node ids are derived. It
+ * is the `name` in apps.yaml, or else the folder's real path. With a name, each release may have
+ * its own folder and still finds the state of the previous one.
  */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
@@ -12,26 +12,23 @@ import { appsFileName } from "./apps-file.ts";
 import { LocalError } from "./local-error.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** A folder and the names that follow from its identity. */
+/** A folder and the names that are derived from its identity. */
 export interface FolderName {
-  /** Real path. */
+  /** The real path. */
   readonly path: string;
-  /** As it was given, for messages and commands. */
+  /** The path as the user gave it, for messages and commands. */
   readonly shown: string;
-  /** `name` of apps.yaml. */
+  /** The `name` in apps.yaml. */
   readonly name?: string | undefined;
   /** See `projectHash`. */
   readonly hash8: string;
-  /** `local-HASH8`: other folders of the machine are other clusters. */
+  /** `local-HASH8`. Each project on a machine is a separate cluster. */
   readonly clusterId: string;
   /** The project's name, or else the folder's, as a DNS label. */
   readonly namespace: string;
 }
 
-/**
- * Names a folder.
- * @throws {LocalError} `FOLDER_UNREADABLE` when it is none.
- */
+/** @throws {LocalError} `FOLDER_UNREADABLE` if the path is not a folder. */
 export function nameFolder(shown: string): FolderName {
   let path: string;
   try {
@@ -71,7 +68,7 @@ function projectName(path: string): string | undefined {
   }
 }
 
-/** A DNS label that resembles a text; `folder` when nothing of it is left. */
+/** Converts a string to a DNS label. Returns `folder` if nothing of it is left. */
 export function dnsLabel(text: string): string {
   const label = text
     .toLowerCase()
@@ -81,14 +78,17 @@ export function dnsLabel(text: string): string {
   return label === "" ? "folder" : label;
 }
 
-/** Where a replica stores what outlives a run. @param name `PROGRAM-REPLICA`. */
+/**
+ * Where a replica stores the state that outlives a run.
+ * @param name `PROGRAM-REPLICA`.
+ */
 export function keptStateFolder(keptFolder: string, name: string): string {
   return join(keptFolder, name, "state");
 }
 
 /**
  * A project that has been given a name no longer reads what it stored under the hash of its path.
- * @param keptFolder where the project stores its state now.
+ * @param persistentFolder Where the project stores its state now.
  */
 export function unusedStateWarning(
   { path, name }: Pick<FolderName, "path" | "name">,

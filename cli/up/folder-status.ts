@@ -1,4 +1,4 @@
-/** The state of a folder: its programs, and what its sidecars say of their work. Pure. */
+/** Builds the status of a folder from its run record and its sidecars' reports. No I/O. */
 import {
   type CapabilityStatus,
   type DemandStatus,
@@ -19,26 +19,25 @@ import type { RecordedProgram, RunRecord } from "./run-record.ts";
 export interface ProgramStatus {
   readonly name: string;
   readonly replica: number;
-  /** Null while it waits for its next start, and when it is finished. */
+  /** Null while the program waits for a restart, and after it has finished. */
   readonly pid: number | null;
-  /** How it ended, when it is not started again: `exit code 0`. */
+  /** How the program exited, such as `exit code 0`, if it is not restarted. */
   readonly finished?: string;
   readonly port?: number;
   readonly sidecar: {
     readonly pid: number | null;
     /**
-     * What the node is: `front` stands beside a program, `relief` alone. It keeps the sessions that
-     * programs share.
+     * A `front` runs beside a program. A `relief` node has no program and stores shared sessions.
      */
     readonly role: "front" | "relief";
     readonly socketPath: string;
-    /** Null until it listens. */
+    /** Null until the sidecar listens. */
     readonly adminUrl: string | null;
     readonly opsSocketPath: string | null;
   };
 }
 
-/** `spillway status --json`; the shape is relied upon by scripts. */
+/** The output of `spillway status --json`. Scripts rely on its shape. */
 export interface FolderStatus extends ToldProblems {
   readonly programs: readonly ProgramStatus[];
   readonly demands: readonly DemandStatus[];
@@ -46,21 +45,24 @@ export interface FolderStatus extends ToldProblems {
   readonly tiers: readonly TierStatus[];
 }
 
-/** A program of the record, what its sidecar said, and which of the two live. */
+/** A program of the run record, its sidecar's report, and which of the two processes are alive. */
 export interface ObservedProgram {
   readonly recorded: RecordedProgram;
   readonly programAlive: boolean;
-  /** It ended several times lately, also if it lives just now. */
+  /** Whether it exited several times recently, even if it is running now. */
   readonly endsRepeatedly: boolean;
   readonly sidecarAlive: boolean;
-  /** Items that were lost with its sidecar lately. @default none */
+  /**
+   * Items that were recently lost with its sidecar.
+   * @default none
+   */
   readonly losses?: readonly LostItems[];
   readonly report: SidecarReport;
-  /** Why a sidecar that keeps sessions is not ready, a clause each. */
+  /** Why a relief node is not ready, one clause for each reason. */
   readonly unready: readonly string[];
 }
 
-/** Puts the status together. @param record with the folder as commands name it. */
+/** @param record Its `folder` is the path as the user gave it. */
 export function folderStatus(
   record: Pick<RunRecord, "folder" | "warnings" | "stranded" | "notInEffect">,
   observed: readonly ObservedProgram[],
@@ -82,14 +84,14 @@ export function folderStatus(
   };
 }
 
-/** As the condition `NotShared` of a cluster. */
+/** Corresponds to the condition reason `NotShared` in a cluster. */
 function notShared({ name }: TierStatus): Problem {
   const what = `The SessionTier ${name} is not shared: a user who signs in at one program is unknown to the others`;
   const remedy = "Write `relief: {}` into its spec, and restart spillway up";
   return problem("NOT_SHARED", `${what}. ${remedy}`);
 }
 
-/** The sidecar of a program that does not run stays connected, and provides nothing. */
+/** The sidecar of a program that has exited stays connected, but must not count as a provider. */
 function withoutEnded(observed: readonly ObservedProgram[]): ObservedSidecar[] {
   const ended = new Set(
     observed.flatMap(({ programAlive, recorded }) => (programAlive ? [] : [recorded.nodeId])),
@@ -103,7 +105,7 @@ function withoutEnded(observed: readonly ObservedProgram[]): ObservedSidecar[] {
       ...demand,
       providers: demand.providers.filter(({ id }) => !ended.has(id)),
     }));
-    // Why it gets no work is told of the program.
+    // The problem of the program already explains why it gets no work.
     const capabilities = report.capabilities.map((capability) =>
       ended.has(nodeId) ? { ...capability, notDelivering: undefined } : capability,
     );
@@ -130,7 +132,7 @@ function programStatus({ recorded, programAlive, sidecarAlive }: ObservedProgram
   };
 }
 
-/** As a person reads it. */
+/** The sections of the text output. */
 export function folderSections({ programs, ...work }: FolderStatus): StatusSections {
   const rows = programs.map(({ name, replica, pid, finished, port, sidecar }) => [
     `${name}-${replica}`,
@@ -147,7 +149,7 @@ function processText(pid: number | null, finished: string | undefined): string {
   return finished === undefined ? "not running" : "finished";
 }
 
-/** `web-0`. */
+/** For example `web-0`. */
 function nameOf({ recorded }: ObservedProgram): string {
   return `${recorded.name}-${recorded.replica}`;
 }
@@ -164,7 +166,7 @@ function programProblems(one: ObservedProgram): Problem[] {
   const end = lastEnd === undefined ? "" : `: it ended with ${lastEnd}${last}`;
   const problems: Problem[] = [];
   if (recorded.role === "relief") {
-    // It has no program that could fail.
+    // A relief node has no program that could fail.
   } else if (programAlive ? one.endsRepeatedly : !recorded.isFinished) {
     const what = programAlive ? "keeps ending" : "is not running";
     problems.push(problem("STARTS_AGAIN", `${name} ${what}${end}. spillway up starts it again`));

@@ -1,15 +1,13 @@
-/** Notices changed manifests and protos. Folders are watched, since editors replace files. */
+/** Watches manifests and .proto files. It watches their folders, because editors replace files. */
 import { type FSWatcher, watch } from "node:fs";
 import { isManifestName } from "./folder-files.ts";
 import { appsFileName } from "./apps-file.ts";
 
-/** Editors make several events of one change, `git checkout` hundreds: they are read as one. */
+/** An editor causes several events for one change, and `git checkout` hundreds. */
 const settleMs = 150;
 
-/** What changed. */
 export type FolderChange = "resources" | "apps";
 
-/** Watches folders until it is closed. */
 export class FolderWatch {
   readonly #watchers: FSWatcher[] = [];
   readonly #onChange: (changes: ReadonlySet<FolderChange>) => void;
@@ -17,20 +15,20 @@ export class FolderWatch {
   #timer: NodeJS.Timeout | undefined;
 
   /**
-   * @param folders absolute; manifests are looked for in the first, protos in all.
-   * @param onChange called once things have been quiet for 150 ms.
+   * @param folders Absolute paths. Manifests count only in the first, .proto files in all.
+   * @param onChange Called once there has been no event for `debounceMs`.
    */
   constructor(folders: readonly string[], onChange: (changes: ReadonlySet<FolderChange>) => void) {
     this.#onChange = onChange;
     for (const [index, folder] of folders.entries()) {
       const watcher = watch(folder, (_event, name) => this.#changed(name, index === 0));
-      // The folder was removed: what runs goes on with what was read.
+      // The folder was removed. The run continues with what it has read.
       watcher.on("error", () => watcher.close());
       this.#watchers.push(watcher);
     }
   }
 
-  /** Stops; no callback comes after it. */
+  /** No callback is made after this. */
   close(): void {
     clearTimeout(this.#timer);
     for (const watcher of this.#watchers) watcher.close();

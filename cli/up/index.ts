@@ -1,13 +1,8 @@
 /**
- * One machine in the place of a cluster: reads a folder (manifests, protos, apps.yaml), makes each
- * sidecar's configuration, runs sidecars and programs, and tells their state.
- * Invariant: knows sidecars only by their configuration file, their pipe, their ready file and
- * their HTTP. Imported by cli alone; tests in test/unit/cli/up and
- * test/integration/up.
+ * `spillway up`: one machine instead of a cluster. The head of `start-folder.ts` explains a run.
  *
- * The pipe is the sidecar's standard input (`--parent-pipe 0`): JSON lines {"program": {"pid": N,
- * "startTime": "…"}} or {"program": null}, the latest wins; its end of file means that `up` is
- * gone, however it died, and the sidecar ends the program's process group and itself.
+ * Invariant: this module knows a sidecar only through its configuration file, its pipe, its ready
+ * file and its HTTP API. Imported only by `cli`.
  */
 export { configMapYaml } from "./config-map.ts";
 export { folderSections } from "./folder-status.ts";

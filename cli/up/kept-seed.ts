@@ -1,13 +1,12 @@
-/**
- * Keys of sessions are made from a random text. Who keeps them beyond a run finds them again by the
- * same text.
- */
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { replaceFile } from "./state-folder.ts";
 
-/** @returns the text that all runs have which keep something in this folder. */
+/**
+ * The random seed from which session keys are derived. It is stored in the persistent folder, so
+ * that a later run finds the sessions of an earlier one.
+ */
 export function keptSeed(keptFolder: string): string {
   const file = join(keptFolder, "session-seed");
   if (!existsSync(file)) {

@@ -1,22 +1,22 @@
 /**
- * What an earlier `up` left behind when it was killed. Its sidecars end by themselves when their
- * pipe ends; this is for whatever did not. A process is ended only when pid, start time and the
- * run's own mark in its environment all say that it is ours.
+ * Cleans up the processes of an earlier `up` that was killed. Its sidecars normally exit when their
+ * pipe closes, so this is a fallback. A process is killed only if its pid, its start time and a
+ * marker in its environment all match the run record.
  */
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { processStartTime } from "../../runtime/process-start-time.ts";
 import type { ProcessIdentity, RunRecord } from "./run-record.ts";
 
-/** Variable of each sidecar that names the run. */
+/** An environment variable of each sidecar that identifies the run. */
 export const runIdVariable = "SPILLWAY_RUN_ID";
 
-/** How long a leftover may take to end by itself, ms; then it is killed. */
+/** How long a leftover process may take to exit before it is killed. */
 const graceMs = 2_000;
 const pollMs = 25;
 
 /**
- * @returns which boot this is; start times count from there. Empty where the system does not tell.
+ * Identifies the current boot, from which start times count. Empty if the system has no boot id.
  */
 export function bootId(): string {
   try {
@@ -26,21 +26,20 @@ export function bootId(): string {
   }
 }
 
-/** @returns whether a process is still the one that was recorded. */
+/** Whether the recorded process still runs, and its pid has not been reused. */
 export function isAlive({ pid, startTime }: ProcessIdentity): boolean {
   return processStartTime(pid) === startTime;
 }
 
-/** A process of an earlier run that still lives. */
 interface Leftover {
   readonly process: ProcessIdentity;
-  /** What must stand in its environment. */
+  /** A `NAME=value` that must be in its environment. */
   readonly mark: string;
 }
 
 /**
- * Waits until nothing of an earlier run is left, and kills what does not end by itself.
- * @returns pids that had to be killed.
+ * Waits for the processes of an earlier run to exit, and kills those that do not.
+ * @returns The pids that were killed.
  */
 export async function endLeftovers(record: RunRecord): Promise<number[]> {
   if (record.bootId !== bootId()) return [];
@@ -49,7 +48,7 @@ export async function endLeftovers(record: RunRecord): Promise<number[]> {
   while (leftovers.some(isOurs) && performance.now() < deadlineMs) await delay(pollMs);
   const killed: number[] = [];
   for (const leftover of leftovers.filter(isOurs)) {
-    // Both programs and sidecars lead a process group of their own.
+    // Each program and each sidecar leads its own process group.
     if (killGroup(leftover.process.pid)) killed.push(leftover.process.pid);
   }
   const killedDeadlineMs = performance.now() + graceMs;
@@ -72,7 +71,7 @@ function isOurs({ process, mark }: Leftover): boolean {
   return isAlive(process) && carriesMark(process.pid, mark);
 }
 
-/** Where the environment cannot be read (not Linux), pid and start time have to do. */
+/** Outside Linux the environment cannot be read, so pid and start time must suffice. */
 function carriesMark(pid: number, mark: string): boolean {
   if (process.platform !== "linux") return true;
   try {
@@ -82,7 +81,7 @@ function carriesMark(pid: number, mark: string): boolean {
   }
 }
 
-/** Ends a process group at once. @returns false when it was gone. */
+/** Sends SIGKILL to a process group. Returns false if the group no longer exists. */
 export function killGroup(pid: number): boolean {
   try {
     process.kill(-pid, "SIGKILL");

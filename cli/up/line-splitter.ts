@@ -1,10 +1,9 @@
-/** Cuts a stream of bytes into lines of text, however the chunks fall. */
 import { StringDecoder } from "node:string_decoder";
 
-/** Longest line that is kept together, characters; a longer one is cut. */
+/** A longer line is split. */
 export const maxLineLength = 16_384;
 
-/** Feed it chunks; it calls back once for each whole line. */
+/** Splits a byte stream into lines, regardless of chunk boundaries. */
 export class LineSplitter {
   readonly #decoder = new StringDecoder("utf8");
   readonly #onLine: (line: string) => void;
@@ -14,7 +13,6 @@ export class LineSplitter {
     this.#onLine = onLine;
   }
 
-  /** Takes the next bytes. */
   push(chunk: Uint8Array): void {
     const lines = (this.#rest + this.#decoder.write(Buffer.from(chunk))).split("\n");
     this.#rest = lines.pop() ?? "";
@@ -25,7 +23,7 @@ export class LineSplitter {
     }
   }
 
-  /** The stream is over: what waits is a line too. */
+  /** Emits the last line if it has no newline. */
   end(): void {
     const rest = this.#rest + this.#decoder.end();
     this.#rest = "";

@@ -1,4 +1,4 @@
-/** Reads a folder whole and checks what only the whole shows. Starts nothing, writes nothing. */
+/** Reads a whole folder and validates its files against each other. Starts and writes nothing. */
 import { dirname, join } from "node:path";
 import { type Capability, type Demand, selects, type SessionTier } from "../../resources/index.ts";
 import { appsFileName, type LocatedApp, readApps } from "./apps-file.ts";
@@ -11,31 +11,32 @@ import { type Located, readManifests } from "./manifests.ts";
 import { type CompilerEnvironment, compileProtos, pruneDescriptorSet } from "./proto-files.ts";
 import { uncheckedRuleWarnings } from "./unchecked-rules.ts";
 
-/** The resources of a folder, every contract resolved. */
+/** The resources of a folder, with their contracts resolved. */
 export interface LoadedManifests {
   readonly folder: FolderName;
   readonly demands: readonly Resolved<Demand>[];
   readonly capabilities: readonly Resolved<Capability>[];
   readonly tiers: readonly Located<SessionTier>[];
   readonly configMaps: readonly DescriptorConfigMap[];
-  /** What is worth saying and no error, a sentence each. */
+  /** Informational messages. */
   readonly notes: readonly string[];
-  /** What a contract asks for and Spillway does not do, a sentence each. */
+  /** Messages about contract features that Spillway does not enforce. */
   readonly contractWarnings: readonly string[];
 }
 
 /** A folder that can be run. */
 export interface LoadedFolder extends LoadedManifests {
   readonly apps: readonly LocatedApp[];
-  /** Folders whose files were read: a change in one of them is worth reading again. */
+  /** The folders to watch for changes. */
   readonly watched: readonly string[];
-  /** What works but is most likely not meant, a sentence each. */
+  /** Messages about things that work but are probably mistakes. */
   readonly warnings: readonly string[];
 }
 
 /**
- * Reads manifests and protos.
- * @param from a path; or a folder that was named before, whatever links and apps.yaml say by now.
+ * Reads the manifests and .proto files.
+ * @param from A path, or an identity that was determined earlier and is kept even if links or
+ *   apps.yaml have changed since.
  * @throws {LocalError} `FOLDER_UNREADABLE`, `MANIFEST_INVALID`, `PROTO_INVALID`.
  */
 export async function loadManifests(
@@ -65,25 +66,22 @@ export async function loadManifests(
   return { folder, ...resolved, tiers: manifests.tiers, notes: manifests.notes, contractWarnings };
 }
 
-/** Whether programs share the sessions of a tier. */
+/** Whether the sessions of a tier are shared. */
 export function hasRelief({ spec }: SessionTier): boolean {
   return spec.relief !== undefined;
 }
 
-/** Whether programs share the sessions of any tier, so that somebody has to keep them. */
+/** Whether any tier has shared sessions, so that relief nodes must run. */
 export function needsRelief({ tiers }: Pick<LoadedManifests, "tiers">): boolean {
   return tiers.some(({ resource }) => hasRelief(resource));
 }
 
-/** Whether sessions of any tier are kept where the next run finds them. */
+/** Whether any tier stores its sessions where the next run finds them. */
 export function outlivesRun({ tiers }: Pick<LoadedManifests, "tiers">): boolean {
   return tiers.some(({ resource: { spec } }) => spec.relief?.aging ?? spec.relief?.valkey);
 }
 
-/**
- * Reads the programs.
- * @throws {LocalError} `FOLDER_UNREADABLE`, `APPS_INVALID`.
- */
+/** @throws {LocalError} `FOLDER_UNREADABLE`, `APPS_INVALID`. */
 export function loadApps(folder: FolderName): LocatedApp[] {
   const { documents, problems } = readDocuments(folder, appsFileName);
   if (problems.length > 0) throw new LocalError("APPS_INVALID", problems);
@@ -92,7 +90,7 @@ export function loadApps(folder: FolderName): LocatedApp[] {
 
 /**
  * Reads everything that `up` needs.
- * @throws {LocalError} as `loadManifests`, and `APPS_INVALID`.
+ * @throws {LocalError} `APPS_INVALID`, and the errors of `loadManifests`.
  */
 export async function loadFolder(
   shown: string,
@@ -119,8 +117,8 @@ export async function loadFolder(
 }
 
 /**
- * Checks manifests against the programs they select.
- * @returns what works but is most likely not meant, a sentence each.
+ * Checks the manifests against the programs that they select.
+ * @returns Warnings about things that work but are probably mistakes.
  * @throws {LocalError} `MANIFEST_INVALID`.
  */
 export function checkAgainstApps(
@@ -135,7 +133,7 @@ function refuse(problems: readonly Problem[]): void {
   if (problems.length > 0) throw new LocalError("MANIFEST_INVALID", problems);
 }
 
-/** On one machine the port of `deliver` stands for the program's own. */
+/** The port of `deliver` must be the program's port. Each replica then substitutes its own. */
 function deliverProblems(it: Resolved<Capability>, apps: readonly LocatedApp[]): Problem[] {
   const { deliver, selector } = it.resource.spec;
   if (deliver === undefined) return [];

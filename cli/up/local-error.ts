@@ -1,53 +1,46 @@
-/**
- * The one error of this room, and how it is told: file, line and column, field, value, bound and
- * what to do about it, in one or two sentences.
- */
-
-/** Everything that can be refused here. */
 export type LocalErrorCode =
-  /** The folder, or a file of it, cannot be read. */
+  /** The folder or one of its files cannot be read. */
   | "FOLDER_UNREADABLE"
-  /** A manifest is refused. */
+  /** A manifest is invalid. */
   | "MANIFEST_INVALID"
   /** A .proto file does not compile. */
   | "PROTO_INVALID"
-  /** apps.yaml is refused. */
+  /** apps.yaml is invalid. */
   | "APPS_INVALID"
   /** Something else listens on a program's port. */
   | "PORT_IN_USE"
-  /** A program's command is found nowhere on PATH, or cannot be run. */
+  /** A program's command is not on PATH, or is not executable. */
   | "COMMAND_NOT_FOUND"
   /** Another `spillway up` runs this folder. */
   | "ALREADY_RUNNING"
-  /** The state folder belongs to somebody else, or others may enter it. */
+  /** The state folder belongs to another user, or other users can access it. */
   | "STATE_FOLDER_UNSAFE"
   /** A socket's path is longer than the system allows. */
   | "SOCKET_PATH_TOO_LONG"
-  /** A sidecar ended before it was ready. */
+  /** A sidecar exited before it was ready. */
   | "SIDECAR_FAILED"
   /** No `spillway up` runs this folder. */
   | "NOT_RUNNING"
-  /** Ctrl-C came while things were still starting. */
+  /** Ctrl-C interrupted the start. */
   | "STOPPED";
 
-/** One thing wrong. */
 export interface Problem {
-  /** File, relative to where the command was given; absent when no file is to blame. */
+  /** Relative to the working directory. Absent if no file is at fault. */
   readonly file?: string;
-  /** From 1. */
+  /** Counts from 1. */
   readonly line?: number;
-  /** From 1. */
+  /** Counts from 1. */
   readonly column?: number;
-  /** What is wrong: a clause with field, value and bound, without a full stop. */
+  /** What is wrong: a clause with the field, the value and the limit, without a full stop. */
   readonly text: string;
-  /** What to do: a sentence. */
+  /** What to do, as a sentence. */
   readonly remedy: string;
 }
 
-/** Problems that are told at most, one per line; the others are counted. */
+/** Further problems are only counted. */
 const maxToldProblems = 10;
 
-/** A refusal of this room: one or more problems, one per line of its message. */
+/** An expected failure of `up`. Its message has one line for each problem. */
 export class LocalError extends Error {
   override readonly name = "LocalError";
   readonly code: LocalErrorCode;
@@ -61,7 +54,7 @@ export class LocalError extends Error {
   }
 }
 
-/** A problem on one line: `FILE:LINE:COLUMN: what is wrong. What to do.` */
+/** Formats a problem as `FILE:LINE:COLUMN: what is wrong. What to do.` */
 export function problemText({ file, line, column, text, remedy }: Problem): string {
   const place = [file, line, column].filter((part) => part !== undefined).join(":");
   return `${place === "" ? "" : `${place}: `}${text}. ${remedy}`;

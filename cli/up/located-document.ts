@@ -1,4 +1,4 @@
-/** YAML whose values remember where they stand, so that a refusal can name line and column. */
+/** YAML documents with source positions, so that errors can name a line and a column. */
 import { type Document, isMap, isNode, isScalar, LineCounter, parseAllDocuments } from "yaml";
 import {
   type FieldPath,
@@ -9,7 +9,7 @@ import {
 import type { Problem } from "./local-error.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** A place in a file, both from 1. */
+/** Both count from 1. */
 export interface Place {
   readonly line: number;
   readonly column: number;
@@ -17,29 +17,27 @@ export interface Place {
 
 /** One document of a YAML file. */
 export interface LocatedDocument {
-  /** File as it is shown to people. */
+  /** The file's path as it appears in messages. */
   readonly file: string;
-  /** Plain value; null for an empty document. */
+  /** Null for an empty document. */
   readonly value: unknown;
   /**
-   * Where a field stands, or the nearest thing around it that is there.
-   * @param at the value, or the name before it. @default "value"
+   * The position of a field, or of its nearest ancestor that exists.
+   * @param at Whether to point at the value (the default) or at its key.
    */
   readonly placeOf: (path: FieldPath, at?: "value" | "key") => Place;
 }
 
-/** The documents of a file, or the first thing that is no YAML. */
+/** The documents of a file, or its first syntax error. */
 export type ParsedFile =
   | { readonly ok: true; readonly documents: readonly LocatedDocument[] }
   | { readonly ok: false; readonly problem: Problem };
 
-/** Nodes that aliases may unfold to: a few lines of YAML can name billions. */
+/** Limits alias expansion: a few lines of YAML can expand to billions of nodes. */
 const maxAliasCount = 100;
 
-/** Documents in one file. */
 const maxDocuments = 1_000;
 
-/** Reads the text of a file with one or more YAML documents. */
 export function parseLocatedDocuments(file: string, text: string): ParsedFile {
   const lines = new LineCounter();
   const parsed = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false });
@@ -69,7 +67,7 @@ export function parseLocatedDocuments(file: string, text: string): ParsedFile {
   return { ok: true, documents: located };
 }
 
-/** Turns a schema's refusal into a problem of this file. */
+/** Adds the source position to a schema's refusal. */
 export function problemOf(document: LocatedDocument, refusal: FieldRefusal): Problem {
   const at = refusal.at === "parent" ? refusal.path.slice(0, -1) : refusal.path;
   const place = document.placeOf(at, refusal.at === "value" ? "value" : "key");
@@ -77,7 +75,7 @@ export function problemOf(document: LocatedDocument, refusal: FieldRefusal): Pro
   return { file: document.file, ...place, text, remedy: refusal.remedy };
 }
 
-/** A problem that the schema cannot see, at a field of a document. */
+/** A problem at a field, for checks that the schema cannot make. */
 export function fieldProblem(
   document: LocatedDocument,
   path: FieldPath,
@@ -107,7 +105,7 @@ function valueOffset({ document }: Source, path: FieldPath): number | undefined 
   return isNode(node) ? node.range?.[0] : undefined;
 }
 
-/** An entry of a list has no name: the place of its value stands for it. */
+/** A list member has no key, so the position of its value is used. */
 function keyOffset(source: Source, path: FieldPath): number | undefined {
   const parent = path.length === 1 ? source.document.contents : valueNode(source, path);
   const name = path.at(-1);

@@ -1,15 +1,15 @@
-/** Items that ended with a sidecar, from the file in which it kept their numbers. */
+/** Finds the items that were lost when a sidecar exited, from its file of unsaved item counts. */
 import { readFileSync, rmSync } from "node:fs";
 import { z } from "zod";
 import { itemLossText } from "../../resources/index.ts";
 import type { RecordedProgram } from "./run-record.ts";
 
-/** The queue of one Demand was lost. */
+/** The loss of one Demand's queue. */
 export type LostItems = NonNullable<RecordedProgram["losses"]>[number];
 
 const itemsByDemand = z.record(z.string(), z.int().positive());
 
-/** Reads the file of a sidecar that has ended, and removes it, so that each loss counts once. */
+/** Reads the file of a sidecar that has exited, and removes it, so that each loss counts once. */
 export function takeLostItems(path: string, nowEpochMs: number): LostItems[] {
   const time = new Date(nowEpochMs).toISOString().replace(/\.\d+Z$/, "Z");
   try {
@@ -23,7 +23,7 @@ export function takeLostItems(path: string, nowEpochMs: number): LostItems[] {
   }
 }
 
-/** @param program its name with the number of the replica: `web-0`. */
+/** @param program The name of the replica, such as `web-0`. */
 export function lostItemsText(program: string, { demand, ...loss }: LostItems): string {
   return itemLossText(demand, { ...loss, pod: program, cause: "SidecarRestarted" });
 }

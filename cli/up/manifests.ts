@@ -1,4 +1,4 @@
-/** The resources of a folder, each with the place where it stands. */
+/** Validates the resources of a folder, and keeps the source position of each. */
 import {
   apiGroup,
   type Capability,
@@ -15,21 +15,18 @@ import {
 import type { Problem } from "./local-error.ts";
 import { fieldProblem, type LocatedDocument, problemOf } from "./located-document.ts";
 
-/** A resource of any kind. */
 type Resource = Demand | Capability | SessionTier;
 
-/** A resource and where it stands. */
 export interface Located<T> {
   readonly resource: T;
   readonly document: LocatedDocument;
 }
 
-/** What the manifests of a folder hold. */
 export interface Manifests {
   readonly demands: readonly Located<Demand>[];
   readonly capabilities: readonly Located<Capability>[];
   readonly tiers: readonly Located<SessionTier>[];
-  /** Documents that are left alone, a sentence each. */
+  /** One message for each document that is ignored. */
   readonly notes: readonly string[];
   readonly problems: readonly Problem[];
 }
@@ -42,7 +39,7 @@ interface Collected {
   readonly problems: Problem[];
 }
 
-/** Checks a document of a kind, and keeps it or what is wrong with it. */
+/** For each kind: validates a document and collects the resource or its problems. */
 const readers: Readonly<Record<DefinedKind, (it: LocatedDocument, into: Collected) => void>> = {
   Demand: (it, { demands, problems }) => {
     keep(it, check(schemas.Demand, it.value), { list: demands, problems });
@@ -55,7 +52,7 @@ const readers: Readonly<Record<DefinedKind, (it: LocatedDocument, into: Collecte
   },
 };
 
-/** Sorts documents by kind and checks those of our group; the others belong to other tools. */
+/** Validates the documents of our API group. The others belong to other tools and are ignored. */
 export function readManifests(documents: readonly LocatedDocument[]): Manifests {
   const collected: Collected = {
     demands: [],

@@ -1,4 +1,4 @@
-/** Makes a sidecar's configuration from the folder's manifests. */
+/** Builds a sidecar's configuration from the folder's manifests. */
 import { createHash } from "node:crypto";
 import { create, type MessageInitShape, toJson } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
@@ -22,38 +22,40 @@ import type { Resolved } from "./contracts.ts";
 import type { LoadedManifests } from "./load-folder.ts";
 import type { Located } from "./manifests.ts";
 
-/** What is this replica's own. */
+/** The part of the configuration that differs between replicas. */
 export interface ReplicaPlace {
   /** `PROGRAM-REPLICA.HASH8`. */
   readonly nodeId: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Port of the program; undefined when it has none. */
+  /** The program's port, if it has one. */
   readonly port: number | undefined;
-  /** It has no program, and keeps the sessions that others share. */
+  /** A relief node has no program and stores shared sessions. */
   readonly isRelief: boolean;
-  /** Files and sockets, absolute. */
+  /** Absolute paths of files and sockets. */
   readonly paths: ReplicaPaths;
 }
 
-/** Every place that can have items of a Demand, as node ids. */
+/** The ids of all nodes that can have items of a Demand. */
 export type Roster = MessageInitShape<typeof QueueRosterSchema>;
 
-/** All replicas of a run. */
+/** The part of the configuration that all replicas of a run share. */
 export interface RunPlaces {
-  /** Random: keys of sessions that outlive a run are made from it. */
+  /** The random seed from which session keys are derived. */
   readonly sessionSeed: string;
   readonly places: readonly ReplicaPlace[];
-  /** UDP port on which their sidecars hear each other. */
+  /** The UDP port for multicast discovery. */
   readonly discoveryPort: number;
-  /** By the name of the Demand. @default sidecars never know that they have asked every queue */
+  /**
+   * By the name of the Demand. Without a roster, a sidecar never knows that it has asked every
+   * queue.
+   */
   readonly rosters?: ReadonlyMap<string, Roster>;
 }
 
-/** Where the files of a replica lie. */
 export interface ReplicaPaths {
   readonly configFile: string;
   readonly stateFolder: string;
-  /** Instead of it, for who has something that outlives a run. */
+  /** Replaces `stateFolder` for a sidecar with state that outlives a run. */
   readonly keptFolder: string;
   readonly certificateFile: string;
   readonly privateKeyFile: string;
@@ -62,23 +64,21 @@ export interface ReplicaPaths {
   readonly appSocket: string;
   readonly opsSocket: string;
   readonly readyFile: string;
-  /** Where the sidecar notes how many items would end with it. */
+  /** The sidecar writes here how many items would be lost if it exited. */
   readonly unsavedFile: string;
-  /** Tables of sessions. */
+  /** For session tables. */
   readonly sharedMemoryFolder: string;
 }
 
 /**
- * A drain may take this long. Short, since a person waits: Ctrl-C ends within 10 s together with
- * the programs' own end (2 s) and the sidecars' (2 s).
+ * The time for a drain. It is short because a person is waiting: Ctrl-C must finish within 10 s,
+ * including 2 s for the programs and 2 s for the sidecars.
  */
 export const drainGraceMs = 4_000;
 
 const loopback = "127.0.0.1";
 
-/**
- * Makes the configuration of one replica's sidecar: what the selectors of the manifests give it.
- */
+/** Builds one sidecar's configuration, with the resources whose selectors match its replica. */
 export function nodeConfigOf(
   manifests: LoadedManifests,
   place: ReplicaPlace,
@@ -115,7 +115,7 @@ export function nodeConfigOf(
       unsavedFile: paths.unsavedFile,
       opsSocket: paths.opsSocket,
     },
-    // The group and port may be every folder's: clusters differ by id and key.
+    // All projects may use the same group and port. Their cluster ids and keys separate them.
     discovery: {
       multicast: { interfaces: [loopback], port: run.discoveryPort },
       advertiseAddresses: [loopback],
@@ -137,7 +137,7 @@ export function nodeConfigOf(
   });
 }
 
-/** Undefined: each program has sessions of its own. */
+/** Undefined if the tier's sessions are not shared. */
 function sharingOf(
   { metadata, spec }: SessionTier,
   { sessionSeed, places }: RunPlaces,
@@ -157,7 +157,7 @@ function sharingOf(
   };
 }
 
-/** Writes a configuration as the sidecar reads it: the protobuf JSON mapping, as YAML. */
+/** Formats a configuration as the sidecar reads it: the protobuf JSON mapping, as YAML. */
 export function nodeConfigYaml(config: NodeConfig): string {
   return stringify(toJson(NodeConfigSchema, config), { lineWidth: 0 });
 }
@@ -180,7 +180,7 @@ function workResource(
   });
 }
 
-/** Each replica of a program has a port of its own. */
+/** Each replica of a program has its own port. */
 function atPort(capability: Capability, port: number | undefined): Capability {
   const { deliver } = capability.spec;
   if (deliver === undefined || port === undefined) return capability;

@@ -1,63 +1,60 @@
 /**
- * What `up` shows: each line of a program or sidecar behind its name, and what `up` itself has to
- * say. Two forms: text (with colours on a terminal) and one JSON object per line. Text leaves out
- * what sidecars log below a warning: it would hide the lines of the programs.
+ * The output of `up`: each line of a program or sidecar with its name as a prefix, and `up`'s own
+ * messages. The format is text (with colours on a terminal) or one JSON object per line. Text omits
+ * sidecar logs below the level `warn`, which would bury the programs' lines.
  *
- * JSON: {time, name, stream, line} for text, {time, name, stream, record} for a line that is JSON
- * itself; {time, name: "spillway", level, message} for `up`'s own; {time, name, ready} when all
- * runs.
+ * The JSON objects are:
+ * - {time, name, stream, line} for a line of text
+ * - {time, name, stream, record} for a line that is JSON itself
+ * - {time, name: "spillway", level, message} for `up`'s own messages
+ * - {time, name, ready} when everything runs
  */
 import { styleText } from "node:util";
 
-/** Where a line comes from. */
 export interface LineSource {
   /** `web-0`, or `web-0.sidecar`. */
   readonly name: string;
   readonly stream: "stdout" | "stderr";
 }
 
-/** How important one of our own lines is. */
 export type EventLevel = "info" | "warn" | "error";
 
-/** What is told when everything runs. */
+/** What is printed when everything runs. */
 export interface ReadySummary {
   readonly programs: readonly {
     readonly name: string;
     /** `http://127.0.0.1:8080`; absent for programs without a port. */
     readonly url?: string;
     readonly socketPath: string;
-    /** What is not yet as it should be, a clause. */
+    /** What the program has not done yet, as a clause. */
     readonly waitsFor?: string;
   }[];
-  /** Where queues and sessions outlive the run, and whether `name` of apps.yaml fixes that. */
+  /** The persistent folder, and whether a `name` in apps.yaml makes it independent of the path. */
   readonly state?: { readonly path: string; readonly isNamed: boolean };
   readonly notes: readonly string[];
-  /** What to try, the best first: a page to open, commands. */
+  /** Suggested next steps, the best first: a page to open, and commands. */
   readonly commands: readonly string[];
 }
 
-/** The sink of all that is shown. */
 export interface Output {
-  /** Names that will come: the lines of all of them line up. */
+  /** Announces the names of all sources, so that their lines can be aligned. */
   names(names: readonly string[]): void;
   line(source: LineSource, text: string): void;
   event(level: EventLevel, message: string): void;
   ready(summary: ReadySummary): void;
 }
 
-/** How it is shown. */
 export interface OutputOptions {
-  /** Lines for people, or one JSON object each. */
+  /** Text for people, or one JSON object per line. */
   readonly form: "text" | "json";
-  /** Colours the names; of no effect on JSON. */
+  /** Colours the names in text output. */
   readonly colour: boolean;
-  /** Gets whole lines with their newline. */
+  /** Receives whole lines, including the newline. */
   readonly write: (text: string) => void;
-  /** Wall clock, ms since 1970. */
+  /** The wall clock. */
   readonly nowEpochMs: () => number;
 }
 
-/** Makes the sink. */
 export function createOutput(options: OutputOptions): Output {
   return options.form === "json" ? jsonOutput(options) : textOutput(options);
 }
@@ -78,7 +75,7 @@ function jsonOutput({ write, nowEpochMs }: OutputOptions): Output {
 
 const ownName = "spillway";
 
-/** Told apart on light and dark ground; given in the order of appearance. */
+/** Distinct on light and dark backgrounds. Assigned in order of appearance. */
 const colours = ["cyan", "magenta", "green", "yellow", "blue"] as const;
 const levelColours = { info: "gray", warn: "yellow", error: "red" } as const;
 type Colour = (typeof colours)[number] | (typeof levelColours)[EventLevel] | "bold";
@@ -100,7 +97,7 @@ function textOutput({ write, colour }: OutputOptions): Output {
   };
   return {
     names: (names) => {
-      // Sidecars seldom say anything here: their names may be longer.
+      // Sidecars rarely print anything, so their longer names do not widen the column.
       const usual = names.filter((name) => !sidecarEnding.test(name));
       width = Math.max(width, ...usual.map((name) => name.length));
     },
@@ -144,7 +141,7 @@ function isSidecarNews(name: string, text: string): boolean {
   return record !== undefined && belowWarning.includes(levelName(record["level"]));
 }
 
-/** A line of a pino logger in a form for people; any other line as it is. */
+/** Formats a pino log record for people. Any other line is returned unchanged. */
 function shortRecord(text: string): string {
   const record = jsonObject(text);
   if (record === undefined || typeof record["msg"] !== "string") return text;
@@ -160,7 +157,7 @@ function factText(value: unknown): string {
   return typeof value === "string" && /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value);
 }
 
-/** pino's numbers. */
+/** pino's numeric levels. */
 const levelNames: Readonly<Record<string, string>> = {
   10: "trace",
   20: "debug",
@@ -176,7 +173,7 @@ function levelName(level: unknown): string {
     : "info";
 }
 
-/** The time of day of a record's time. */
+/** Formats a record's timestamp as a time of day. */
 function clockText(time: unknown): string {
   if (typeof time !== "number" && typeof time !== "string") return "";
   const date = new Date(time);

@@ -1,14 +1,14 @@
 /**
- * Folders of this user alone, in places where every user may make some: /tmp and /dev/shm. Another
- * user can be there first under any name, so nothing in a folder is used before `whyNotOurs` allows
- * it.
+ * Private folders in world-writable locations such as /tmp and /dev/shm. Another user can create
+ * any name there first, so nothing in a folder is used until `whyNotPrivate` has accepted it.
  */
 import { lstatSync, mkdirSync } from "node:fs";
 import { LocalError } from "./local-error.ts";
 
 /**
- * Makes a folder that is this user's alone, or takes the one that an earlier run left.
- * @throws {LocalError} `STATE_FOLDER_UNSAFE` when it is a link, somebody else's or open to others.
+ * Creates a folder that only this user can access, or accepts the one that an earlier run left.
+ * @throws {LocalError} `STATE_FOLDER_UNSAFE` if it is a link, has another owner or is open to
+ *   others.
  */
 export function makeOwnFolder(path: string): void {
   try {
@@ -21,7 +21,7 @@ export function makeOwnFolder(path: string): void {
   if (why !== undefined) throw unsafe(path, why);
 }
 
-/** @returns undefined when a folder is this user's alone; else why not, a clause. */
+/** Returns undefined if only this user can access the folder, and otherwise the reason. */
 export function whyNotOurs(path: string): string | undefined {
   const stat = lstatSync(path, { throwIfNoEntry: false });
   if (stat === undefined) return "it does not exist";

@@ -1,10 +1,10 @@
-/** Which replica listens where, checked before anything is started. */
+/** Assigns ports to replicas before anything is started. */
 import { createServer } from "node:net";
 import type { LocatedApp } from "./apps-file.ts";
 import { LocalError } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
 
-/** @returns whether nothing listens on a port, on loopback or on all addresses. */
+/** Whether a port is free both on loopback and on the wildcard address. */
 export async function isPortFree(port: number): Promise<boolean> {
   return (await canListen("127.0.0.1", port)) && (await canListen("0.0.0.0", port));
 }
@@ -21,11 +21,10 @@ async function canListen(host: string, port: number): Promise<boolean> {
 }
 
 /**
- * Gives each replica of each program its port: the first its program's own, the others the next
- * free ones. A port that a program names is never given to a replica of another.
- * @param isFree asked for each candidate.
- * @returns by program name, one port per replica; absent for programs without a port.
- * @throws {LocalError} `PORT_IN_USE` at the line of the port.
+ * The first replica of a program gets the port in apps.yaml, and the others the next free ones. A
+ * port that a program names is never given to another program's replica.
+ * @returns The ports of each program's replicas, by its name. Programs without a port are absent.
+ * @throws {LocalError} `PORT_IN_USE`, with the position of the port in apps.yaml.
  */
 export async function planPorts(
   apps: readonly LocatedApp[],

@@ -1,6 +1,6 @@
 /**
- * The folder's .proto files, compiled by `buf` (nothing in JavaScript compiles them fully). Needs
- * no network unless the folder's own buf.yaml names modules of a registry.
+ * Compiles the folder's .proto files with `buf`, because no JavaScript library compiles them fully.
+ * This needs no network, unless the folder's own buf.yaml names modules of a registry.
  */
 import { spawn } from "node:child_process";
 import {
@@ -23,24 +23,22 @@ import { declaringFiles, type ProtoFile, selectProtos } from "./proto-selection.
 
 const { FileDescriptorSetSchema } = wellKnown;
 
-/** The variables that a compiler run needs. */
+/** The environment variables that `buf` needs. */
 export interface CompilerEnvironment {
   readonly PATH: string;
   readonly HOME: string;
 }
 
-/** What a folder's protos compile to. */
 export interface CompiledProtos {
   /** The encoded FileDescriptorSet of the compiled files, without source info. */
   readonly descriptorSet: Uint8Array;
-  /** Full names of all messages, sorted. */
+  /** The full names of all messages, sorted. */
   readonly messages: readonly string[];
 }
 
-/** How long `buf` may take. */
 const compileTimeoutMs = 60_000;
 
-/** Bytes of output and of errors that are taken from `buf`. */
+/** The limit for each of `buf`'s standard output and standard error. */
 const maxOutputBytes = 64 * 1024 * 1024;
 
 /** The files of protobuf's well-known types, by the full names of their messages. */
@@ -51,11 +49,11 @@ const wellKnownFiles = new Map<string, DescFile>(
 );
 
 /**
- * Compiles what some messages need. A buf.yaml decides what belongs to them if there is one, and
+ * Compiles the files that some messages need. A buf.yaml selects the files if there is one, and
  * otherwise `selectProtos` does. Well-known types need no file.
- * @param options.messages full names.
- * @returns undefined if a .proto file is needed and the folder has none.
- * @throws {LocalError} `PROTO_INVALID` with buf's own words at file, line and column.
+ * @param options.messages Full names.
+ * @returns Undefined if a .proto file is needed and the folder has none.
+ * @throws {LocalError} `PROTO_INVALID`, with buf's message, file, line and column.
  */
 export async function compileProtos(
   folder: FolderName,
@@ -80,7 +78,7 @@ export async function compileProtos(
   return { descriptorSet, messages: messagesOf(descriptorSet) };
 }
 
-/** The outermost folder with a configuration of buf that has all these files below it. */
+/** The outermost folder that has a buf configuration and contains all these files. */
 function bufRootOf(folder: string, files: readonly ProtoFile[]): string | undefined {
   const parts = files[0]?.path.split("/") ?? [""];
   return parts
@@ -112,7 +110,7 @@ async function buildSelection(
   }
 }
 
-/** @param shown turns an absolute path into one for people. */
+/** @param shown Converts an absolute path into one for messages. */
 async function build(
   root: string,
   environment: CompilerEnvironment,
@@ -137,9 +135,8 @@ function withWellKnown(descriptorSet: Uint8Array, messages: readonly string[]): 
 }
 
 /**
- * Keeps of a descriptor set only what some messages need. The same messages give the same bytes, in
- * whatever order they are named.
- * @param messages full names that are in the set.
+ * Reduces a descriptor set to what some messages need. The result does not depend on their order.
+ * @param messages Full names of messages in the set.
  */
 export async function pruneDescriptorSet(
   descriptorSet: Uint8Array,
@@ -154,8 +151,8 @@ export async function pruneDescriptorSet(
 }
 
 /**
- * Full names of the messages in a descriptor set, sorted.
- * @throws the library's error when the bytes are no FileDescriptorSet, or one with holes.
+ * The full names of the messages in a descriptor set, sorted.
+ * @throws The library's error if the bytes are not a complete FileDescriptorSet.
  */
 export function messagesOf(descriptorSet: Uint8Array): string[] {
   const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, descriptorSet));
@@ -181,7 +178,7 @@ async function runBuf(
     timeout: compileTimeoutMs,
   });
   child.stdin.on("error", () => {
-    // buf ended before it read everything: its exit code tells.
+    // buf exited before it had read everything. Its exit code reports the failure.
   });
   child.stdin.end(options.input ?? "");
   const [output, errors, exit] = await Promise.all([
@@ -208,7 +205,7 @@ async function readAll(stream: AsyncIterable<Buffer>): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** buf's errors are JSON lines; anything else it says is told as it stands. */
+/** buf prints errors as JSON lines. Any other line is quoted as it is. */
 function compilerProblems(errors: string, shown: (path: string) => string): Problem[] {
   return errors.split("\n").map((line) => {
     const parsed = parseErrorLine(line);
@@ -220,10 +217,10 @@ function compilerProblems(errors: string, shown: (path: string) => string): Prob
   });
 }
 
-/** Longest part of a line that is quoted, characters. */
+/** How many characters of a source line are quoted. */
 const maxQuoted = 80;
 
-/** The line that is meant; empty when it cannot be read or holds nothing. */
+/** Quotes a source line. Empty if it is blank or cannot be read. */
 function quote(path: string, line: number): string {
   try {
     const text = (readFileSync(path, "utf8").split("\n")[line - 1] ?? "").trim();

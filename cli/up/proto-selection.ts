@@ -8,7 +8,6 @@
  */
 import { LocalError } from "./local-error.ts";
 
-/** A .proto file of the folder. */
 export interface ProtoFile {
   /** Relative to the folder. */
   readonly path: string;
@@ -16,7 +15,7 @@ export interface ProtoFile {
 }
 
 interface ScannedFile extends ProtoFile {
-  /** With its dot, or empty. */
+  /** The package with a trailing dot, or empty. */
   readonly packagePrefix: string;
   /** Short names, of nested messages too. */
   readonly messages: readonly string[];
@@ -25,7 +24,7 @@ interface ScannedFile extends ProtoFile {
   readonly extended: readonly string[];
 }
 
-/** Files in such folders are usually copies, and count only if no other file will do. */
+/** Files in such folders are usually copies, and are used only if there is no other. */
 const copiedPath = /(^|\/)(dist|build|out|target|bin|obj|vendor|bazel-[^/]+)\//;
 
 /** The files that declare these messages, which are given by their full names. */
@@ -37,8 +36,8 @@ export function declaringFiles(
 }
 
 /**
- * The declaring files and all that they need, by the names under which they are to be compiled.
- * @throws {LocalError} `PROTO_INVALID` if one import name stands for two different files.
+ * The declaring files and all that they need, by the names under which they are compiled.
+ * @throws {LocalError} `PROTO_INVALID` if one import name refers to two different files.
  */
 export function selectProtos(
   files: readonly ProtoFile[],
@@ -99,12 +98,12 @@ function originals(files: readonly ScannedFile[]): readonly ScannedFile[] {
   return own.length > 0 ? own : files;
 }
 
-/** The first of each text. */
+/** Drops files whose content is the same as that of an earlier one. */
 function distinct(files: readonly ScannedFile[]): ScannedFile[] {
   return files.filter((file, index) => files.findIndex(({ text }) => text === file.text) === index);
 }
 
-/** All that these files import, directly or not. An import that is not found is left to `buf`. */
+/** The transitive imports of these files. An import that is not found is left to `buf`. */
 function importsOf(
   starts: readonly ScannedFile[],
   all: readonly ScannedFile[],
@@ -124,7 +123,7 @@ function importsOf(
   return byName;
 }
 
-/** Prefers a root of imports that has the importer below it, and then the shortest path. */
+/** Prefers an import root that contains the importer, and then the shortest path. */
 function resolveImport(
   name: string,
   importer: ScannedFile,

@@ -1,6 +1,6 @@
 /**
- * Every place that can have items of a Demand. Sidecars get this roster, and call an item lost only
- * when all of these places have said that they do not have it.
+ * The roster of a Demand lists all nodes that can have its items. A sidecar reports an item as lost
+ * only after all of them have said that they do not have it.
  *
  * A queue is *stranded* if an earlier run left it on a disk that no sidecar of this run reads: its
  * replica was removed or renamed, or the Demand no longer selects it or no longer says `Disk`.
@@ -33,10 +33,10 @@ interface StrandedQueue {
 export class QueueRosters {
   readonly #replicas: readonly Replica[];
   readonly #leftBehind: readonly StrandedQueue[];
-  /** Nobody leaves it: a sidecar retains its items for a while after it has lost the Demand. */
+  /** Nodes are never removed: a sidecar retains its items for a while after it loses the Demand. */
   readonly #nodes = new Map<string, Set<string>>();
 
-  /** Reads the disks, so make it before any sidecar starts. */
+  /** Reads the disks, so call it before any sidecar starts. */
   constructor(
     { keptFolder, folder }: Pick<RunContext, "keptFolder" | "folder">,
     replicas: readonly Replica[],
@@ -56,7 +56,7 @@ export class QueueRosters {
     });
   }
 
-  /** Takes the manifests that apply from now on. @returns the roster of each Demand. */
+  /** Applies new manifests, and returns the roster of each Demand. */
   update(manifests: Manifests): ReadonlyMap<string, Roster> {
     const stranded = this.#stranded(manifests);
     const rosters = manifests.demands.map(({ resource: { metadata, spec } }) => {
@@ -72,7 +72,7 @@ export class QueueRosters {
     return new Map(rosters);
   }
 
-  /** A warning for each stranded queue in which work waits. */
+  /** A warning for each stranded queue with unfinished items. */
   warnings(manifests: Manifests): string[] {
     return this.#stranded(manifests)
       .filter(({ unfinished }) => unfinished > 0)

@@ -1,4 +1,4 @@
-/** The file in which a sidecar says that it listens, and where. */
+/** The file in which a sidecar reports that it is listening, and on which addresses. */
 import { readFileSync, rmSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
@@ -10,17 +10,16 @@ const readySchema = z.object({
   admin: address.optional(),
 });
 
-/** Bound addresses of a sidecar. */
 export type ReadyAddresses = z.output<typeof readySchema>;
 
 const pollMs = 20;
 
-/** Takes the file of an earlier start away. */
+/** Removes the file of an earlier start. */
 export function clearReadyFile(path: string): void {
   rmSync(path, { force: true });
 }
 
-/** @returns what the file says; undefined while it is not there or not whole. */
+/** Returns undefined while the file is missing or incomplete. */
 export function readReadyFile(path: string): ReadyAddresses | undefined {
   try {
     const checked = readySchema.safeParse(JSON.parse(readFileSync(path, "utf8")));
@@ -30,10 +29,7 @@ export function readReadyFile(path: string): ReadyAddresses | undefined {
   }
 }
 
-/**
- * Waits for the file.
- * @returns undefined when `signal` aborts first.
- */
+/** Polls for the file. Returns undefined if `signal` aborts first. */
 export async function awaitReadyFile(
   path: string,
   signal: AbortSignal,

@@ -1,7 +1,11 @@
 /**
- * One program and its sidecar. The sidecar starts first and ends last; each is restarted alone, the
- * sidecar on the same socket. `up` tells the sidecar over a pipe which program it stands beside
- * (protocol: runtime/parent-pipe.ts), and the pipe's end tells it that `up` is gone.
+ * One program and its sidecar. The sidecar starts first and stops last. Each is restarted
+ * independently, and the sidecar keeps its socket path.
+ *
+ * The sidecar's standard input is a pipe from `up` (`--parent-pipe 0`, see runtime/parent-pipe.ts).
+ * `up` writes JSON lines to it, `{"program": {"pid": N, "startTime": "…"}}` or `{"program": null}`,
+ * and the latest counts. End of file means that `up` has gone, however it died. The sidecar then
+ * terminates the program's process group and exits.
  */
 import { rmSync } from "node:fs";
 import type { Writable } from "node:stream";
@@ -14,7 +18,6 @@ import type { RecordedProgram } from "./run-record.ts";
 import { tellingLine } from "./telling-line.ts";
 import { type ProcessPlan, SupervisedProcess } from "./supervised-process.ts";
 
-/** What a replica is. */
 export interface ReplicaPlan {
   readonly program: string;
   readonly replica: number;
@@ -23,25 +26,23 @@ export interface ReplicaPlan {
   readonly nodeId: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly port: number | undefined;
-  /** It has no program, and keeps the sessions that others share. */
+  /** A relief node has no program and stores shared sessions. */
   readonly isRelief: boolean;
   readonly paths: ReplicaPaths;
-  /** Undefined: the sidecar stands alone. */
+  /** Undefined for a relief node. */
   readonly programProcess: ProcessPlan | undefined;
   readonly sidecarProcess: ProcessPlan;
 }
 
-/** What a replica needs of the world. */
 export interface ReplicaComponents {
   readonly output: Output;
-  /** Something of `recorded()` changed. */
+  /** Called when the result of `recorded()` has changed. */
   readonly onChanged: () => void;
 }
 
-/** Lines of a sidecar that are kept for the case that it ends before it is ready. */
+/** How many lines of a sidecar's output are retained, to explain a failed start. */
 const keptLines = 5;
 
-/** See the head of the file. */
 export class Replica {
   readonly plan: ReplicaPlan;
   readonly #components: ReplicaComponents;
@@ -49,7 +50,7 @@ export class Replica {
   readonly #program: SupervisedProcess | undefined;
   readonly #lastLines: string[] = [];
   #lastErrorLine: string | undefined;
-  /** Of the life that it has now. */
+  /** The last error line of the current process. */
   #errorLine: string | undefined;
   #lastEndsMs: readonly number[] = [];
   #losses: readonly LostItems[] = [];
@@ -69,7 +70,7 @@ export class Replica {
 
   /**
    * Starts the sidecar and waits until it listens.
-   * @returns undefined when it does; else how it ended, or that it took too long.
+   * @returns Undefined on success. Otherwise how it exited, or that it timed out.
    */
   async startSidecar(withinMs: number): Promise<string | undefined> {
     const failed = new Promise<string>((resolve) => {
@@ -86,45 +87,43 @@ export class Replica {
     return failure;
   }
 
-  /** Its name in front of its lines. */
+  /** The prefix of the sidecar's lines in the output. */
   get sidecarName(): string {
     return `${this.plan.name}.sidecar`;
   }
 
-  /** The last lines that the sidecar wrote. */
   get lastSidecarLines(): readonly string[] {
     return this.#lastLines;
   }
 
-  /** Where the sidecar listens; undefined while it does not. */
+  /** Undefined while the sidecar is not listening. */
   get addresses(): ReadyAddresses | undefined {
     return this.#ready;
   }
 
-  /** Starts the program. */
   startProgram(): void {
     this.#program?.start();
   }
 
-  /** Ends the program for good, its whole group. */
+  /** Stops the program's whole process group, without a restart. */
   async stopProgram(graceMs: number): Promise<void> {
     await this.#program?.stop(graceMs);
   }
 
-  /** Ends the sidecar for good. */
+  /** Stops the sidecar, without a restart. */
   async stopSidecar(graceMs: number): Promise<void> {
     this.#waiting.abort();
     await this.#sidecar.stop(graceMs);
   }
 
-  /** Ends both for good and at once, without waiting. */
+  /** Kills both processes, without a restart and without waiting. */
   kill(): void {
     this.#waiting.abort();
     this.#program?.kill();
     this.#sidecar.kill();
   }
 
-  /** What `run.json` says of it. */
+  /** The replica's entry in `run.json`. */
   recorded(): RecordedProgram {
     const { plan } = this;
     const sidecar = this.#sidecar;
@@ -160,7 +159,7 @@ export class Replica {
     return new SupervisedProcess(plan.sidecarProcess, {
       onStarting: () => {
         clearReadyFile(plan.paths.readyFile);
-        // Sockets that a killed sidecar left would refuse its successor.
+        // A new sidecar could not bind the sockets that a killed one left behind.
         for (const socket of [plan.paths.appSocket, plan.paths.opsSocket]) {
           rmSync(socket, { force: true });
         }
@@ -182,7 +181,7 @@ export class Replica {
         this.#waiting.abort();
         this.#failStart?.(`ended with ${how}`);
         this.#tellEnd(name, how, restartInMs);
-        // When `up` itself ends, the sidecar's own log says what is lost.
+        // When `up` itself stops, the sidecar logs what is lost.
         if (restartInMs !== undefined) this.#noteLosses();
         onChanged();
       },
@@ -237,7 +236,7 @@ export class Replica {
       this.#errorLine = telling;
       return;
     }
-    // What is still in the pipe comes after the exit.
+    // Output that was still in the pipe arrives after the exit.
     this.#lastErrorLine = telling;
     this.#components.onChanged();
   }
@@ -248,7 +247,7 @@ export class Replica {
     this.#components.output.event("warn", message);
   }
 
-  /** One line of the pipe's protocol: the program that runs now, or null. */
+  /** Tells the sidecar which program process is running now, or null. */
   #tellProgram(): void {
     const program = this.#program?.process ?? null;
     this.#pipe?.write(`${JSON.stringify({ program })}\n`);

@@ -1,38 +1,31 @@
 /**
- * When a program or sidecar that ended is started again: after 100 ms, doubling to 5 s; one that
- * lived 10 s starts afresh. Pure: the supervisor asks, waits and starts.
+ * The restart policy of programs and sidecars. The delay starts at 100 ms and doubles up to 5 s. It
+ * is reset once a process has run for 10 s.
  */
 
 import type { Restart } from "../../resources/index.ts";
 
-/** @param exitCode null: a signal ended it, or it could not start. */
+/** @param exitCode Null if a signal killed the process or it could not start. */
 export function isStartedAgain(restart: Restart, exitCode: number | null): boolean {
   return restart === "always" || (restart === "on-failure" && exitCode !== 0);
 }
 
-/** Ends of a program that lie no longer back than this, ms, are told of. */
+/** Only exits within this time count as a crash loop. */
 const recentMs = 300_000;
 
-/** Whether a program ends again and again. @param lastEndsMs when it did the last two times. */
+/** @param lastEndsMs The times of the last two exits. */
 export function endsRepeatedly(lastEndsMs: readonly number[], nowMs: number): boolean {
   return lastEndsMs.filter((endedMs) => nowMs - endedMs < recentMs).length > 1;
 }
 
-/** Delay before the first restart, ms. */
 export const firstRestartMs = 100;
 
-/** Longest delay, ms. */
 export const longestRestartMs = 5_000;
 
-/** A life this long, ms, ends a series of failures. */
+/** An uptime of this length resets the backoff. */
 export const provenLifeMs = 10_000;
 
-/**
- * Delay before the next start.
- * @param lastDelayMs what this answered the last time; undefined at the first end.
- * @param livedMs how long the process lived.
- * @returns ms, `firstRestartMs` … `longestRestartMs`.
- */
+/** @param lastDelayMs The previous result, or undefined after the first exit. */
 export function restartDelayMs(lastDelayMs: number | undefined, livedMs: number): number {
   if (lastDelayMs === undefined || livedMs >= provenLifeMs) return firstRestartMs;
   return Math.min(lastDelayMs * 2, longestRestartMs);

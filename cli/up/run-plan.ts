@@ -1,4 +1,4 @@
-/** What will run, decided before anything does: commands found, ports taken, files placed. */
+/** Plans a run before anything starts: the command, environment and paths of each process. */
 import { dirname, delimiter } from "node:path";
 import type { App } from "../../resources/index.ts";
 import type { LocatedApp } from "./apps-file.ts";
@@ -14,30 +14,28 @@ import type { ProcessIdentity, RunRecord } from "./run-record.ts";
 import { replicaPaths } from "./state-folder.ts";
 import type { ProcessPlan } from "./supervised-process.ts";
 
-/** What is the same for all replicas. */
+/** What all replicas of a run share. */
 export interface RunContext {
   readonly folder: FolderName;
   readonly stateFolder: string;
-  /** Of tables of sessions. */
+  /** For session tables. */
   readonly memoryFolder: string;
-  /** Of what outlives the run. */
+  /** For state that outlives the run. */
   readonly keptFolder?: string;
   readonly runId: string;
-  /** Random: keys of sessions are made from it. */
+  /** The random seed from which session keys are derived. */
   readonly sessionSeed: string;
-  /** Where sidecars hear each other. */
   readonly discovery: DiscoveryPort;
   /** This process. */
   readonly up: ProcessIdentity;
-  /** PATH and HOME of `up` itself. */
+  /** The PATH and HOME of `up` itself. */
   readonly environment: { readonly PATH: string; readonly HOME: string };
-  /** The running node. */
+  /** The Node executable that runs `up`. */
   readonly nodePath: string;
-  /** Command of a sidecar, before `--config FILE --parent-pipe 0`. */
+  /** The command of a sidecar, without `--config FILE --parent-pipe 0`. */
   readonly sidecarCommand: readonly [string, ...string[]];
 }
 
-/** What the record of a run says. */
 export function recordOf(
   { runId, folder, up }: RunContext,
   told: Pick<RunRecord, "programs" | "warnings" | "stranded" | "notInEffect">,
@@ -45,14 +43,13 @@ export function recordOf(
   return { runId, bootId: bootId(), folder: folder.path, name: folder.name, up, ...told };
 }
 
-/** PATH of the programs: `node` is the one that runs `up`, whatever the machine has. */
+/** The programs' PATH. It begins with the `node` that runs `up`, whatever else is installed. */
 export function programPath({ environment, nodePath }: RunContext): string {
   return [dirname(nodePath), environment.PATH].join(delimiter);
 }
 
 /**
- * Plans every replica.
- * @param ports by program name, one per replica.
+ * @param ports The ports of each program's replicas, by its name.
  * @throws {LocalError} `COMMAND_NOT_FOUND`, `SOCKET_PATH_TOO_LONG`.
  */
 export function planReplicas(
@@ -70,12 +67,11 @@ export function planReplicas(
   });
 }
 
-/** Programs' labels select none of them. */
+/** Relief nodes have no labels, so selectors for programs' labels do not match them. */
 const noLabels = {};
 
 /**
- * Plans the sidecars that keep the sessions which programs share. A program's name has no dot, so
- * that none has theirs.
+ * Plans the relief nodes. Their names contain a dot, so they cannot collide with a program's.
  * @throws {LocalError} `SOCKET_PATH_TOO_LONG`.
  */
 export function planReliefs(count: number, context: RunContext): readonly ReplicaPlan[] {
@@ -99,7 +95,7 @@ export function planReliefs(count: number, context: RunContext): readonly Replic
 
 function sidecarProcess({ configFile }: ReplicaPaths, context: RunContext): ProcessPlan {
   return {
-    // Standard input is the pipe that tells it that `up` lives, and which program runs.
+    // Standard input is the pipe from `up`. See `replica.ts`.
     command: [...context.sidecarCommand, "--config", configFile, "--parent-pipe", "0"],
     folder: context.stateFolder,
     environment: {
@@ -138,7 +134,7 @@ function planReplica(
     programProcess: {
       command: [executable, ...app.command.slice(1)],
       folder: context.folder.path,
-      // Nothing else of this process's environment: what a program gets is written in apps.yaml.
+      // Nothing else is inherited: apps.yaml lists a program's environment.
       environment: {
         ...app.env,
         PATH,

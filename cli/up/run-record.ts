@@ -1,6 +1,6 @@
 /**
- * `run.json`: what a running `up` has started. Written by it, read by `status`, `send` and the next
- * `up`.
+ * `run.json`, in which a running `up` records what it has started. The other commands and the next
+ * `up` read it.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { replaceFile } from "./state-folder.ts";
 
 const processSchema = z.object({
   pid: z.int().positive(),
-  /** As `processStartTime` reads it. */
+  /** From `processStartTime`. */
   startTime: z.string(),
 });
 
@@ -19,7 +19,7 @@ const addressSchema = z.object({ host: z.string(), port: z.int() });
 const sidecarSchema = z.object({
   process: processSchema.optional(),
   socketPath: z.string(),
-  /** Absent until it is ready. */
+  /** Absent until the sidecar is ready. */
   admin: addressSchema.optional(),
   opsSocketPath: z.string().optional(),
   restarts: z.int(),
@@ -27,62 +27,59 @@ const sidecarSchema = z.object({
 
 const programSchema = z.object({
   name: z.string(),
-  /** `relief`: a sidecar without a program, which keeps the sessions that others share. */
+  /** A `relief` node has no program and stores shared sessions. */
   role: z.enum(["front", "relief"]).default("front"),
   replica: z.int(),
   nodeId: z.string(),
-  /** Absent while it waits for its next start, and when it is finished. */
+  /** Absent while the program waits for a restart, and after it has finished. */
   process: processSchema.optional(),
-  /** It ended, and is not started again. */
+  /** It has exited and is not restarted. */
   isFinished: z.boolean().default(false),
   port: z.int().optional(),
   restarts: z.int(),
-  /** How it ended last: `exit code 1`, `SIGKILL`. */
+  /** How it last exited: `exit code 1`, `SIGKILL`. */
   lastEnd: z.string().optional(),
-  /** When it ended the last two times, ms since 1970. */
+  /** The times of its last two exits, on the wall clock. */
   lastEndsMs: z.array(z.number()).default([]),
-  /** What it wrote last to standard error before it ended, as far as it tells why. */
+  /** The last informative line on standard error before it exited. */
   lastErrorLine: z.string().optional(),
-  /** Queues that ended with its sidecar. `time` has the form of RFC 3339. */
+  /** Queues that were lost with its sidecar. `time` is in RFC 3339 format. */
   losses: z.array(z.object({ demand: z.string(), items: z.int(), time: z.string() })).optional(),
   sidecar: sidecarSchema,
 });
 
 const recordSchema = z.object({
-  /** Random: another run of the same folder has another. */
+  /** Random for each run. */
   runId: z.string(),
-  /** Start times count from the boot. */
+  /** Process start times are relative to this boot. */
   bootId: z.string(),
   folder: z.string(),
-  /** `name` of apps.yaml. */
+  /** The `name` in apps.yaml. */
   name: z.string().optional(),
   up: processSchema,
   programs: z.array(programSchema),
-  /** What works but is most likely not meant, a sentence each. */
+  /** Messages about things that work but are probably mistakes. */
   warnings: z.array(z.string()),
-  /** Queues on disks that no sidecar reads, a sentence each. */
+  /** Messages about queues on disk that no sidecar reads. */
   stranded: z.array(z.string()).optional(),
-  /** Why changed files are not in effect, a sentence each. */
+  /** Messages about changed files that have not been applied. */
   notInEffect: z.array(z.string()).default([]),
 });
 
-/** A process for good: the pid alone may be somebody else's by now. */
+/** Identifies a process. A pid alone may have been reused. */
 export type ProcessIdentity = z.output<typeof processSchema>;
-/** A program of the record. */
 export type RecordedProgram = z.output<typeof programSchema>;
-/** The record. */
 export type RunRecord = z.output<typeof recordSchema>;
 
 const fileName = "run.json";
 
-/** Writes the record of a state folder. */
 export function writeRunRecord(stateFolder: string, record: RunRecord): void {
   replaceFile(join(stateFolder, fileName), `${JSON.stringify(record, undefined, 2)}\n`);
 }
 
 /**
- * Reads the record of a state folder. Payloads are sent to the sockets that it names.
- * @returns undefined when there is none that can be read, or the folder is not this user's alone.
+ * Returns undefined if there is no valid record, or if the folder is not private to this user. That
+ * matters because commands send payloads to the sockets that the record names.
  */
 export function readRunRecord(stateFolder: string): RunRecord | undefined {
   if (whyNotOurs(stateFolder) !== undefined) return undefined;

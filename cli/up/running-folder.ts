@@ -1,11 +1,3 @@
-/**
- * A folder that runs: keeps the record, takes changed manifests over, and ends everything in order.
- *
- * The end (at most 9.1 s, so that Ctrl-C keeps its 10 s): all sidecars drain at once (nothing new
- * is taken, what is leased may finish, 4 s), then the programs' groups get SIGTERM (2 s), then the
- * sidecars (2 s); whatever outlives its time is killed (0.3 s each); the folders of state and of
- * memory are removed.
- */
 import { isDeepStrictEqual } from "node:util";
 import { nameFolder } from "./folder-name.ts";
 import { FolderWatch, type FolderChange } from "./folder-watch.ts";
@@ -30,37 +22,39 @@ import { writeRunRecord } from "./run-record.ts";
 import { drainSidecar } from "./sidecar-client.ts";
 import { removeStateFolder, replaceFile } from "./state-folder.ts";
 
-/** What a running folder is made of. */
 export interface RunningFolderOptions {
   readonly loaded: LoadedFolder;
   readonly context: RunContext;
   readonly output: Output;
 }
 
-/** How long each step of the end may take, ms. */
+/** The timeout of each step of the shutdown. */
 interface EndTimes {
   readonly drainMs: number;
   readonly programMs: number;
   readonly sidecarMs: number;
 }
 
-/** The margin of a drain is the way to the sidecar and back. */
+/** The extra time for the drain covers the round trip to the sidecar. */
 const orderly: EndTimes = { drainMs: drainGraceMs + 500, programMs: 2_000, sidecarMs: 2_000 };
 
-/** After a failed start nobody's work is in hand. */
+/** After a failed start there is no work to drain. */
 const hasty: EndTimes = { drainMs: 0, programMs: 500, sidecarMs: 1_000 };
 
-/** See the head of the file. */
+/**
+ * A folder that is running. It maintains `run.json`, applies changed manifests, and shuts
+ * everything down. The head of `start-folder.ts` explains a run.
+ */
 export class RunningFolder {
   readonly #loaded: LoadedFolder;
   readonly #context: RunContext;
   readonly #output: Output;
   readonly #configTexts = new Map<string, string>();
-  /** Tiers since the start, and whether each has `relief`: programs go on using it as that. */
+  /** Whether each tier seen in this run has `relief`. Running programs cannot follow a change. */
   readonly #reliefOf = new Map<string, boolean>();
   #manifests: LoadedManifests;
   #warnings: readonly string[];
-  /** Why changed files are not in effect, a sentence each. */
+  /** Why changed files have not been applied. */
   readonly #notInEffect = new Map<FolderChange, readonly string[]>();
   #replicas: readonly Replica[] = [];
   #rosters: QueueRosters | undefined;
@@ -77,7 +71,7 @@ export class RunningFolder {
     this.#warnings = loaded.warnings;
   }
 
-  /** Takes the replicas, before they are started, and writes their configurations. */
+  /** Takes over the replicas before they start, and writes their configurations. */
   adopt(replicas: readonly Replica[]): void {
     this.#replicas = replicas;
     const plans = replicas.map(({ plan }) => plan);
@@ -88,9 +82,9 @@ export class RunningFolder {
     for (const text of this.#rosters.warnings(this.#manifests)) this.#output.event("warn", text);
   }
 
-  /** Writes `run.json` anew. To be called when anything of it changed. */
+  /** Rewrites `run.json`. Call it whenever its content has changed. */
   record(): void {
-    // Once the end has begun the folder may be gone at any moment.
+    // Once the shutdown has begun, the state folder may be removed at any moment.
     if (this.#ending !== undefined) return;
     const told = {
       programs: this.#replicas.map((replica) => replica.recorded()),
@@ -101,14 +95,14 @@ export class RunningFolder {
     writeRunRecord(this.#context.stateFolder, recordOf(this.#context, told));
   }
 
-  /** Begins to take changed manifests and protos over. */
+  /** Starts applying changes of manifests and .proto files. */
   watch(): void {
     this.#watch = new FolderWatch(this.#loaded.watched, (changes) => this.#changed(changes));
   }
 
   /**
-   * What is told when everything runs.
-   * @param ownCommand how a person calls this program.
+   * What is printed when everything runs.
+   * @param ownCommand How the user invokes this command.
    */
   async summary(ownCommand: string): Promise<ReadySummary> {
     const beside = this.#replicas.filter(({ plan }) => !plan.isRelief);
@@ -143,19 +137,19 @@ export class RunningFolder {
     return path !== undefined && (hasState || isNamed) ? { state: { path, isNamed } } : {};
   }
 
-  /** Ends everything in order and leaves nothing behind. Extra calls wait for the same end. */
+  /** Shuts down gracefully and cleans up. Further calls wait for the same shutdown. */
   async stop(): Promise<void> {
     this.#ending ??= this.#end(orderly);
     return this.#ending;
   }
 
-  /** Ends everything quickly: what was being started has failed. */
+  /** Shuts down quickly after a failed start. */
   async abandon(): Promise<void> {
     this.#ending ??= this.#end(hasty);
     return this.#ending;
   }
 
-  /** Kills everything at once: the second Ctrl-C. */
+  /** Kills everything at once, for the second Ctrl-C. */
   kill(): void {
     for (const replica of this.#replicas) replica.kill();
   }
@@ -184,7 +178,7 @@ export class RunningFolder {
     }
   }
 
-  /** Programs are started as apps.yaml was at the start. */
+  /** A change of apps.yaml is only reported. It needs a restart of `up`. */
   #compareApps(): void {
     try {
       const { folder } = this.#context;
@@ -208,7 +202,7 @@ export class RunningFolder {
     this.#leaveOut(change, "error", `${reason} The old version still runs.`);
   }
 
-  /** Tells why, here and in `spillway status`. */
+  /** Reports why a change is not applied, in the output and in `spillway status`. */
   #leaveOut(change: FolderChange, level: "info" | "error", text: string): void {
     const lines = text.split("\n");
     this.#notInEffect.set(change, lines);
@@ -251,18 +245,18 @@ export class RunningFolder {
     }
   }
 
-  /** @returns what a tier has that needs another start; undefined: none does. */
+  /** Describes a change of `relief` that needs a restart of `up`, if there is one. */
   #changedRelief(manifests: LoadedManifests): "`relief`" | "no `relief`" | undefined {
     const changed = manifests.tiers.find(({ resource }) => {
       const before = this.#reliefOf.get(resource.metadata.name);
       return before !== undefined && before !== hasRelief(resource);
     });
     if (changed !== undefined) return hasRelief(changed.resource) ? "`relief`" : "no `relief`";
-    // Who keeps sessions is started at the start.
+    // Relief nodes are started only at the beginning of a run.
     return needsRelief(manifests) && !needsRelief(this.#loaded) ? "`relief`" : undefined;
   }
 
-  /** @returns names of the replicas whose configuration is another than before. */
+  /** Returns the names of the replicas whose configuration has changed. */
   #writeConfigs(): string[] {
     const changed: string[] = [];
     const places = this.#replicas.map(({ plan }) => plan);

@@ -1,4 +1,4 @@
-/** Asks a sidecar of this machine, over its socket of operations. */
+/** Requests to local sidecars, over their operations socket or their admin port. */
 import { setTimeout as delay } from "node:timers/promises";
 import { Agent, request } from "undici";
 import { z } from "zod";
@@ -10,7 +10,7 @@ const readyPollMs = 50;
 const reasonsTimeoutMs = 5_000;
 const readiness = z.object({ reasons: z.array(z.string()) });
 
-/** A sidecar of the record, as status, send and explain ask it. */
+/** A sidecar of the run record as an endpoint for `cli/inspect`. */
 export function placeOf({ name, replica, nodeId, sidecar }: RecordedProgram): Place {
   const { opsSocketPath } = sidecar;
   const notReady: Answer = { ok: false, reason: "it is not ready yet" };
@@ -23,14 +23,14 @@ export function placeOf({ name, replica, nodeId, sidecar }: RecordedProgram): Pl
 }
 
 /**
- * Asks a sidecar to drain and waits until it has, or the time is over, or it is gone: each is as
- * good as the others to whoever ends it next.
+ * Drains a sidecar. A timeout or a sidecar that has gone is not an error, because the caller stops
+ * it next anyway.
  */
 export async function drainSidecar(opsSocketPath: string, withinMs: number): Promise<void> {
   await callOps(opsSocketPath, { method: "POST", path: "/v1/drain", timeoutMs: withinMs });
 }
 
-/** Waits until a sidecar says that it is ready, or the time is over. */
+/** Waits until a sidecar reports that it is ready, or until the timeout. */
 export async function awaitReadiness(
   { host, port }: { readonly host: string; readonly port: number },
   withinMs: number,
@@ -46,7 +46,7 @@ export async function awaitReadiness(
   while (!signal.aborted && !(await isReady())) await delay(readyPollMs);
 }
 
-/** Why a sidecar is not ready, a clause each; none where it does not answer. */
+/** Why a sidecar is not ready, one clause for each reason. Empty if it does not respond. */
 export async function unreadyReasons({ sidecar }: RecordedProgram): Promise<readonly string[]> {
   if (sidecar.admin === undefined) return [];
   const { host, port } = sidecar.admin;

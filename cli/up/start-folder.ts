@@ -1,4 +1,31 @@
-/** `spillway up`: everything of a folder, started in order. Stopping it is `running-folder.ts`. */
+/**
+ * `spillway up` does on one machine what the operator and the kubelet do in a cluster. It has no
+ * control stream: each sidecar gets a configuration file.
+ *
+ * The start:
+ * - Read and validate apps.yaml, the manifests and the .proto files (`load-folder.ts`).
+ * - Claim the project's state folder (`state-folder.ts`). If another `up` runs there, refuse. If
+ *   one was killed, clean up its processes (`leftovers.ts`).
+ * - Plan the ports, commands and paths of all replicas (`run-plan.ts`), and of relief nodes if a
+ *   tier shares its sessions.
+ * - Create a CA for this run. Write a certificate and a configuration (`node-config.ts`) for each
+ *   sidecar.
+ * - Start all sidecars and wait for their ready files, and then for the relief nodes to be ready.
+ * - Start the programs, wait for their ports, and print the summary.
+ *
+ * If a step fails or Ctrl-C interrupts it, everything that was started is stopped.
+ *
+ * While it runs (`running-folder.ts`), processes that exit are restarted with backoff
+ * (`supervised-process.ts`). A change of a manifest or a .proto file rewrites the configurations.
+ * An invalid change, or one that needs other processes, is reported and not applied. `run.json`
+ * tells the other commands where the sidecars are.
+ *
+ * The stop takes at most 9.1 s, so that Ctrl-C finishes within 10 s. All sidecars drain at once:
+ * they accept nothing new, and leased items have 4 s to finish. Then the programs' process groups
+ * get SIGTERM (2 s), and then the sidecars (2 s). A process that exceeds its time is killed.
+ * Finally the state and memory folders are removed. If `up` itself is killed, each sidecar sees its
+ * pipe close, and terminates its program and itself (`replica.ts`).
+ */
 import { randomUUID } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -30,39 +57,41 @@ import {
   type StateRoots,
 } from "./state-folder.ts";
 
-/** What `up` is given. */
 export interface UpOptions {
-  /** Folder as the user wrote it. */
+  /** The path as the user gave it. */
   readonly folder: string;
   readonly output: Output;
-  /** PATH and HOME that programs and compilers get. */
+  /** The PATH and HOME for programs and for `buf`. */
   readonly environment: CompilerEnvironment;
   readonly stateRoots: StateRoots;
-  /** How a person calls this program, for the commands that are printed. */
+  /** How the user invokes this command, for the commands that are printed. */
   readonly ownCommand: string;
-  /** Sidecars that keep the sessions which programs share. */
+  /** The number of relief nodes. */
   readonly reliefs: number;
-  /** Ctrl-C while things still start. */
+  /** Aborts the start, on Ctrl-C. */
   readonly signal: AbortSignal;
-  /** Command of a sidecar, before `--config FILE`. @default this package's own */
+  /**
+   * The command of a sidecar, without `--config FILE`.
+   * @default the sidecar of this package
+   */
   readonly sidecarCommand?: readonly [string, ...string[]];
-  /** Wall clock, ms since 1970. */
+  /** The wall clock. */
   readonly nowEpochMs: () => number;
 }
 
-/** How long all sidecars may take to listen, ms, the slowest machine considered. */
+/** How long a sidecar may take to listen. Generous, for slow machines. */
 const sidecarReadyMs = 30_000;
 
-/** How long sidecars that keep sessions may take to find each other, ms. */
+/** How long relief nodes may take to find each other. */
 const reliefReadyMs = 10_000;
 
-/** How long programs may take to listen before the block is printed without waiting on, ms. */
+/** How long to wait for the programs' ports before the summary is printed anyway. */
 const programReadyMs = 20_000;
 const programPollMs = 50;
 
 /**
- * Starts everything of a folder and resolves when it runs.
- * @throws {LocalError} any code but NOT_RUNNING; nothing is left running then.
+ * Starts a folder and resolves when everything runs.
+ * @throws {LocalError} Any code but `NOT_RUNNING`. Nothing is left running then.
  */
 export async function startFolder(options: UpOptions): Promise<RunningFolder> {
   const loaded = await loadFolder(options.folder, options.environment);
@@ -90,7 +119,7 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
   const context = { ...planned, memoryFolder: await takeFolders(planned, options.output) };
   const running = new RunningFolder({ loaded, context, output: options.output });
   try {
-    // First of all: what changes while everything is started counts too.
+    // Watch first, so that changes during the start are not missed.
     running.watch();
     stopIfAsked(options.signal);
     const ports = await planPorts(loaded.apps, isPortFree);
@@ -107,7 +136,7 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
   }
 }
 
-/** Compiled beside compiled, source beside source: both run. */
+/** Uses this file's own extension, so that it works both compiled and from source. */
 function ownSidecarCommand(): readonly [string, ...string[]] {
   const extension = import.meta.url.slice(import.meta.url.lastIndexOf("."));
   const main = fileURLToPath(new URL(`../../sidecar/main${extension}`, import.meta.url));
@@ -119,9 +148,9 @@ function stopIfAsked(signal: AbortSignal): void {
   throw new LocalError("STOPPED", [{ text: "stopped before everything had started", remedy: "" }]);
 }
 
-/** @returns the folder for tables of sessions. */
+/** Returns the folder for session tables. */
 async function takeFolders(context: RunContext, output: Output): Promise<string> {
-  // The state folder first: it knows which processes an earlier run left.
+  // The state folder comes first, because its record lists the processes of an earlier run.
   await takeFolder(context.stateFolder, context, output);
   const memoryFolder = await takeMemoryFolder(context, output);
   for (const parent of new Set([context.stateFolder, context.memoryFolder].map(dirname))) {
@@ -132,7 +161,7 @@ async function takeFolders(context: RunContext, output: Output): Promise<string>
   return memoryFolder;
 }
 
-/** Another user can take the name in /dev/shm for good, which must not keep `up` from starting. */
+/** Another user can occupy the name in /dev/shm permanently. That must not prevent the start. */
 async function takeMemoryFolder(context: RunContext, output: Output): Promise<string> {
   try {
     await takeFolder(context.memoryFolder, context, output);
@@ -147,7 +176,7 @@ async function takeMemoryFolder(context: RunContext, output: Output): Promise<st
   }
 }
 
-/** Makes a folder ours: an earlier run's is cleared, a living run's is left alone. */
+/** Clears the folder of an earlier run, and throws if that run is still alive. */
 async function takeFolder(path: string, context: RunContext, output: Output): Promise<void> {
   makeOwnFolder(path);
   const earlier = readRunRecord(path);
@@ -170,7 +199,7 @@ async function takeFolder(path: string, context: RunContext, output: Output): Pr
   writeRunRecord(path, recordOf(context, { programs: [], warnings: [], notInEffect: [] }));
 }
 
-/** What each replica finds when it starts, besides its configuration. */
+/** Creates each replica's credentials and its folder for session tables. */
 async function makeReplicaFolders(
   { folder, stateFolder }: RunContext,
   plans: readonly ReplicaPlan[],
@@ -212,7 +241,7 @@ async function abortion(signal: AbortSignal): Promise<undefined> {
   });
 }
 
-/** @returns the first failure as soon as there is one; undefined when all have started. */
+/** Resolves with the first failure as soon as there is one, or undefined if all have started. */
 async function firstFailure(
   starts: readonly Promise<LocalError | undefined>[],
 ): Promise<LocalError | undefined> {
@@ -235,7 +264,7 @@ async function startOne(replica: Replica): Promise<LocalError | undefined> {
   return new LocalError("SIDECAR_FAILED", [{ text, remedy: "Read its log lines above." }]);
 }
 
-/** Several that keep sessions ask each other first what each lacks. */
+/** Relief nodes are ready only after they have synchronized with each other. */
 async function sessionsAreKept(replicas: readonly Replica[]): Promise<void> {
   const waits = replicas.map(async ({ plan, addresses }) => {
     if (plan.isRelief && addresses?.admin !== undefined) {
@@ -245,7 +274,7 @@ async function sessionsAreKept(replicas: readonly Replica[]): Promise<void> {
   await Promise.all(waits);
 }
 
-/** Waits until every program with a port listens there, for a bounded time. */
+/** Waits until every program with a port listens on it, or until the timeout. */
 async function programsListen(replicas: readonly Replica[]): Promise<void> {
   const deadlineMs = performance.now() + programReadyMs;
   for (const { plan } of replicas) {

@@ -1,22 +1,22 @@
 /**
- * The folder that a running `up` keeps its sockets, keys and record in: mode 0700, found again by
- * the project's identity (`folder-name.ts`), removed at a clean end.
+ * The state folder holds the sockets, keys and record of a running `up`. It has mode 0700, is named
+ * after the project's identity (`folder-name.ts`), and is removed by a clean shutdown.
  *
- * Its name is spillway-HASH8 under $XDG_RUNTIME_DIR, else spillway-UID-HASH8 under the temporary
- * folder.
+ * It is spillway-HASH8 under $XDG_RUNTIME_DIR, or else spillway-UID-HASH8 under the temporary
+ * folder:
  *
- *     run.json                 what runs: `status`, `send` and the next `up` read it
- *     ca.pem  cluster-key      shared by the sidecars; the authority's key is never written
+ *     run.json                 what is running, for the other commands and the next `up`
+ *     ca.pem  cluster-key      shared by the sidecars; the CA's key is never written
  *     PROGRAM-REPLICA.sock     application API
  *     PROGRAM-REPLICA.ops      operations: status, send, drain
  *     PROGRAM-REPLICA/         config.yaml certificate.pem private-key.pem ready.json state/
  *
- * What outlives the run lies in spillway/NAME/ or spillway/HASH8/ of $XDG_STATE_HOME:
- * PROGRAM-REPLICA/ for queues with durability Disk, relief.REPLICA/ for sessions of tiers with
- * `aging`.
+ * The persistent folder, spillway/NAME/ or spillway/HASH8/ under $XDG_STATE_HOME, outlives the run.
+ * It has PROGRAM-REPLICA/ for queues with durability Disk, and relief.REPLICA/ for the sessions of
+ * tiers with `aging`.
  *
- * Tables of sessions lie in a folder of the same kind in memory, PROGRAM-REPLICA/ each, with a
- * run.json that says whose they are. If that cannot be had, they lie in memory/ of this one.
+ * The memory folder in /dev/shm has the session tables, in PROGRAM-REPLICA/, and its own run.json
+ * that identifies their owner. If it is unavailable, memory/ in the state folder is used instead.
  */
 import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -25,28 +25,34 @@ import { LocalError } from "./local-error.ts";
 import type { RunContext } from "./run-plan.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 
-/** Where state folders may lie. */
+/** The parent folders for state. */
 export interface StateRoots {
-  /** `$XDG_RUNTIME_DIR`: this user's, emptied at a reboot. */
+  /** `$XDG_RUNTIME_DIR`, which is private to the user and emptied at a reboot. */
   readonly runtimeFolder?: string;
-  /** Everybody's. */
+  /** Shared by all users. */
   readonly temporaryFolder: string;
-  /** Everybody's, in memory. @default tables of sessions lie in the state folder */
+  /**
+   * In memory, and shared by all users.
+   * @default session tables are in the state folder
+   */
   readonly memoryFolder?: string;
-  /** This user's, for what outlives a run and a reboot. @default it ends with the run */
+  /**
+   * Private to the user, for state that outlives a run and a reboot.
+   * @default all state ends with the run
+   */
   readonly keptFolder?: string;
 }
 
-/** Longest path of a unix socket, bytes: `sun_path` is 108 on Linux, 104 on macOS, with its end. */
+/** `sun_path` has 108 bytes on Linux and 104 on macOS, including the terminating zero. */
 export const maxSocketPathBytes = process.platform === "darwin" ? 103 : 107;
 
-/** Names of state folders, in either place. */
+/** Matches the name of a state folder under either parent. */
 const stateFolderPattern = /^spillway-(\d+-)?[0-9a-f]{8}$/;
 
-/** Folders that are looked at in one go: a limit for a very full parent. */
+/** Limits the scan of a very full parent folder. */
 const maxFolders = 1_000;
 
-/** Lists what is named like a state folder, whoever owns it. */
+/** Lists the folders that are named like a state folder, whoever owns them. */
 export function stateFoldersIn(parent: string): string[] {
   let names: string[];
   try {
@@ -60,7 +66,7 @@ export function stateFoldersIn(parent: string): string[] {
     .map((name) => join(parent, name));
 }
 
-/** The state folders a folder may have, the one that `up` uses first. */
+/** The possible state folders of a project. `up` uses the first. */
 export function stateFolderCandidates(folder: FolderName, roots: StateRoots): readonly string[] {
   const shared = join(roots.temporaryFolder, sharedName(folder));
   return roots.runtimeFolder === undefined
@@ -68,14 +74,14 @@ export function stateFolderCandidates(folder: FolderName, roots: StateRoots): re
     : [join(roots.runtimeFolder, `spillway-${folder.hash8}`), shared];
 }
 
-/** Where the tables of a folder's sidecars lie: one place, whatever its state folder is. */
+/** The folder for a project's session tables. In memory it does not depend on the state folder. */
 export function memoryFolderOf(folder: FolderName, stateFolder: string, roots: StateRoots): string {
   return roots.memoryFolder === undefined
     ? memoryFolderWithin(stateFolder)
     : join(roots.memoryFolder, sharedName(folder));
 }
 
-/** Where they lie when there is no place in memory, or another user has taken the name there. */
+/** The fallback if there is no folder in memory, or if another user has taken the name there. */
 export function memoryFolderWithin(stateFolder: string): string {
   return join(stateFolder, "memory");
 }
@@ -85,7 +91,6 @@ function sharedName({ hash8 }: FolderName): string {
 }
 
 /**
- * Where the files of a replica lie.
  * @param name `PROGRAM-REPLICA`.
  * @throws {LocalError} `SOCKET_PATH_TOO_LONG`.
  */
@@ -116,7 +121,7 @@ export function replicaPaths(
     caFile: join(stateFolder, "ca.pem"),
     clusterKeyFile: join(stateFolder, "cluster-key"),
     appSocket,
-    // No longer than the other, whose length was checked.
+    // Not longer than `appSocket`, whose length was checked.
     opsSocket: join(stateFolder, `${name}.ops`),
     readyFile: join(own, "ready.json"),
     unsavedFile: join(own, "unsaved.json"),
@@ -124,16 +129,13 @@ export function replicaPaths(
   };
 }
 
-/**
- * Writes a file beside and renames it: a reader sees the old text or the new, never half of one.
- */
+/** Replaces a file atomically, by writing a temporary file and renaming it. */
 export function replaceFile(path: string, text: string): void {
   const next = `${path}.next`;
   writeFileSync(next, text, { mode: 0o600 });
   renameSync(next, path);
 }
 
-/** Removes the folder with everything in it. */
 export function removeStateFolder(path: string): void {
   rmSync(path, { recursive: true, force: true, maxRetries: 3 });
 }

@@ -1,4 +1,4 @@
-/** Finds a running folder and asks it for its state. */
+/** Finds the run of a folder and queries its sidecars. */
 import { dirname } from "node:path";
 import { isLossShown } from "../../resources/index.ts";
 import { askSidecar, type Place } from "../inspect/index.ts";
@@ -12,8 +12,7 @@ import { placeOf, unreadyReasons } from "./sidecar-client.ts";
 import { stateFolderCandidates, stateFoldersIn, type StateRoots } from "./state-folder.ts";
 
 /**
- * The record of the `up` that runs a folder.
- * @returns undefined when none runs there.
+ * The record of the `up` that runs a folder, or undefined if none does.
  * @throws {LocalError} `FOLDER_UNREADABLE`.
  */
 export function findRun(shownFolder: string, roots: StateRoots): RunRecord | undefined {
@@ -36,8 +35,7 @@ function liveRunsIn(stateFolders: readonly string[]): RunRecord[] {
 }
 
 /**
- * The state of a running folder.
- * @returns undefined when nothing runs there.
+ * Returns undefined if the folder is not running.
  * @throws {LocalError} `FOLDER_UNREADABLE`.
  */
 export async function statusOf(
@@ -50,7 +48,7 @@ export async function statusOf(
     record.programs.map(async (recorded) => {
       const [report, unready] = await Promise.all([
         askSidecar(placeOf(recorded)),
-        // What keeps others from being ready is told of their tiers and capabilities.
+        // For other sidecars, the problems of their tiers and capabilities give the reasons.
         recorded.role === "relief" ? unreadyReasons(recorded) : [],
       ]);
       return {
@@ -68,8 +66,8 @@ export async function statusOf(
 }
 
 /**
- * The sidecars of a running folder, to be asked.
- * @param ownCommand how a person calls this program.
+ * The sidecars of a running folder.
+ * @param ownCommand How the user invokes this command.
  * @throws {LocalError} `NOT_RUNNING`, `FOLDER_UNREADABLE`.
  */
 export function placesOf(
@@ -81,7 +79,7 @@ export function placesOf(
   throw new LocalError("NOT_RUNNING", [notRunning(shownFolder, ownCommand)]);
 }
 
-/** What to say of a folder that is not up. A full stop after its name would change the path. */
+/** The folder is quoted, because a full stop after it would look like part of the path. */
 export function notRunning(folder: string, ownCommand: string) {
   return { text: `nothing runs in "${folder}"`, remedy: `Start it: ${ownCommand} up ${folder}` };
 }

@@ -1,14 +1,14 @@
 /**
- * One process that is started again when it ends, as its plan says, until it is stopped.
+ * Runs one process and restarts it according to its plan, until it is stopped.
  *
- *     idle ── start() ──▶ running ── it ends ──▶ waiting ── delay over ──▶ running
- *                            │                      │
- *                            └──── stop() ──────────┴──▶ stopped (for good)
+ *     idle ── start() ──▶ running ── exit ──▶ waiting ── delay ──▶ running
+ *                            │                   │
+ *                            └──── stop() ───────┴──▶ stopped (final)
  *
- * A process that its plan does not start again goes from running to stopped when it ends.
+ * If the plan allows no restart, an exit leads from running to stopped.
  *
- * It leads a process group of its own, so that its end is the end of its children too, and so that
- * a Ctrl-C at the terminal reaches `up` alone.
+ * The process leads its own process group, so that its children can be killed with it, and so that
+ * a Ctrl-C at the terminal reaches only `up`.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Writable } from "node:stream";
@@ -20,26 +20,25 @@ import { isStartedAgain, restartDelayMs } from "./restart-policy.ts";
 import type { Restart } from "../../resources/index.ts";
 import type { ProcessIdentity } from "./run-record.ts";
 
-/** What is run. */
 export interface ProcessPlan {
-  /** Program and arguments; the program as an absolute path. */
+  /** The absolute path of the executable, and its arguments. */
   readonly command: readonly [string, ...string[]];
   readonly folder: string;
   readonly environment: Readonly<Record<string, string>>;
-  /** Keep a pipe open to its standard input, which ends when this process does. */
+  /** Keeps a pipe to the child's standard input open. It closes when `up` exits. */
   readonly holdsPipe: boolean;
   readonly restart: Restart;
 }
 
-/** What is told of it. Listeners must not throw. */
+/** Listeners must not throw. */
 export interface ProcessListener {
   /** Called right before each start. */
   readonly onStarting?: () => void;
   readonly onStarted: (process: ProcessIdentity, pipe: Writable | null) => void;
   readonly onLine: (stream: "stdout" | "stderr", line: string) => void;
-  /** @param restartInMs when it is started again; undefined when it was stopped. */
+  /** @param restartInMs The delay until the restart. Undefined if the process was stopped. */
   readonly onEnded: (how: string, restartInMs: number | undefined) => void;
-  /** It ended by itself, and is not started again. */
+  /** The process exited by itself and is not restarted. */
   readonly onFinished?: (how: string) => void;
 }
 
@@ -56,10 +55,9 @@ type State =
 
 const groupPollMs = 20;
 
-/** How long the system may take to bury what was killed. */
+/** How long a killed process group may take to disappear. */
 const buryMs = 300;
 
-/** See the head of the file. */
 export class SupervisedProcess {
   readonly #plan: ProcessPlan;
   readonly #listener: ProcessListener;
@@ -75,30 +73,29 @@ export class SupervisedProcess {
     this.#listener = listener;
   }
 
-  /** The living process; undefined while there is none. */
+  /** Undefined while no process is running. */
   get process(): ProcessIdentity | undefined {
     return this.#state.name === "running" ? this.#state.process : undefined;
   }
 
-  /** How often it was started again. */
   get restarts(): number {
     return this.#restarts;
   }
 
-  /** How it ended last: `exit code 1`, `SIGKILL`. */
+  /** How the process last exited: `exit code 1`, `SIGKILL`. */
   get lastEnd(): string | undefined {
     return this.#lastEnd;
   }
 
-  /** Starts it. Extra calls, and calls after `stop`, are harmless. */
+  /** Repeated calls, and calls after `stop`, have no effect. */
   start(): void {
     if (this.#state.name !== "idle" || this.#stopping) return;
     this.#spawn();
   }
 
   /**
-   * Ends it for good: SIGTERM to its group, SIGKILL to what is left of the group after the grace.
-   * Resolves when the whole group is gone.
+   * Sends SIGTERM to the process group, and SIGKILL after the grace period. Resolves when the whole
+   * group has gone. The process is not restarted.
    */
   async stop(graceMs: number): Promise<void> {
     this.#stopping = true;
@@ -118,7 +115,7 @@ export class SupervisedProcess {
     await ended;
   }
 
-  /** Ends it for good and at once, without waiting. */
+  /** Kills the process group without waiting. The process is not restarted. */
   kill(): void {
     this.#stopping = true;
     const state = this.#state;
@@ -140,7 +137,7 @@ export class SupervisedProcess {
     const process = pid === undefined || startTime === undefined ? undefined : { pid, startTime };
     this.#state = { name: "running", child, process, startedAtMs: performance.now() };
     child.stdin?.on("error", () => {
-      // It ended while we wrote; its exit tells.
+      // The child exited during a write. The `exit` event reports that.
     });
     this.#follow(child);
     if (process !== undefined) this.#listener.onStarted(process, child.stdin);
@@ -155,7 +152,7 @@ export class SupervisedProcess {
     let failure: Error | undefined;
     child.once("error", (error) => {
       failure = error;
-      // Without a pid there was no process, and no exit will come.
+      // Without a pid no process was created, so there will be no `exit` event.
       if (child.pid === undefined) this.#ended(child, error.message, null);
     });
     child.once("exit", (code, signal) => {
@@ -173,7 +170,7 @@ export class SupervisedProcess {
       for (const resolve of this.#onceEnded.splice(0)) resolve();
       return;
     }
-    // Children that outlive their leader would hold its port, and run beside its successor.
+    // Surviving children would hold on to the port, and run beside the restarted process.
     if (child.pid !== undefined) killGroup(child.pid);
     if (!isStartedAgain(this.#plan.restart, exitCode)) {
       this.#state = { name: "stopped" };
@@ -201,7 +198,7 @@ function signalGroup(pid: number, signal: "SIGTERM" | 0): boolean {
   }
 }
 
-/** Waits until no process of a group is left, or the time is over. */
+/** Waits until a process group is empty, or until the timeout. */
 async function groupGone(pid: number, withinMs: number): Promise<void> {
   const deadlineMs = performance.now() + withinMs;
   while (signalGroup(pid, 0) && performance.now() < deadlineMs) await delay(groupPollMs);

@@ -1,13 +1,16 @@
-/** Which line of a crash tells why: the last one that is no frame of a stack and no decoration. */
 import { stripVTControlCharacters } from "node:util";
 
-/** Longest line that is kept, characters. */
 const maxCharacters = 200;
 
-/** Frames are indented; Node ends each crash with its version, and a printed error with a brace. */
+/**
+ * Stack frames are indented. Node ends a crash with its version, and an error object with a brace.
+ */
 const decoration = /^(\s|$|\^|[\]})]|Node\.js v\d)/;
 
-/** @returns the line without colours, shortened; undefined when it tells nothing. */
+/**
+ * Returns a line of standard error without colours and truncated, or undefined if it is a stack
+ * frame or decoration. The last such line of a crash usually gives its cause.
+ */
 export function tellingLine(written: string): string | undefined {
   const line = stripVTControlCharacters(written);
   if (decoration.test(line)) return undefined;

@@ -4,7 +4,7 @@ import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import type { Capability, Demand } from "../../resources/index.ts";
 import type { Resolved } from "./contracts.ts";
 
-/** Field number of the options `buf.validate.message`, `.oneof` and `.field`. */
+/** The field number of the options `buf.validate.message`, `.oneof` and `.field`. */
 const rulesOptionNumber = 1_159;
 
 /** One sentence for each resource whose request or response has rules, at any depth. */
