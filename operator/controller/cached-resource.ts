@@ -32,8 +32,8 @@ import {
   storedKinds,
   type StoredMetadata,
 } from "../../resources/index.ts";
-import { type Packed, Packer, SharedTexts } from "./packed.ts";
 import { targetOf, type TargetPlace } from "./scale-client.ts";
+import { Serialized, StringPool } from "./serialized.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
 /** Metadata of a stored resource, as both rooms know them. */
@@ -51,7 +51,7 @@ export interface CachedResource<
   /** Absent only before the cache took it in. */
   readonly kept?: KeptSpec<Resource["spec"]>;
   /** The status that it showed. */
-  readonly shown?: Packed<Status> | undefined;
+  readonly shown?: Serialized<Status> | undefined;
 }
 
 /** A Demand in the cache. */
@@ -79,7 +79,7 @@ type Judged<Spec> =
  * `contract.schema.descriptorSet` is the SHA-256 in hex: they are read when they are needed.
  */
 export interface KeptSpec<Spec> {
-  readonly judged: Packed<Judged<Spec>>;
+  readonly judged: Serialized<Judged<Spec>>;
   /** Undefined: it cannot be read. */
   readonly facts: SpecFacts | undefined;
 }
@@ -137,7 +137,7 @@ export const sessionTiers: ResourceType<CachedTier> = resourceType<CachedTier>({
 const noWords: CachedMetadata["labels"] = {};
 
 /** Namespaces, routes and ConfigMaps. */
-const texts = new SharedTexts();
+const strings = new StringPool();
 
 /** Metadata with the texts of the version before, where they are the same by their nature. */
 class KeptMetadata implements CachedMetadata {
@@ -155,7 +155,7 @@ class KeptMetadata implements CachedMetadata {
     const same = known?.uid === metadata.uid ? known : undefined;
     const { annotations, creationTimestamp, deletionTimestamp } = metadata;
     this.name = same?.name ?? metadata.name;
-    this.namespace = same?.namespace ?? texts.of(metadata.namespace);
+    this.namespace = same?.namespace ?? strings.intern(metadata.namespace);
     this.uid = same?.uid ?? metadata.uid;
     this.resourceVersion = metadata.resourceVersion;
     this.generation = metadata.generation;
@@ -180,14 +180,11 @@ function keeper<Kind extends string, Resource extends { readonly spec: unknown }
   factsOf: (resource: Stored<Resource, Status> & { readonly kind: Kind }) => SpecFacts,
   slimSpec: (spec: Resource["spec"]) => Resource["spec"],
 ) {
-  // How specs and statuses look differs from kind to kind.
-  const specs = new Packer<Judged<Resource["spec"]>>();
-  const statuses = new Packer<Status>();
   type Cached = CachedResource<Kind, Resource, Status>;
   return (object: Incoming<Cached>, known?: Cached): Cached => {
     const metadata = slimMetadata(object.metadata);
     if (known?.kept !== undefined && isSameSpec(metadata, known)) {
-      const shown = packed(statuses, readStatus(object.status), known);
+      const shown = serializedStatus(readStatus(object.status), known?.shown);
       return { kind, metadata: nextMetadata(metadata, known), kept: known.kept, shown };
     }
     const found = read({ ...object, apiVersion, kind, metadata });
@@ -195,8 +192,9 @@ function keeper<Kind extends string, Resource extends { readonly spec: unknown }
     const judged: Judged<Resource["spec"]> = found.ok
       ? { ok: true, spec: slimSpec(found.resource.spec) }
       : { ok: false, refusals: found.refusals };
-    const kept = keptSpec(specs, judged, { facts, known });
-    const shown = packed(statuses, found.resource.status, known);
+    const spec = Serialized.of(judged, known?.kept?.judged);
+    const kept = known?.kept?.judged === spec ? known.kept : { judged: spec, facts };
+    const shown = serializedStatus(found.resource.status, known?.shown);
     const keptMetadata = new KeptMetadata(found.resource.metadata, known?.metadata);
     return { kind, metadata: keptMetadata, kept, shown };
   };
@@ -219,7 +217,7 @@ export const keepCapability = keeper(
   storedKinds.Capability,
   (resource) => {
     const target = targetOf(resource);
-    const scaleTarget = target && texts.of(scaleTargetOf(target));
+    const scaleTarget = target && strings.intern(scaleTargetOf(target));
     return { ...contractFacts(resource), scaleTarget };
   },
   (spec) => ({ ...spec, contract: slimContract(spec.contract) }),
@@ -268,28 +266,11 @@ function nextMetadata(metadata: ObjectMeta, known: { readonly metadata: CachedMe
   return new KeptMetadata(next, known.metadata);
 }
 
-function packed<Status>(
-  packer: Packer<Status>,
+function serializedStatus<Status>(
   status: Status | undefined,
-  known: { readonly shown?: Packed<Status> | undefined } | undefined,
-): Packed<Status> | undefined {
-  return status === undefined ? undefined : packer.pack(status, known?.shown);
-}
-
-/** What is the same as in the version before is not kept twice. */
-function keptSpec<Spec>(
-  packer: Packer<Judged<Spec>>,
-  spec: Judged<Spec>,
-  {
-    facts,
-    known,
-  }: {
-    readonly facts: SpecFacts | undefined;
-    readonly known: { readonly kept?: KeptSpec<Spec> } | undefined;
-  },
-): KeptSpec<Spec> {
-  const judged = packer.pack(spec, known?.kept?.judged);
-  return known?.kept?.judged === judged ? known.kept : { judged, facts };
+  previous: Serialized<Status> | undefined,
+): Serialized<Status> | undefined {
+  return status === undefined ? undefined : Serialized.of(status, previous);
 }
 
 function contractFacts(
@@ -299,8 +280,8 @@ function contractFacts(
   const configMapRef = "json" in spec.contract ? undefined : spec.contract.schema.configMapRef;
   return {
     selector: spec.selector,
-    route: texts.of(routeOf(resource)),
-    contractMap: configMapRef && texts.of(`${metadata.namespace}/${configMapRef.name}`),
+    route: strings.intern(routeOf(resource)),
+    contractMap: configMapRef && strings.intern(`${metadata.namespace}/${configMapRef.name}`),
   };
 }
 

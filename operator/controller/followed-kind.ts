@@ -12,13 +12,13 @@ import {
 } from "../kubernetes/index.ts";
 import type { StoredMetadata } from "../../resources/index.ts";
 import type { CachedAny, CachedMetadata } from "./cached-resource.ts";
-import type { Packed } from "./packed.ts";
+import type { Serialized } from "./serialized.ts";
 import { differsBesidesStatus, type StatusWrites } from "./status-writes.ts";
 
 /** An object of such a kind. */
 export interface Followed<Status> extends ApiObject, CachedAny {
   readonly metadata: CachedMetadata;
-  readonly shown?: Packed<Status> | undefined;
+  readonly shown?: Serialized<Status> | undefined;
 }
 
 /** What a kind is followed with. */

@@ -8,7 +8,7 @@ import {
   type Surroundings,
 } from "../kubernetes/index.ts";
 import { definedKinds, type StoredMetadata } from "../../resources/index.ts";
-import type { Packed } from "./packed.ts";
+import type { Serialized } from "./serialized.ts";
 import type { RefusalLog } from "./refusal-log.ts";
 import { isTerminal } from "./refused-slowly.ts";
 
@@ -53,13 +53,13 @@ interface Target<Status> {
   /** Version that the last write of ours made. */
   ownVersion: string | undefined;
   /** What the cache showed since that write. */
-  shown: { readonly version: string; readonly status: Packed<Status> | undefined } | undefined;
+  shown: { readonly version: string; readonly status: Serialized<Status> | undefined } | undefined;
 }
 
 /** An object whose status stands: what is wanted is what the cache shows. */
 interface Rest<Status> {
   /** The cache's own: nothing is kept twice. */
-  readonly status: Packed<Status>;
+  readonly status: Serialized<Status>;
   readonly writtenAtMs: number | undefined;
 }
 
@@ -100,7 +100,7 @@ export class StatusWrites<Status extends WritableStatus> {
   }
 
   /** What should stand. @param shown what the cache shows. */
-  want(metadata: StoredMetadata, wanted: Status, shown: Packed<Status> | undefined): void {
+  want(metadata: StoredMetadata, wanted: Status, shown: Serialized<Status> | undefined): void {
     const { uid, generation } = metadata;
     const key = keyOf(metadata);
     this.#forgetRefusal(metadata);
@@ -131,7 +131,7 @@ export class StatusWrites<Status extends WritableStatus> {
   }
 
   /** The cache shows an object: what somebody else wrote over ours is written again. */
-  observe(metadata: StoredMetadata, shown: Packed<Status> | undefined): void {
+  observe(metadata: StoredMetadata, shown: Serialized<Status> | undefined): void {
     const { uid, resourceVersion: version } = metadata;
     const target = this.#targetOf(metadata);
     if (target !== undefined) {

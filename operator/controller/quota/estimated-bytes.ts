@@ -1,6 +1,6 @@
 /** An estimate of the operator's memory for an object in a cache. */
 import type { ApiObject } from "../../kubernetes/index.ts";
-import { Packed } from "../packed.ts";
+import { Serialized } from "../serialized.ts";
 
 /** Its places in indexes and queues, and what the loops remember of it. */
 const objectBytes = 2_560;
@@ -8,14 +8,12 @@ const objectBytes = 2_560;
 const valueBytes = 32;
 /** A label besides its text: V8 makes a new shape of object for each new name. */
 const labelBytes = 128;
-/** So much of a spec or a status is usually packed to a quarter, characters. */
-const usualLength = 2_048;
 
 /** Usual resources and pods stay below this, and take a third of their estimate in the heap. */
 const usualBytes = 6_144;
 
 /**
- * Measured: 4 KiB for a usual Demand, and 75 KiB with the largest selector. What is more than usual
+ * Measured: 5 KiB for a usual Demand, and 75 KiB with the largest selector. What is more than usual
  * counts twice: the heap holds all of it, and the process takes up to twice as much as its heap.
  */
 export function estimatedBytes(object: ApiObject): number {
@@ -26,11 +24,7 @@ export function estimatedBytes(object: ApiObject): number {
 
 function bytesOf(value: unknown): number {
   if (typeof value === "string") return valueBytes + 2 * value.length;
-  if (value instanceof Packed) {
-    // Not its packed length: other namespaces can change that, and could make this one full.
-    const usual = Math.min(value.jsonLength, usualLength);
-    return valueBytes + Math.ceil(usual / 4) + 2 * (value.jsonLength - usual);
-  }
+  if (value instanceof Serialized) return valueBytes + value.sizeBytes;
   if (typeof value !== "object" || value === null) return 0;
   let sizeBytes = valueBytes;
   for (const [key, part] of Object.entries(value)) sizeBytes += 2 * key.length + bytesOf(part);

@@ -268,7 +268,7 @@ function goalsOf(rows: ReadonlyMap<string, BenchRow>, { resources, burst, hardFa
   const empty = of("resident, no resource");
   return [
     ratio("resident, no resource, MB", empty, "<= 130"),
-    ratio(`growth at ${resources}, MB`, of(`resident, ${resources} resources`) - empty, "<= 40"),
+    ratio(`growth at ${resources}, MB`, of(`resident, ${resources} resources`) - empty, "<= 60"),
     ratio("edit to Accepted p99, ms", of("edit to Accepted, p99"), "<= 1000"),
     ratio("start to synced, ms", of("start to synced"), "<= 5000"),
     ratio("status applies/s", of("status applies"), ">= 300"),

@@ -112,6 +112,6 @@ test("a large contract or annotation in a resource is not kept", () => {
   expect([readOf(demand).ok, readOf(capability).ok]).toEqual([true, true]);
   for (const kept of [demand, capability]) {
     expect(JSON.stringify(kept).length).toBeLessThan(10_000);
-    expect(kept.kept?.judged.length).toBeLessThan(5_000);
+    expect(kept.kept?.judged.sizeBytes).toBeLessThan(5_000);
   }
 });

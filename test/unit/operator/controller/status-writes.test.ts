@@ -4,7 +4,7 @@ import {
   differsBesidesStatus,
   StatusWrites,
 } from "../../../../operator/controller/status-writes.ts";
-import { type Packed, Packer } from "../../../../operator/controller/packed.ts";
+import { Serialized } from "../../../../operator/controller/serialized.ts";
 import type { Refusal } from "../../../../operator/controller/refusal-log.ts";
 import { ApiError, type ApiObject, silentLog } from "../../../../operator/kubernetes/index.ts";
 import type { StoredMetadata } from "../../../../resources/index.ts";
@@ -18,8 +18,7 @@ interface Told {
 
 const { metadata } = readable(storedDemand());
 const status = (ready: number): Told => ({ ready, conditions: [] });
-const packer = new Packer<Told>();
-const shown = (ready: number): Packed<Told> => packer.pack(status(ready));
+const shown = (ready: number): Serialized<Told> => Serialized.of(status(ready));
 
 /** Statuses that are written when a test lets them be, and timers that it fires. */
 function rig() {
