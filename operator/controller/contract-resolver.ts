@@ -5,6 +5,7 @@
  * keeps no copy of either: whoever may write some could fill it.
  */
 import { createHash } from "node:crypto";
+import { LRUCache } from "lru-cache";
 import type { DescriptorSetBytes } from "../control/index.ts";
 import { labels } from "../manifests/index.ts";
 import { ApiError } from "../kubernetes/index.ts";
@@ -13,9 +14,7 @@ import {
   nearestName,
   type ProtobufContract,
 } from "../../resources/index.ts";
-import { RecentMap } from "../../runtime/pure/recent-map.ts";
 import { readDescriptorSet } from "../../sidecar/contract/contract-descriptors.ts";
-import { ByteBoundedMap } from "./byte-bounded-map.ts";
 import type { ContractMap } from "./cluster-objects.ts";
 import type { DecodingTime } from "./quota/decoding-time.ts";
 import { maxServedBytes, type ServedSets } from "./quota/served-sets.ts";
@@ -136,14 +135,14 @@ const inline = "spec.contract.schema.descriptorSet";
 export class ContractResolver {
   readonly #sources: ContractSources;
   /** By namespace, name and key. */
-  readonly #maps = new ByteBoundedMap<Remembered>(maxRememberedBytes);
+  readonly #maps = new LRUCache<string, Remembered>({ maxSize: maxRememberedBytes });
   /** By place, hash and names of the messages. */
-  readonly #verdicts = new ByteBoundedMap<Verdict>(maxRememberedBytes);
+  readonly #verdicts = new LRUCache<string, Verdict>({ maxSize: maxRememberedBytes });
   /** By hash. */
-  readonly #sets = new ByteBoundedMap<KnownSet>(maxRecentSetBytes);
+  readonly #sets = new LRUCache<string, KnownSet>({ maxSize: maxRecentSetBytes });
   readonly #decodingTime: DecodingTime;
   /** Read last: hundreds of resources may name keys of one that has changed. */
-  readonly #recent = new RecentMap<string, KeptConfigMap>(maxRecentMaps);
+  readonly #recent = new LRUCache<string, KeptConfigMap>({ max: maxRecentMaps });
 
   constructor(sources: ContractSources, decodingTime: DecodingTime) {
     this.#decodingTime = decodingTime;
@@ -152,7 +151,7 @@ export class ContractResolver {
 
   /** What is remembered, bytes. */
   get rememberedBytes(): number {
-    return this.#maps.bytes + this.#verdicts.bytes + this.#sets.bytes;
+    return this.#maps.calculatedSize + this.#verdicts.calculatedSize + this.#sets.calculatedSize;
   }
 
   /**
@@ -214,7 +213,7 @@ export class ContractResolver {
     const untilMs = this.#sources.nowMs() + (isThere ? readAgainMs : missingReadMs);
     const remembered = { found, version, untilMs };
     const textBytes = at.length + (found.ok ? found.where : found.problem).length;
-    this.#maps.set(at, remembered, entryBytes + textBytes);
+    this.#maps.set(at, remembered, { size: entryBytes + textBytes });
     return remembered;
   }
 
@@ -230,7 +229,7 @@ export class ContractResolver {
     const set = await read();
     const verdict = typeof set === "string" ? refused(set) : verdictOn(contract, set, where);
     const textBytes = key.length + (verdict.ok ? 0 : verdict.problem.length);
-    this.#verdicts.set(key, verdict, entryBytes + textBytes);
+    this.#verdicts.set(key, verdict, { size: entryBytes + textBytes });
     return verdict;
   }
 
@@ -243,7 +242,7 @@ export class ContractResolver {
     const decoded = this.#decodingTime.spend(namespace, content, messagesOf);
     const set = { descriptorSet: { hash, content }, ...decoded };
     const namesBytes = set.messages.reduce((sum, name) => sum + nameBytes + name.length, 0);
-    this.#sets.set(hash, set, entryBytes + content.length + namesBytes);
+    this.#sets.set(hash, set, { size: entryBytes + content.length + namesBytes });
     return set;
   }
 

@@ -185,7 +185,7 @@ const operatorRooms: readonly Room[] = [
       // What the operator says of a contract holds for sidecars: one reader for both.
       "sidecar/contract/contract-descriptors.ts",
     ],
-    messages,
+    [...messages, "lru-cache"],
   ),
   room(
     "operator/main",
