@@ -2,7 +2,7 @@ import { CachedMetrics } from "../runtime/cached-metrics.ts";
 import { guardListener } from "../runtime/listener/index.ts";
 import { HealthServer, type HealthServerOptions } from "./kubernetes/index.ts";
 
-/** Connections at once. The kubelet and Prometheus need a few. */
+/** The kubelet and Prometheus need only a few. */
 const maxConnections = 256;
 
 /** A health server that answers the kubelet whatever others do with their connections. */

@@ -1,4 +1,4 @@
-/** The operator's configuration: arguments and environment, read here and nowhere else. */
+/** The operator's configuration. Arguments and environment variables are read only here. */
 import { hostname } from "node:os";
 import { isIP, isIPv6 } from "node:net";
 import { parseArgs } from "node:util";
@@ -7,37 +7,35 @@ import { namespaceQuotaPercent } from "../resources/index.ts";
 import { type LogLevel, parseDuration } from "../runtime/index.ts";
 import { errorMessage } from "../runtime/error-message.ts";
 
-/** Everything an operator is told. */
 export interface OperatorConfig {
-  /** Namespace that it runs in: of its Lease, its Secret and its ConfigMap. */
+  /** The namespace of the operator, and of its Lease, Secret and ConfigMap. */
   readonly namespace: string;
-  /** Name of this process in events; the pod's. */
+  /** Identifies this process in events. */
   readonly podName: string;
-  /** Address under which sidecars reach this process. */
+  /** The address at which sidecars reach this process. */
   readonly podIp: string;
-  /** Cluster that its authority speaks for, `[-a-z0-9.]{1,63}`. */
+  /** The cluster that its CA issues certificates for, `[-a-z0-9.]{1,63}`. */
   readonly clusterId: string;
   /** Port of the control stream. */
   readonly controlPort: number;
   /** Port of `/healthz`, `/readyz` and `/metrics`. */
   readonly healthPort: number;
-  /** How pods get a sidecar, as the installation says. */
+  /** How pods get a sidecar in this installation. */
   readonly injection: InjectionWay;
-  /** Port that the API server asks about pods; of no use unless `injection` is `webhook`. */
+  /** Port of the admission webhook. Used only if `injection` is `webhook`. */
   readonly webhookPort: number;
-  /** Namespaces that it looks at; an empty list is every one. At most `maxWatchNamespaces`. */
+  /** At most `maxWatchNamespaces`. An empty list means all namespaces. */
   readonly watchNamespaces: readonly string[];
   /** The share of the operator's memory that one namespace may use. */
   readonly namespaceQuotaPercent: number;
-  /** Namespace of the discovery agents; undefined: there are none. */
+  /** Undefined if the installation has no discovery agents. */
   readonly discoveryAgentNamespace: string | undefined;
   readonly lease: LeaseConfig;
   readonly logLevel: LogLevel;
-  /** Where the API server is: a kubeconfig's path, or what the kubelet gives a pod. */
   readonly apiServer: ApiServerConfig;
 }
 
-/** The Lease of the leader. */
+/** The Lease for leader election. */
 export interface LeaseConfig {
   readonly name: string;
   readonly leaseDurationMs: number;
@@ -45,7 +43,7 @@ export interface LeaseConfig {
   readonly retryPeriodMs: number;
 }
 
-/** Where the API server is. */
+/** How to reach the API server: with a kubeconfig, or with what the kubelet gives a pod. */
 export type ApiServerConfig =
   | { readonly from: "kubeconfig"; readonly path: string }
   | {
@@ -56,7 +54,7 @@ export type ApiServerConfig =
       readonly folder?: string;
     };
 
-/** A configuration that cannot be: option, value, bound, remedy. */
+/** An invalid configuration. The message names the option, its value and what is allowed. */
 export class ConfigError extends Error {
   override readonly name = "ConfigError";
   readonly code = "CONFIG_INVALID";
@@ -67,7 +65,7 @@ const logLevels: readonly LogLevel[] = ["trace", "debug", "info", "warn", "error
 /** Source: Kubernetes, "Object Names and IDs": an RFC 1123 label. */
 const namespacePattern = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 
-/** Five watches for each namespace, of the client's 160 connections. */
+/** Each namespace needs five watches, and the client has 160 connections. */
 export const maxWatchNamespaces = 24;
 
 const options = {
@@ -95,8 +93,8 @@ type Values = ReturnType<typeof parse>;
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * Reads the configuration. An option wins over the variable that a pod gets it by: `POD_NAMESPACE`,
- * `POD_NAME`, `POD_IP` (downward API), `KUBERNETES_SERVICE_HOST` and `…_PORT`.
+ * Reads the configuration. A flag overrides the corresponding environment variable:
+ * `POD_NAMESPACE`, `POD_NAME`, `POD_IP` (downward API), `KUBERNETES_SERVICE_HOST` and `…_PORT`.
  * @throws {ConfigError}
  */
 export function readConfig(
@@ -130,12 +128,12 @@ export function readConfig(
   };
 }
 
-/** Host that listeners of every address of the pod's family are bound to. */
+/** The wildcard address of the pod's IP family. */
 export function anyAddressOf({ podIp }: Pick<OperatorConfig, "podIp">): string {
   return isIPv6(podIp) ? "::" : "0.0.0.0";
 }
 
-/** `HOST:PORT` under which sidecars reach an operator; the name of a leader in the Lease. */
+/** The `HOST:PORT` at which sidecars reach an operator. It is also its identity in the Lease. */
 export function controlAddressOf(config: Pick<OperatorConfig, "podIp" | "controlPort">): string {
   const { podIp, controlPort } = config;
   return `${isIPv6(podIp) ? `[${podIp}]` : podIp}:${controlPort.toString()}`;
@@ -219,7 +217,7 @@ function leaseOf(values: Values): LeaseConfig {
   const leaseDurationMs = durationOf(values, "lease-duration");
   const renewDeadlineMs = durationOf(values, "renew-deadline");
   const retryPeriodMs = durationOf(values, "retry-period");
-  // Source: client-go, leaderelection: who stops late and who starts early must not overlap.
+  // The old leader must stop before a new one can start. Source: client-go, leaderelection.
   if (!(leaseDurationMs > renewDeadlineMs && renewDeadlineMs > 1.2 * retryPeriodMs)) {
     throw new ConfigError(
       "--lease-duration must be longer than --renew-deadline, and that longer than 1.2 times --retry-period. For example: 15s, 10s, 2s",

@@ -1,4 +1,3 @@
-/** Injection by webhook: its listener, which answers by the settings of the moment. */
 import type { Logger, Metrics } from "../runtime/index.ts";
 import { anyAddressOf, type OperatorConfig } from "./config.ts";
 import type { ControlPlane } from "./control/index.ts";
@@ -7,7 +6,6 @@ import { ownObjects } from "./manifests/index.ts";
 import type { Surroundings } from "./kubernetes/index.ts";
 import { type AskedPod, verdictOn, WebhookServer } from "./injection/webhook/index.ts";
 
-/** What the webhook is made of. */
 export interface InjectionWebhookComponents {
   readonly settings: Pick<InjectionSettingsCache, "settings" | "hasSynced">;
   readonly surroundings: Surroundings;
@@ -15,10 +13,10 @@ export interface InjectionWebhookComponents {
   readonly log: Logger;
 }
 
-/** Meanwhile the API server learns that this replica is gone, ms. */
+/** How long the webhook still responds during shutdown, until the API server stops calling it. */
 const lingerMs = 3_000;
 
-/** One in each replica; who leads does not matter. */
+/** The admission webhook that injects sidecars. Every replica serves it, leader or not. */
 export class InjectionWebhook {
   readonly #config: OperatorConfig;
   readonly #settings: InjectionWebhookComponents["settings"];
@@ -38,14 +36,14 @@ export class InjectionWebhook {
     this.#server = new WebhookServer({ ...judging, clock, timers, log, metrics }, [name]);
   }
 
-  /** Why it cannot be asked yet; undefined: it can. */
+  /** Why it cannot serve requests yet. Undefined if it can. */
   get trouble(): string | undefined {
     if (!this.#isOpen) return "its listener is not open yet";
     return this.#settings.hasSynced ? undefined : "the settings of injection are not read yet";
   }
 
   /**
-   * Opens the listener, with a certificate of the control plane's authority.
+   * Opens the listener, with a certificate from the control plane's CA.
    * @throws {WebhookError} `LISTEN_FAILED`.
    */
   async open(plane: ControlPlane): Promise<void> {
@@ -57,12 +55,12 @@ export class InjectionWebhook {
     this.#isOpen = true;
   }
 
-  /** The process will end: answers go on, and send who asks to another replica. */
+  /** Begins the shutdown. Requests are still served, but clients move to another replica. */
   leave(): void {
     this.#left ??= this.#server.leave(lingerMs);
   }
 
-  /** Ends all of it, 3 to 4 s after `leave`. */
+  /** Closes the listener, 3 to 4 s after `drain`. */
   async close(): Promise<void> {
     this.leave();
     await this.#left;

@@ -1,7 +1,3 @@
-/**
- * Injection as far as the operator has to do with it: where the trust bundle stands, the webhook
- * where that is the way of this installation, and pods that opted in and have no sidecar.
- */
 import type { Metrics, RootLogger } from "../runtime/index.ts";
 import { packageVersion } from "../runtime/package-version.ts";
 import type { OperatorConfig } from "./config.ts";
@@ -18,36 +14,38 @@ import {
 import { InjectionWebhook } from "./injection-webhook.ts";
 import type { ApiClient, EventRecorder, Surroundings } from "./kubernetes/index.ts";
 
-/** What injection works with. */
 export interface InjectionComponents {
-  /** Reads for every replica. */
+  /** For reads, which every replica makes. */
   readonly client: ApiClient;
   /** Writes only while this process leads. */
   readonly guarded: ApiClient;
-  /** Of every sidecar, as they are now. */
+  /** The current settings for all sidecars. */
   readonly settings: InjectionSettingsCache;
   readonly surroundings: Surroundings;
   readonly metrics: Metrics;
   readonly logger: RootLogger;
   /** Writes with `guarded`. */
   readonly recorder: EventRecorder;
-  /** PEM of the authorities, as it is now. */
+  /** Returns the current CA certificates as PEM. */
   readonly bundlePem: () => string;
 }
 
-/** How often it is looked whether pods can be made, until they can, ms. */
+/** How often to check whether the trust bundle has been published, until it has. */
 const lookMs = 500;
 
-/** See the head of the file. */
+/**
+ * The operator's part in sidecar injection. It publishes the trust bundle, serves the webhook if
+ * the installation uses one, and warns about pods that opted in but have no sidecar.
+ */
 export class Injection {
   readonly #components: InjectionComponents;
-  /** The operator's own. */
+  /** The operator's own namespace. */
   readonly #namespace: string;
   readonly #trustBundle: TrustBundle;
   readonly #missing: MissingSidecarsLoop;
-  /** Undefined: pods get their sidecar in another way. */
+  /** Undefined if pods get their sidecar in another way. */
   readonly #webhook: InjectionWebhook | undefined;
-  /** The trust bundle stood where injection reads it, so that opted-in pods can be made. */
+  /** The trust bundle was found where injection reads it, so opted-in pods can be created. */
   #isPlaced = false;
   #isStopped = false;
 
@@ -76,7 +74,7 @@ export class Injection {
       : undefined;
   }
 
-  /** Why pods that opted in cannot be made yet; undefined: they can. */
+  /** Why opted-in pods cannot be created yet. Undefined if they can. */
   get trouble(): string | undefined {
     if (this.#webhook?.trouble !== undefined) return this.#webhook.trouble;
     return this.#isPlaced
@@ -84,48 +82,48 @@ export class Injection {
       : "pods that opted in cannot be made: the leading operator has not written the trust bundle yet";
   }
 
-  /** Begins to follow the settings. */
+  /** Starts to watch the settings, and to wait for the trust bundle. */
   watch(): void {
     this.#components.settings.start();
     void this.#awaitTrust();
   }
 
   /**
-   * Begins to answer the API server.
+   * Starts the webhook, if there is one.
    * @throws {WebhookError} `LISTEN_FAILED`.
    */
   async open(plane: ControlPlane): Promise<void> {
     await this.#webhook?.open(plane);
   }
 
-  /** This process leads, and has looked after its authority. */
+  /** Call this when the process is the leader and has checked its CA. */
   lead(): void {
     this.#trustBundle.start();
     this.#missing.start();
   }
 
-  /** Another authority is trusted, or one less. */
+  /** Call this when a CA was added to the trust bundle or removed from it. */
   bundleChanged(): void {
     this.#trustBundle.changed();
   }
 
-  /** The process will end: who asks is sent to another replica. */
+  /** Begins the shutdown: clients of the webhook move to another replica. */
   leave(): void {
     this.#webhook?.leave();
   }
 
-  /** Leads no more; final. */
+  /** Stops the leader's loops for good. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all([this.#trustBundle.stop(), this.#missing.stop()]);
   }
 
-  /** Answers the API server no more; final. */
+  /** Closes the webhook and the watch of the settings for good. */
   async close(): Promise<void> {
     await Promise.all([this.#webhook?.close(), this.#components.settings.stop()]);
   }
 
-  /** Never rejects. Not looked at again later: the leader puts right what others change. */
+  /** Never rejects. One success is enough, because the leader reverts changes by others. */
   async #awaitTrust(): Promise<void> {
     const { client, surroundings } = this.#components;
     while (!this.#isStopped) {

@@ -1,10 +1,11 @@
 #!/usr/bin/env node
 /**
- * Entry of the operator. The only file of it that reads signals and ends the process.
+ * The operator's entry point, and its only file that handles signals and exits the process.
  *
  *     node operator/main.js [--namespace NAME] [--kubeconfig FILE] [--log-level LEVEL] …
  *
- * Exit codes: 0 ended in order; 1 failed, or lost the lead; 2 refused to start.
+ * Exit codes: 0 after a graceful shutdown, 1 after a failure or lost leadership, 2 if it refused to
+ * start.
  */
 import "../runtime/small-start.ts";
 import { createLogger, type RootLogger } from "../runtime/index.ts";
@@ -33,7 +34,7 @@ async function start(config: OperatorConfig, logger: RootLogger): Promise<Operat
   try {
     return await Operator.start(config, {
       logger,
-      // No clean-up: another one leads by now, and whatever this one did could undo its work.
+      // No cleanup: another replica leads by now, and any write could undo its work.
       onLeadLost: () => {
         log.fatal({}, "the lead was lost: stopping without further writes");
         void logger.flush().finally(() => process.exit(exitCode.failed));
@@ -49,7 +50,7 @@ async function start(config: OperatorConfig, logger: RootLogger): Promise<Operat
   }
 }
 
-/** Ends once, whoever asks first; a second signal ends at once. */
+/** The first signal starts a graceful shutdown. A second one exits at once. */
 function endOnSignals(operator: Operator, logger: RootLogger): void {
   let ending = false;
   const end = (signal: string): void => {

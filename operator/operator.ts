@@ -1,8 +1,9 @@
 /**
- * The operator's process: its parts, and the order in which they start and end.
+ * The operator's process: its components, and the order in which they start and stop.
  *
- * Every replica follows the cluster, listens for sidecars and is ready; one leads and acts. Who
- * leads no more writes nothing: each write asks the Lease first, and the process ends.
+ * Every replica watches the cluster, listens for sidecars and becomes ready, but only the leader
+ * acts. A replica that has lost the leadership writes nothing: each write checks the Lease first,
+ * and the process exits.
  */
 import { createMetrics, type Logger, type RootLogger, Shutdown } from "../runtime/index.ts";
 import { memoryLimitBytes } from "../runtime/memory-limit.ts";
@@ -40,23 +41,22 @@ import {
   type Surroundings,
 } from "./kubernetes/index.ts";
 
-/** What an operator is started with besides its configuration. */
 export interface OperatorComponents {
   readonly logger: RootLogger;
-  /** It led and does not any more, not by its own will: the process must end at once. */
+  /** Called if the leadership is lost involuntarily. The process must exit at once. */
   readonly onLeadLost: () => void;
-  /** It cannot go on; the error says why. */
+  /** Called after a fatal error. */
   readonly onFailed: (error: unknown) => void;
 }
 
-/** While there is no authority yet, it is asked for again after this. */
+/** How often to try to load the CA while it does not exist. */
 const authorityRetryMs = 1_000;
-/** One try of so many is logged: a fresh installation has it after a few seconds. */
+/** Only every nth attempt is logged. A new installation has its CA after a few seconds. */
 const authorityTriesPerLine = 15;
-/** At a first start the leader makes it sooner. */
+/** The first attempt that is logged. On a first start, the leader creates the CA before that. */
 const quietTries = 3;
 
-/** Steps of the end; all of them together fit into the 30 s that a pod is given. */
+/** Timeouts of the shutdown steps. Together they fit into a pod's grace period of 30 s. */
 const endMs = {
   loops: 12_000,
   events: 2_000,
@@ -77,16 +77,16 @@ export class Operator {
   readonly #guarded: ApiClient;
   readonly #election: LeaderElection;
   readonly #sidecars = new SidecarsOfPlane();
-  /** Of the control stream; the runtime has its own. */
+  /** Spillway's own metrics. `operator/kubernetes` has a separate registry. */
   readonly #metrics = createMetrics();
   readonly #loops: OperatorLoops;
   readonly #injection: Injection;
-  /** Undefined: the installation has none. */
+  /** Undefined if the installation has no discovery agents. */
   readonly #agents: DiscoveryAgents | undefined;
   readonly #healthServer: HealthServer;
   readonly #shutdown: Shutdown;
   #control: { readonly plane: ControlPlane; readonly authority: Authority } | undefined;
-  /** Why there is none yet. */
+  /** Why `#control` is still undefined. */
   #controlObstacle = "its listener is not open yet";
   #isLeading = false;
   #isEnding = false;
@@ -152,8 +152,8 @@ export class Operator {
   }
 
   /**
-   * Starts an operator. It is a candidate at once, and leads when it is elected.
-   * @throws {ApiError} `CREDENTIALS_INVALID`; Node's errors of the health port.
+   * Starts an operator, which joins the leader election at once.
+   * @throws {ApiError} `CREDENTIALS_INVALID`. Node's errors if the health port cannot be opened.
    */
   static async start(config: OperatorConfig, components: OperatorComponents): Promise<Operator> {
     const credentials = await credentialsOf(config.apiServer);
@@ -169,8 +169,8 @@ export class Operator {
   }
 
   /**
-   * Ends in order: acts no more, lets sidecars go, gives the lease back.
-   * @returns whether every step ended well and in time.
+   * Shuts down gracefully: stops the loops, disconnects the sidecars, and releases the Lease.
+   * @returns whether every step succeeded in time.
    */
   end(reason: string): Promise<boolean> {
     this.#isEnding = true;
@@ -187,7 +187,7 @@ export class Operator {
         ...lease,
         namespace,
         identity: controlAddressOf(this.#config),
-        // Uninstalling takes the permissions away before the leader can give its Lease back.
+        // Uninstalling removes the permissions before the leader can release its Lease.
         ...(uid === undefined ? {} : { account: { uid, annotation } }),
         onElected: () => {
           this.#isLeading = true;
@@ -219,14 +219,14 @@ export class Operator {
     });
   }
 
-  /** Last first: see `endMs`. */
+  /** The steps run in reverse order. */
   #endSteps(recorder: EventRecorder): void {
     const step = (name: string, timeoutMs: number, end: () => Promise<void> | void): void => {
       this.#shutdown.add({ name, timeoutMs, end });
     };
     step("connections to the API server", endMs.other, () => this.#client.close());
     step("health", endMs.other, () => this.#healthServer.close());
-    // After the lease: whoever leads next need not wait for it.
+    // Runs after the Lease is released, so that the next leader need not wait for it.
     step("webhook", endMs.webhook, () => this.#injection.close());
     step("lease", endMs.lease, () => this.#election.release());
     step("control stream", endMs.control, () => this.#control?.plane.close());
@@ -236,7 +236,7 @@ export class Operator {
     });
   }
 
-  /** The first leader makes the authority; the others wait until there is one. Never rejects. */
+  /** The first leader creates the CA, and the other replicas wait for it. Never rejects. */
   async #openControl(): Promise<void> {
     try {
       const authority = await this.#authority();
@@ -261,7 +261,7 @@ export class Operator {
         return await Authority.open({ secrets, wallClock }, { clusterId });
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
-        // Who does not lead may not make it; while there is no API server nobody can.
+        // Only the leader may create it, and only while the API server is available.
         this.#controlObstacle =
           `the Secret ${namespace}/${ownObjects.authority} is missing (${error.code}). The leading ` +
           "operator writes it within 2 minutes";
@@ -299,7 +299,7 @@ export class Operator {
     );
   }
 
-  /** Acts, once this process leads and its control stream is open; whichever comes last. */
+  /** Starts to act when this process is the leader and its control plane is open. */
   #lead(): void {
     if (!this.#isLeading || this.#control === undefined || this.#isEnding) return;
     const { plane } = this.#control;
@@ -321,7 +321,7 @@ export class Operator {
     });
   }
 
-  /** Says who leads to sidecars that come here. */
+  /** Redirects sidecars that connect to this replica to the leader. */
   #follow(): void {
     if (this.#isLeading) return;
     const { holder } = this.#election;
@@ -339,7 +339,7 @@ function credentialsOf(apiServer: ApiServerConfig): Promise<Credentials> {
     : kubeconfigCredentials({ path: apiServer.path });
 }
 
-/** The runtime's field for a caught error has another name than ours. */
+/** `operator/kubernetes` logs a caught error as `error`, but our logger expects `err`. */
 function logOf(logger: Logger): Log {
   const line =
     (write: Logger["info"]): Log["info"] =>

@@ -1,8 +1,10 @@
 /**
- * Which resources select a pod, told to the control stream. A pod is told of nothing
- * before everything that may select it was looked at: what a new leader has not looked at yet must
- * not seem to be gone, since a sidecar drops the queue of a Demand that is. What was looked at and
- * cannot be told is named as kept: sidecars leave what they hold of it as it is.
+ * Computes which resources select each pod, and passes that assignment to the control stream.
+ *
+ * A pod gets no assignment until every resource that may select it has been reconciled. Otherwise a
+ * resource that a new leader has not reached yet would look deleted, and a sidecar drops the queue
+ * of a deleted Demand. A resource that was reconciled but cannot be served is marked as retained,
+ * so sidecars leave it as it is.
  */
 import {
   controlLimits,
@@ -30,7 +32,6 @@ import { byUid } from "./reported.ts";
 import { sharingOf } from "./sharing.ts";
 import type { World } from "./world.ts";
 
-/** What assignments work with. */
 export interface AssignmentsComponents {
   readonly world: Pick<
     World,
@@ -40,19 +41,19 @@ export interface AssignmentsComponents {
   readonly sidecars: Pick<Sidecars, "assign" | "release">;
 }
 
-/** Unreadable resources of a namespace, at most; with more of them no pod of it is told. */
+/** If a namespace has more invalid resources than this, its pods get no assignments. */
 const maxUnread = 1_024;
 
-/** A place in a list: 8 bytes, and what the list and the heap keep in reserve. */
+/** One list entry: 8 bytes, plus the spare capacity of the list and the heap. */
 const entryBytes = 16;
 
-/** What is served of each resource, and to whom. */
+/** Which version of each resource is served, and to which pods. */
 export class Assignments {
   readonly demands: KindAssignments<Demand, DesiredDemand>;
   readonly capabilities: KindAssignments<Capability, DesiredCapability>;
   readonly tiers: KindAssignments<SessionTier, DesiredTier>;
   readonly #components: AssignmentsComponents;
-  /** What the assignment of each pod takes of its namespace's quota, by uid. */
+  /** What each pod's assignment is charged to its namespace's quota, by uid. */
   readonly #countedBytes = new Map<string, number>();
 
   constructor(components: AssignmentsComponents) {
@@ -66,11 +67,11 @@ export class Assignments {
     this.tiers = new KindAssignments({ told: desiredTier, kept: keptTier }, quota);
   }
 
-  /** Tells the control stream what selects a pod, once all that may select it was looked at. */
+  /** Sends a pod's assignment, once all resources that may select it have been reconciled. */
   assign(pod: CachedPod): void {
     const { world, sidecars } = this.#components;
-    // What selects it is not known: its sidecar goes on with what it holds. Its last assignment
-    // must go, or it would keep old contracts in memory.
+    // We cannot know what selects it, so its sidecar continues with what it has. Release its last
+    // assignment, which would keep old contracts in memory.
     if (pod.hasTooManyLabels === true) return this.release(pod);
     const selecting = world.selecting(pod);
     const unread = world.unreadIn(pod.metadata.namespace ?? "");
@@ -99,8 +100,8 @@ export class Assignments {
   }
 
   /**
-   * For a pod of a full namespace, which is told nothing. It counts no more than what selects it
-   * now. Else the namespace would stay full after its resources were deleted.
+   * For a pod in a full namespace, which gets no new assignment. Lowers its charge to what selects
+   * it now. Otherwise the namespace would stay full after its resources were deleted.
    */
   recount(pod: CachedPod): void {
     const { world } = this.#components;
@@ -110,14 +111,14 @@ export class Assignments {
     this.#count(pod, Math.min(countedBytes, this.#bytesOf(selecting, kept)));
   }
 
-  /** @param kept the tier whose sessions the pod keeps. */
+  /** @param reliefTier the tier of which the pod is a relief pod. */
   #bytesOf(lists: PodLists, kept: CachedTier | undefined): number {
-    // Such a pod is told of every pod of its tier. Measured: about 80 B for each.
+    // A relief pod gets a list of all pods of its tier. Measured: about 80 B for each.
     const fronts = kept === undefined ? 0 : this.#components.world.podsSelectedBy(kept).length;
     return entryBytes * (entriesOf(lists) + 6 * fronts);
   }
 
-  /** The control stream forgets a pod. */
+  /** Makes the control stream forget a pod. */
   release(pod: CachedPod): void {
     this.#components.sidecars.release(pod.metadata.uid ?? "");
     this.#count(pod, 0);
@@ -129,14 +130,14 @@ export class Assignments {
     else this.#countedBytes.set(uid, sizeBytes);
   }
 
-  /** Tiers whose pods share their sessions, with who takes part. */
+  /** Adds the participants to the tiers whose pods share their sessions. */
   #shared(
     desired: readonly DesiredTier[],
     selecting: readonly CachedTier[],
     pod: CachedPod,
   ): readonly DesiredTier[] {
     const known = byUid(selecting);
-    // What is beyond the bound is told to nobody, and there may be thousands.
+    // Tiers beyond the limit are never sent, and there may be thousands.
     return firstByName(desired).flatMap((tier) => {
       const cached = known.get(tier.uid);
       if (cached === undefined || tier.route === undefined) return [tier];
@@ -149,7 +150,7 @@ export class Assignments {
 type PodLists = Readonly<Record<"demands" | "capabilities" | "tiers", readonly unknown[]>> &
   Pick<PodAssignment, "unreadUids">;
 
-/** Entries of the lists that the control stream keeps. */
+/** The number of list entries that the control stream retains. */
 function entriesOf({ demands, capabilities, tiers, unreadUids = [] }: PodLists): number {
   return [demands, capabilities, tiers].reduce(
     (sum, { length }) => sum + Math.min(length, controlLimits.maxResourcesPerKind),

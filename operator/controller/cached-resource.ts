@@ -1,6 +1,7 @@
 /**
- * Our resources in the caches: read once, when they come, and kept as text, since
- * thousands of them are seldom looked at. What is asked of all of them at once stands beside it.
+ * Our resources in the informer caches. Each is validated once when it arrives, and is then stored
+ * as JSON, because there are thousands and most are seldom read. The few fields that indexes and
+ * selectors need are stored beside it as plain values.
  */
 import { createHash } from "node:crypto";
 import type { SharedMemory } from "../injection/index.ts";
@@ -36,11 +37,11 @@ import { targetOf, type TargetPlace } from "./scale-client.ts";
 import { Serialized, StringPool } from "./serialized.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
-/** Metadata of a stored resource, as both rooms know them. */
+/** Metadata that satisfies the types of both `operator/kubernetes` and `resources`. */
 export type CachedMetadata = ObjectMeta &
   Omit<StoredMetadata, "creationTimestamp" | "deletionTimestamp">;
 
-/** A resource of ours; what it was read from is dropped. */
+/** One of our resources in a cache. The original object is not retained. */
 export interface CachedResource<
   Kind extends string,
   Resource extends { readonly spec: unknown },
@@ -48,43 +49,41 @@ export interface CachedResource<
 > extends ApiObject {
   readonly kind: Kind;
   readonly metadata: CachedMetadata;
-  /** Absent only before the cache took it in. */
+  /** Absent only before the cache's transform has run. */
   readonly kept?: KeptSpec<Resource["spec"]>;
-  /** The status that it showed. */
+  /** The status in the API server. */
   readonly shown?: Serialized<Status> | undefined;
 }
 
-/** A Demand in the cache. */
 export type CachedDemand = CachedResource<"Demand", Demand, DemandStatus>;
 
-/** A Capability in the cache. */
 export type CachedCapability = CachedResource<"Capability", Capability, CapabilityStatus>;
 
-/** A SessionTier in the cache. */
 export type CachedTier = CachedResource<"SessionTier", SessionTier, SessionTierStatus>;
 
-/** A resource of ours, as far as nobody asks of which kind. */
+/** A cached resource of any kind. */
 export interface CachedAny {
   readonly metadata: CachedMetadata;
   readonly kept?: Pick<KeptSpec<unknown>, "facts">;
 }
 
-/** A spec, or what is wrong with it. */
+/** A valid spec, or why it is invalid. */
 type Judged<Spec> =
   | { readonly ok: true; readonly spec: Spec }
   | { readonly ok: false; readonly refusals: readonly FieldRefusal[] };
 
 /**
- * A spec, shared by the versions of an object that have the same. Of descriptors that stand in it,
- * `contract.schema.descriptorSet` is the SHA-256 in hex: they are read when they are needed.
+ * A spec, shared by all versions of an object in which it is equal. An inline
+ * `contract.schema.descriptorSet` is replaced by its SHA-256 in hex, and is fetched again when it
+ * is needed.
  */
 export interface KeptSpec<Spec> {
   readonly judged: Serialized<Judged<Spec>>;
-  /** Undefined: it cannot be read. */
+  /** Undefined if the spec is invalid. */
   readonly facts: SpecFacts | undefined;
 }
 
-/** Who keeps the sessions of a SessionTier; `hashSeed` as its author wrote it. */
+/** The relief settings of a SessionTier. `hashSeed` is as its author wrote it. */
 interface ReliefFacts extends SharedMemory {
   readonly hashSeed: string | undefined;
   readonly minReplicas: number;
@@ -92,42 +91,39 @@ interface ReliefFacts extends SharedMemory {
   readonly podOptions: ReliefPodOptions | undefined;
 }
 
-/** What is asked of many specs at once. */
+/** The fields that are needed of many specs at once. */
 export interface SpecFacts {
   readonly selector: Selector;
-  /** Of what has a contract. */
+  /** Only for kinds that have a contract. */
   readonly route?: string;
   /** `namespace/name` of the ConfigMap that the contract refers to. */
   readonly contractMap?: string | undefined;
-  /** `namespace/kind/name` of what is scaled. */
+  /** `namespace/kind/name` of the scale target. */
   readonly scaleTarget?: string | undefined;
-  /** Of a Demand. */
+  /** Only for a Demand. */
   readonly desiredProviders?: number;
-  /** Of a Demand: the providers that one queue admits. */
+  /** For a Demand, the limit of providers of one queue. */
   readonly maxProviders?: number;
-  /** Of a Demand: what one queue may hold. */
+  /** For a Demand, the limit of items in one queue. */
   readonly maxItems?: number;
-  /** Of a SessionTier whose pods share their sessions. */
+  /** Only for a SessionTier whose pods share their sessions. */
   readonly relief?: ReliefFacts;
 }
 
 const ours = { group: apiGroup, version: "v1alpha1", namespaced: true } as const;
 
-/** Where Demands live. */
 export const demands: ResourceType<CachedDemand> = resourceType<CachedDemand>({
   ...ours,
   plural: "demands",
   kind: "Demand",
 });
 
-/** Where Capabilities live. */
 export const capabilities: ResourceType<CachedCapability> = resourceType<CachedCapability>({
   ...ours,
   plural: "capabilities",
   kind: "Capability",
 });
 
-/** Where SessionTiers live. */
 export const sessionTiers: ResourceType<CachedTier> = resourceType<CachedTier>({
   ...ours,
   plural: "sessiontiers",
@@ -139,7 +135,7 @@ const noWords: CachedMetadata["labels"] = {};
 /** Namespaces, routes and ConfigMaps. */
 const strings = new StringPool();
 
-/** Metadata with the texts of the version before, where they are the same by their nature. */
+/** Metadata that reuses the previous version's strings for the immutable fields. */
 class KeptMetadata implements CachedMetadata {
   readonly name: string;
   readonly namespace: string;
@@ -166,14 +162,13 @@ class KeptMetadata implements CachedMetadata {
   }
 }
 
-/** A resource as the API server gave it. */
+/** A resource as the API server sends it. */
 type Incoming<Cached> = Cached & { readonly status?: unknown };
 
 /**
- * Makes what keeps of the resources of a kind what is read of them. It is given an object and the
- * version that is kept by now.
- * @param factsOf what is asked of a spec that can be read.
- * @param slimSpec keeps of a spec what is read of it.
+ * Creates the cache transform of a kind. It takes an object and its cached previous version.
+ * @param summarize extracts the summary of a valid spec.
+ * @param slimSpec drops the parts of a spec that need not be cached.
  */
 function keeper<Kind extends string, Resource extends { readonly spec: unknown }, Status>(
   { kind, read, readStatus }: StoredKind<Kind, Resource, Status>,
@@ -200,7 +195,6 @@ function keeper<Kind extends string, Resource extends { readonly spec: unknown }
   };
 }
 
-/** Keeps a Demand. */
 export const keepDemand = keeper(
   storedKinds.Demand,
   (resource) => ({
@@ -212,7 +206,6 @@ export const keepDemand = keeper(
   (spec) => ({ ...spec, contract: slimContract(spec.contract) }),
 );
 
-/** Keeps a Capability. */
 export const keepCapability = keeper(
   storedKinds.Capability,
   (resource) => {
@@ -223,7 +216,6 @@ export const keepCapability = keeper(
   (spec) => ({ ...spec, contract: slimContract(spec.contract) }),
 );
 
-/** Keeps a SessionTier. */
 export const keepTier = keeper(
   storedKinds.SessionTier,
   ({ spec }) => ({
@@ -251,7 +243,7 @@ function slimContract(contract: Contract): Contract {
   return { ...contract, schema: { descriptorSet: hash } };
 }
 
-/** A generation has one spec: a version of the one that is kept is not read again. */
+/** The spec is the same within a generation, so it need not be validated again. */
 function isSameSpec(
   { uid, generation }: ObjectMeta,
   known: { readonly metadata: CachedMetadata },
@@ -261,7 +253,7 @@ function isSameSpec(
 
 function nextMetadata(metadata: ObjectMeta, known: { readonly metadata: CachedMetadata }) {
   const { resourceVersion = "", annotations = noWords } = metadata;
-  // What does not change is taken of the version before; an end that is set once stays set.
+  // Immutable fields come from the previous version. A `deletionTimestamp` is never unset.
   const next = { ...known.metadata, ...metadata, resourceVersion, annotations };
   return new KeptMetadata(next, known.metadata);
 }
@@ -285,7 +277,7 @@ function contractFacts(
   };
 }
 
-/** A resource as it was read when it came, made anew with each call. */
+/** Deserializes a cached resource. Each call creates new objects. */
 export function readOf<Kind extends string, Resource extends { readonly spec: unknown }, Status>({
   kind,
   metadata,
@@ -302,7 +294,7 @@ export function readOf<Kind extends string, Resource extends { readonly spec: un
     : { ok: false, resource: around, refusals: judged.refusals };
 }
 
-/** The index value of a target. */
+/** The value of a target in the index `scaleTarget`. */
 export function scaleTargetOf({ namespace, kind, name }: TargetPlace): string {
   return `${namespace}/${kind}/${name}`;
 }

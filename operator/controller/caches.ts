@@ -1,4 +1,3 @@
-/** The caches of everything that the loops watch. Their objects count in the namespace's quota. */
 import type { ApiObject, ObjectMeta, ScopedCache } from "../kubernetes/index.ts";
 import { labels } from "../manifests/index.ts";
 import {
@@ -24,9 +23,8 @@ import {
 import { NamespaceQuota, type NamespaceQuotaComponents } from "./quota/namespace-quota.ts";
 import { type CachedReliefSet, reliefSetsOf } from "./relief-sets.ts";
 
-/** What the caches work with. */
 export interface CachesComponents extends NamespaceQuotaComponents {
-  /** Namespaces that are followed; an empty list is every one. */
+  /** The namespaces to watch. An empty list means all. */
   readonly watchNamespaces: readonly string[];
 }
 
@@ -34,14 +32,14 @@ const inNamespace = (object: { readonly metadata: ObjectMeta }) => [
   object.metadata.namespace ?? "",
 ];
 
-/** See the head of the file. */
+/** The informer caches of the loops. Their objects are charged to their namespace's quota. */
 export class Caches {
   readonly demands: ScopedCache<CachedDemand>;
   readonly capabilities: ScopedCache<CachedCapability>;
   readonly tiers: ScopedCache<CachedTier>;
   readonly pods: ScopedCache<CachedPod>;
   readonly contracts: ScopedCache<ContractMap>;
-  /** StatefulSets whose pods keep sessions. */
+  /** The StatefulSets of relief pods. */
   readonly reliefSets: ScopedCache<CachedReliefSet>;
   readonly quota: NamespaceQuota;
 
@@ -100,7 +98,6 @@ export class Caches {
     this.reliefSets = reliefSetsOf(quota, namespaces);
   }
 
-  /** Every cache. */
   get caches() {
     const { demands, capabilities, tiers, pods, contracts, reliefSets } = this;
     return [demands, capabilities, tiers, pods, contracts, reliefSets] as const;

@@ -1,4 +1,4 @@
-/** The loop of Capabilities: as that of Demands, and the replicas of their targets. */
+/** The loop of Capabilities. It works like that of Demands, and also scales their targets. */
 import { setImmediate as othersTurn } from "node:timers/promises";
 import {
   type Action,
@@ -37,32 +37,32 @@ import {
 import { isTerminal } from "./refused-slowly.ts";
 import { type ScaleClient, targetOf } from "./scale-client.ts";
 
-/** What the loop of Capabilities works with. */
 export interface CapabilityLoopComponents extends LoopComponents<Capability, CapabilityStatus> {
   readonly scales: ScaleClient;
   readonly orders: QuiesceOrders;
 }
 
-/** A target that changed, or went, while it was being decided about is read again after this. */
+/** The requeue delay if the target was changed or deleted during the reconcile. */
 const conflictRetryMs = 1_000;
-/** One whose scaling was refused for good is looked at no sooner than this, without a change. */
+/** The minimum requeue delay after the API server has rejected the scaling permanently. */
 const refusedLookMs = 15_000;
 
-/** Reconciles Capabilities, one key at a time. */
 export class CapabilityLoop {
   readonly #components: CapabilityLoopComponents;
   /** By uid of the Capability. */
   readonly #memories = new Map<string, ScaleMemory>();
-  /** Of Capabilities that are gone and whose marks are still on pods; by key. */
+  /** The state of deleted Capabilities whose deletion costs are still on pods, by key. */
   readonly #leftovers = new Map<string, ScaleMemory>();
-  /** Generation whose scaling was refused for good, by uid: it is not asked for again. */
+  /** The generation whose scaling was rejected permanently, by uid. It is not attempted again. */
   readonly #refused = new Map<string, number>();
 
   constructor(components: CapabilityLoopComponents) {
     this.#components = components;
   }
 
-  /** A Capability is gone: its candidates work again. Reconcile its key to take its marks back. */
+  /**
+   * Lets a deleted Capability's candidates resume. Its next reconcile removes their deletion costs.
+   */
   forget(metadata: StoredMetadata): void {
     const { uid } = metadata;
     const memory = this.#memories.get(uid);
@@ -72,7 +72,7 @@ export class CapabilityLoop {
     this.#components.orders.want(uid, []);
   }
 
-  /** @throws {ApiError} when the API server could not be asked; the key comes back. */
+  /** @throws {ApiError} if a request fails. The key is then retried. */
   async reconcile(key: string, { signal }: ReconcileContext): Promise<ReconcileAnswer> {
     await this.#takeMarksBack(key);
     const object = this.#components.world.capabilities.get(key);
@@ -90,7 +90,7 @@ export class CapabilityLoop {
       try {
         await scales.mark(namespaceOf(key), action);
       } catch (error) {
-        // No spec is left that could change it.
+        // Give up, because no spec is left whose change could fix it.
         if (isTerminal(error)) this.#leftovers.delete(key);
         throw error;
       }
@@ -133,7 +133,7 @@ export class CapabilityLoop {
         this.#remember(metadata, outcome.memory);
         record(recorder, { kind: "Capability", metadata }, outcome.events);
       }
-      // What is due of a target that is left alone stays due.
+      // If scaling is refused, its deadlines stay overdue. The minimum delay prevents a hot loop.
       const lookAfterMs = isDone ? 0 : refusedLookMs;
       return comeAgain(
         Math.max(outcome.requeueAfterMs, lookAfterMs),
@@ -160,20 +160,20 @@ export class CapabilityLoop {
     const queues: QueuePod[] = [];
     for (const ofPod of world.queuesIn(routeOf(capability))) {
       queues.push(...ofPod);
-      // Thousands of Demands may be held against each of thousands of pods.
+      // Yield, because thousands of Demands may be matched against each of thousands of pods.
       await othersTurn();
     }
     const work = workOfRoute(queues, world.nowMs());
     try {
       return { work, target: await scales.read(target, pods, signal) };
     } catch (error) {
-      // Everything but the target is decided all the same; the target is read again soon.
+      // Reconcile everything except the target, which is read again soon.
       if (error instanceof ApiError) return { work };
       throw error;
     }
   }
 
-  /** Does what was decided, in order. @returns the first failure: what comes after is not done. */
+  /** Carries out the actions in order. Stops at the first failure, and returns it. */
   async #act(
     capability: StoredCapability,
     { actions }: CapabilityOutcome,
@@ -206,7 +206,7 @@ export class CapabilityLoop {
     }
   }
 
-  /** What was to go works on; what is remembered of the target waits for another spec. */
+  /** Lets the candidates resume work. The scaling state is retained for the next generation. */
   #refuse(metadata: StoredMetadata): void {
     const { uid, generation } = metadata;
     this.#refused.set(uid, generation);
@@ -223,7 +223,7 @@ export class CapabilityLoop {
   }
 
   #forgetGone(metadata: StoredMetadata): void {
-    // It went while it was being decided about: its key comes again.
+    // It was deleted during the reconcile. Its key is already enqueued again.
     const now = this.#components.world.capabilities.get(keyOfStored({ metadata }));
     if (now?.metadata.uid !== metadata.uid) this.forget(metadata);
   }
@@ -237,7 +237,7 @@ const noScaling: ObservedScaling = {
   work: { items: 0, queues: [], unreported: [], changesAfterMs: Number.POSITIVE_INFINITY },
 };
 
-/** What was decided of the target was not done, and is not told. */
+/** The status if the scaling actions were not carried out: `scale` stays as it was. */
 function unscaled(
   { status }: CapabilityOutcome,
   previous: CapabilityStatus | undefined,

@@ -1,25 +1,24 @@
 /**
- * Objects of others that the operator keeps copies of, cut down to what is read of them: memory
- * must not grow with what others write into theirs.
+ * Pods and ConfigMaps in the informer caches. They are reduced to the fields that are read, so that
+ * the operator's memory does not depend on what others write into them.
  */
 import { labels as ownLabels, podDeletionCost } from "../manifests/index.ts";
 import { type ApiObject, type ResourceType, resourceType } from "../kubernetes/index.ts";
 import { type GivenTrust, givenTrust } from "./given-trust.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
-/** A pod, cut down. */
 export interface CachedPod extends ApiObject {
-  /** Undefined: its sidecar was given none. */
+  /** Undefined if its sidecar was injected without a trust bundle. */
   readonly trust?: GivenTrust;
-  /** Its labels are not kept, so that nobody knows what selects it. */
+  /** Its labels were dropped, so it is unknown which resources select it. */
   readonly hasTooManyLabels?: true;
-  /** Kept of pods that keep sessions. */
+  /** Retained only for relief pods. */
   readonly spec?: NonNullable<Parameters<typeof givenTrust>[0]["spec"]> & {
     readonly nodeName?: string;
   };
   readonly status?: {
     readonly phase?: string;
-    /** Kept of pods that keep sessions. */
+    /** Only `Ready` is retained, and only if it is true. */
     readonly conditions?: readonly { readonly type?: string; readonly status?: string }[];
     readonly podIPs?: readonly { readonly ip?: string }[];
     readonly initContainerStatuses?: readonly ContainerStatus[];
@@ -32,7 +31,6 @@ interface ContainerStatus {
   readonly state?: { readonly running?: unknown; readonly terminated?: unknown };
 }
 
-/** Where pods live. */
 export const pods: ResourceType<CachedPod> = resourceType<CachedPod>({
   group: "",
   version: "v1",
@@ -41,9 +39,9 @@ export const pods: ResourceType<CachedPod> = resourceType<CachedPod>({
   namespaced: true,
 });
 
-/** What the labels of a pod may take. */
+/** The size limit of a pod's labels. */
 const maxLabelBytes = 16 * 1_024;
-/** What a label takes besides its text. */
+/** The overhead of a label besides its strings. */
 const labelBytes = 64;
 
 function areTooMany(words: Readonly<Record<string, string>>): boolean {
@@ -54,7 +52,7 @@ function areTooMany(words: Readonly<Record<string, string>>): boolean {
   return sizeBytes > maxLabelBytes;
 }
 
-/** Keeps of a pod what is read of it. */
+/** Reduces a pod to the fields that are read. */
 export function slimPod(pod: CachedPod): CachedPod {
   const { metadata, spec: { nodeName } = {}, status } = pod;
   const { labels = {} } = metadata;
@@ -89,21 +87,21 @@ export function slimPod(pod: CachedPod): CachedPod {
   };
 }
 
-/** Name of the SessionTier whose sessions a pod keeps for others; undefined: of none. */
+/** For a relief pod, the name of its SessionTier. Undefined for other pods. */
 export function tierKeptBy({ metadata }: CachedPod): string | undefined {
   return metadata.labels?.[ownLabels.relief];
 }
 
 const ready = [{ type: "Ready", status: "True" }] as const;
 
-/** Whether the kubelet says so. */
+/** Whether the pod's `Ready` condition is true. */
 export function isReady({ status }: CachedPod): boolean {
   return (status?.conditions ?? []).some((it) => it.type === "Ready" && it.status === "True");
 }
 
 const ranOnce: readonly ContainerStatus[] = [{ restartCount: 0, state: { running: {} } }];
 
-/** Whether a container runs or ran. */
+/** Whether a container is running or has run. */
 export function hasRun({ restartCount = 0, state }: ContainerStatus): boolean {
   return restartCount > 0 || state?.running !== undefined || state?.terminated !== undefined;
 }
@@ -116,7 +114,6 @@ export interface ContractMap extends ApiObject {
   readonly data?: Readonly<Record<string, string>>;
 }
 
-/** Where ConfigMaps live. */
 export const contractMaps: ResourceType<ContractMap> = resourceType<ContractMap>({
   group: "",
   version: "v1",
@@ -125,7 +122,7 @@ export const contractMaps: ResourceType<ContractMap> = resourceType<ContractMap>
   namespaced: true,
 });
 
-/** Keeps of a ConfigMap which version it has: what is in it is read when a resource names it. */
+/** Retains only the metadata. The content is fetched when a resource refers to it. */
 export function slimContractMap({ metadata }: ContractMap): ContractMap {
   return { metadata: slimMetadata(metadata) };
 }

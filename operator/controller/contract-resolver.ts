@@ -1,8 +1,8 @@
 /**
- * Finds the message descriptors of a contract: in the resource itself or in a ConfigMap, either
- * read by name. Of ConfigMaps with the label `spillway.dev/contract` a watch tells the version, so
- * that they are read again when they change; any other is read again after a while. The operator
- * keeps no copy of either: whoever may write some could fill it.
+ * Resolves the message descriptors of a contract, which are inline in the resource or in a
+ * ConfigMap. Both are fetched by name. ConfigMaps with the label `spillway.dev/contract` are
+ * watched, and fetched again when their version changes. Others are polled. The informer caches
+ * hold no descriptors, because anyone who may write them could then fill the operator's memory.
  */
 import { createHash } from "node:crypto";
 import { LRUCache } from "lru-cache";
@@ -19,24 +19,20 @@ import type { ContractMap } from "./cluster-objects.ts";
 import type { DecodingTime } from "./quota/decoding-time.ts";
 import { maxServedBytes, type ServedSets } from "./quota/served-sets.ts";
 
-/** What the resolver reads. */
+/** Where the resolver gets its data. */
 export interface ContractSources {
-  /**
-   * The resourceVersion of a watched ConfigMap; undefined when there is none of that key
-   * (`namespace/name`).
-   */
+  /** The `resourceVersion` of the ConfigMap `namespace/name`, or undefined if it is not watched. */
   watched(key: string): string | undefined;
-  /** Any ConfigMap. @throws {ApiError} `NOT_FOUND`, `FORBIDDEN` among others. */
+  /** Fetches any ConfigMap. @throws {ApiError} `NOT_FOUND`, `FORBIDDEN` among others. */
   read(place: Place, signal: AbortSignal): Promise<ContractMap>;
   /**
-   * `spec.contract.schema.descriptorSet` of a resource as it is stored now.
-   * @throws {ApiError} `NOT_FOUND` when it has none any more, among others.
+   * Fetches the current `spec.contract.schema.descriptorSet` of a resource.
+   * @throws {ApiError} `NOT_FOUND` if it has none any more, among others.
    */
   readInline(owner: ContractOwner, signal: AbortSignal): Promise<string>;
   nowMs(): number;
 }
 
-/** Name of a ConfigMap. */
 export interface Place {
   readonly namespace: string;
   readonly name: string;
@@ -47,45 +43,44 @@ export interface ContractOwner extends Place {
   readonly kind: string;
 }
 
-/** What was found. */
 export type ResolvedContract = {
-  /** When to look again, ms from now; Infinity: a watch tells. */
+  /** When to resolve it again. Infinity if a watch reports changes. */
   readonly againAfterMs: number;
 } & (
   | { readonly ok: true; readonly descriptorSet: DescriptorSetBytes }
   | { readonly ok: false; readonly problem: string }
 );
 
-/** A ConfigMap that is not watched is read again after this. */
+/** The poll interval for a ConfigMap that is not watched. */
 const unwatchedReadMs = 300_000;
-/** One that is not there, or may not be read, is looked for again after this. */
+/** The poll interval for a ConfigMap that does not exist or may not be read. */
 const missingReadMs = 30_000;
-/** What was found of ConfigMaps, and of contracts: each at most. About 10,000 usual ones fit. */
+/** The size of the lookup cache, and of the validation cache. About 10,000 usual entries fit. */
 const maxRememberedBytes = 8 * 1_024 * 1_024;
-/** Descriptor sets that were read lately. Those that are served are kept elsewhere. */
+/** The size of the cache of recent descriptor sets. `ServedSets` holds those that are served. */
 const maxRecentSetBytes = 4 * 1_024 * 1_024;
-/** What an entry takes besides its text. */
+/** The overhead of a cache entry besides its strings. */
 const entryBytes = 512;
-/** What the name of a message takes besides its text. */
+/** The overhead of a message name besides its string. */
 const nameBytes = 64;
-/** ConfigMaps that are kept whole for those who ask next. */
+/** The number of whole ConfigMaps that are cached. */
 const maxRecentMaps = 4;
-/** When a contract that there was no room for is looked at again. */
+/** When to retry a contract that exceeded the limit of served bytes. */
 const noRoomAgainMs = 60_000;
 
-/** What resources of one kind are served with already. */
+/** The descriptor sets that resources of one kind are already served with. */
 export type ServedContracts = Pick<ServedSets, "setOf" | "hasRoomFor">;
 
-/** The text of descriptors, or why there is none. */
+/** Descriptors in base64, or why there are none. */
 type Text =
   | { readonly ok: true; readonly text: string; readonly where: string }
   | { readonly ok: false; readonly problem: string };
 
-/** Where the descriptors of a contract are. */
+/** The result of looking up a contract's descriptors. */
 interface Source {
-  /** Of the descriptors, or why there are none. */
+  /** Their hash, or why there are none. */
   readonly found: Hashed | { readonly ok: false; readonly problem: string };
-  /** When to look again, ms since the clock's start. */
+  /** When the result expires, on the monotonic clock. */
   readonly untilMs: number;
 }
 
@@ -96,7 +91,7 @@ interface Hashed {
 }
 
 interface Remembered extends Source {
-  /** What the watch told before it was read; undefined: the ConfigMap was not watched. */
+  /** The watched version before the ConfigMap was fetched. Undefined if it was not watched. */
   readonly version: string | undefined;
 }
 
@@ -104,16 +99,16 @@ interface Remembered extends Source {
 interface KnownSet {
   readonly descriptorSet: DescriptorSetBytes;
   readonly messages: readonly string[];
-  /** What it is instead, one clause. */
+  /** Why it is unusable, as a clause. */
   readonly problem: string | undefined;
 }
 
-/** What was found of a contract, without its descriptors. */
+/** The result of validating a contract, without its descriptors. */
 type Verdict =
   | { readonly ok: true; readonly hash: string; readonly sizeBytes: number }
   | { readonly ok: false; readonly problem: string };
 
-/** A whole ConfigMap, of a megabyte at most. */
+/** A whole ConfigMap, which has at most 1 MiB. */
 interface KeptConfigMap {
   readonly version: string;
   readonly map: Promise<ContractMap>;
@@ -128,20 +123,20 @@ interface MapKey {
 const inline = "spec.contract.schema.descriptorSet";
 
 /**
- * Resolves contracts; one for all loops, since many resources share a set. A served contract is
- * looked at with each report of its pods: what was found of it is remembered without its
- * descriptors, so that however many there are none is read or decoded for that.
+ * Resolves contracts. All loops share one instance, because many resources share a descriptor set.
+ * A served contract is resolved again with each report of its pods. So the results are cached
+ * without the descriptors, and this needs no request or decoding however many contracts there are.
  */
 export class ContractResolver {
   readonly #sources: ContractSources;
   /** By namespace, name and key. */
   readonly #maps = new LRUCache<string, Remembered>({ maxSize: maxRememberedBytes });
-  /** By place, hash and names of the messages. */
+  /** By location, hash and message names. */
   readonly #verdicts = new LRUCache<string, Verdict>({ maxSize: maxRememberedBytes });
   /** By hash. */
   readonly #sets = new LRUCache<string, KnownSet>({ maxSize: maxRecentSetBytes });
   readonly #decodingTime: DecodingTime;
-  /** Read last: hundreds of resources may name keys of one that has changed. */
+  /** Recently fetched ConfigMaps. Hundreds of resources may refer to one that has changed. */
   readonly #recent = new LRUCache<string, KeptConfigMap>({ max: maxRecentMaps });
 
   constructor(sources: ContractSources, decodingTime: DecodingTime) {
@@ -149,15 +144,15 @@ export class ContractResolver {
     this.#sources = sources;
   }
 
-  /** What is remembered, bytes. */
+  /** The estimated size of the caches. */
   get rememberedBytes(): number {
     return this.#maps.calculatedSize + this.#verdicts.calculatedSize + this.#sets.calculatedSize;
   }
 
   /**
-   * Finds and checks the descriptors of a contract.
-   * @param contract as the cache keeps it: with the hash of a set that stands in the resource.
-   * @throws {ApiError} when the API server could not be asked; it is worth another try.
+   * Finds and validates the descriptors of a contract.
+   * @param contract as it is cached, with a hash in place of an inline descriptor set.
+   * @throws {ApiError} if a request fails. It is worth retrying.
    */
   async resolve(
     owner: ContractOwner,
@@ -181,7 +176,7 @@ export class ContractResolver {
       if (!text.ok) return text.problem;
       const set = this.#keep(owner.namespace, text.text);
       if (set.descriptorSet.hash === found.hash) return set;
-      // What is remembered under a hash holds for every namespace.
+      // Cache entries under a hash apply to all namespaces, so the content must match the hash.
       if (configMapRef !== undefined) this.#maps.delete(keyOf(owner.namespace, configMapRef));
       throw new ApiError("NOT_FOUND", "the descriptors have changed since the last look");
     };
@@ -217,7 +212,7 @@ export class ContractResolver {
     return remembered;
   }
 
-  /** @param read gives the set, or why there is none. */
+  /** @param read returns the set, or why there is none. */
   async #verdictOn(
     contract: ProtobufContract,
     { hash, where }: Hashed,
@@ -233,7 +228,7 @@ export class ContractResolver {
     return verdict;
   }
 
-  /** @throws {LaterError} The namespace has used up its time. */
+  /** Decodes and caches a set. @throws {LaterError} if the namespace has used up its time. */
   #keep(namespace: string, text: string): KnownSet {
     const content = new Uint8Array(Buffer.from(text, "base64"));
     const hash = createHash("sha256").update(content).digest("hex");
@@ -246,14 +241,14 @@ export class ContractResolver {
     return set;
   }
 
-  /** @throws {ApiError} `NOT_FOUND`: the text has gone since the last look; the next one tells. */
+  /** @throws {ApiError} `NOT_FOUND` if the descriptors have vanished since the last lookup. */
   async #readAgain(namespace: string, at: MapKey, signal: AbortSignal): Promise<Text> {
     const { text } = await this.#readText(namespace, at, signal);
     if (text.ok) return text;
     throw new ApiError("NOT_FOUND", text.problem);
   }
 
-  /** One version of a watched ConfigMap is read once for all that ask for it in a row. */
+  /** Consecutive callers share one request for each version of a watched ConfigMap. */
   #readMap(place: Place, signal: AbortSignal): Promise<ContractMap> {
     const at = `${place.namespace}/${place.name}`;
     const version = this.#sources.watched(at);
@@ -300,7 +295,7 @@ function keyOf(namespace: string, { name, key }: MapKey): string {
   return [namespace, name, key].join("/");
 }
 
-/** Text that is too large is not kept, nor decoded. */
+/** Descriptors that are too large are neither cached nor decoded. */
 function textOf(text: string, where: string): Text {
   const sizeBytes = Buffer.byteLength(text, "base64");
   if (sizeBytes <= maxDescriptorSetBytes) return { ok: true, text, where };
@@ -308,7 +303,7 @@ function textOf(text: string, where: string): Text {
   return { ok: false, problem };
 }
 
-/** Keys of maps in which one was missed: there may be 60,000, and thousands who miss one. */
+/** Memoizes the keys for suggestions. A map may have 60,000, and thousands of lookups may miss. */
 const keysOfMap = new WeakMap<ContractMap, readonly string[]>();
 
 function keysIn(map: ContractMap): readonly string[] {
@@ -329,7 +324,7 @@ function textIn(map: ContractMap, { name, key }: MapKey): Text {
   return { ok: false, problem };
 }
 
-/** As sidecars read it: what this accepts, they can use. */
+/** Uses the sidecars' own reader, so that they can use whatever is accepted here. */
 function messagesOf(content: Uint8Array): Omit<KnownSet, "descriptorSet"> {
   const read = readDescriptorSet(content);
   if (read.ok) {
@@ -337,7 +332,7 @@ function messagesOf(content: Uint8Array): Omit<KnownSet, "descriptorSet"> {
     return { messages, problem: undefined };
   }
   const { code, message } = read.failure;
-  // Bytes of anything else, or a set with holes: both are told in the same words.
+  // Arbitrary bytes and an incomplete set get the same message.
   const problem =
     code === "DESCRIPTOR_SET_TOO_LARGE"
       ? `cannot be used: ${message}`

@@ -1,6 +1,6 @@
 /**
- * Pods of the discovery agent: known to the control stream, so that they get a certificate, and
- * with the role by which sidecars know them. Nothing selects them.
+ * Registers the pods of the discovery agent with the control stream, so that they get a certificate
+ * and the role by which sidecars recognize them. No resource selects them.
  */
 import { discoveryAgentRole } from "../../runtime/certificate-name.ts";
 import type { AssignedPod } from "../control/index.ts";
@@ -18,7 +18,7 @@ import {
 import type { Sidecars } from "./ports.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
-/** A pod of the agents' namespace, cut down. */
+/** A pod in the agents' namespace, reduced to the fields that are read. */
 export interface AgentPod extends ApiObject {
   readonly spec?: { readonly serviceAccountName?: string };
   readonly status?: {
@@ -35,17 +35,16 @@ const agentPods: ResourceType<AgentPod> = resourceType<AgentPod>({
   namespaced: true,
 });
 
-/** What they are followed with. */
 export interface DiscoveryAgentsComponents {
   readonly client: ApiClient;
   readonly surroundings: Surroundings;
   readonly metrics: RuntimeMetrics;
   readonly sidecars: Pick<Sidecars, "assign" | "release">;
-  /** Of the agents alone. */
+  /** The namespace that is reserved for the agents. */
   readonly namespace: string;
 }
 
-/** The discovery agents of a cluster: followed from `watch` on, told from `lead` on. */
+/** Watches the discovery agents after `watch`, and registers them after `lead`. */
 export class DiscoveryAgents {
   readonly #components: DiscoveryAgentsComponents;
   readonly #cache: ResourceCache<AgentPod>;
@@ -69,23 +68,23 @@ export class DiscoveryAgents {
     });
   }
 
-  /** Whether every agent is known. */
+  /** Whether the initial list has completed. */
   get hasSynced(): boolean {
     return this.#cache.hasSynced;
   }
 
-  /** Begins to follow; tells nobody. */
+  /** Starts the informer cache. */
   watch(): void {
     this.#cache.start();
   }
 
-  /** Begins to tell the control stream who they are. */
+  /** Starts to register the agents with the control stream. */
   lead(): void {
     this.#isLeading = true;
     for (const pod of this.#cache.list()) this.#tell(pod);
   }
 
-  /** Follows no more; final. */
+  /** Stops for good. */
   async stop(): Promise<void> {
     this.#isLeading = false;
     await this.#cache.stop();
@@ -98,10 +97,10 @@ export class DiscoveryAgents {
   }
 }
 
-/** As the chart labels its pods. */
+/** The labels that the chart gives these pods. */
 const agentSelector = "app.kubernetes.io/name=spillway,app.kubernetes.io/component=discovery-agent";
 
-/** Keeps of a pod what is read of it. */
+/** Reduces a pod to the fields that are read. */
 export function slimAgentPod({ metadata, spec, status }: AgentPod): AgentPod {
   const injected = metadata.labels?.[labels.injected];
   const owner = metadata.ownerReferences?.find(isAgents);
@@ -124,9 +123,9 @@ function isAgents({ controller, kind, name }: OwnerReference): boolean {
 }
 
 /**
- * The agent that a pod is. Its ServiceAccount counts, which the API server holds against every
- * token that is bound to a pod, and its owner: labels alone anybody may set.
- * @returns undefined when it is none, or nothing in it runs again.
+ * Checks that a pod is an agent. Anyone can set labels, so this checks the owner and the
+ * ServiceAccount, which the API server verifies for every token that is bound to a pod.
+ * @returns undefined if it is not an agent, or has terminated.
  */
 export function agentPodOf({ metadata, spec, status }: AgentPod): AssignedPod | undefined {
   const name = ownObjects.discoveryAgent;

@@ -1,10 +1,3 @@
-/**
- * Which pods have certainly ended, so that others can go on with copies of their queues. Sidecars
- * ask with each report for as long as they do not know. They also ask which pods have terminated,
- * before they call an item lost. That is stricter: a pod on an unreachable node may come back,
- * so it counts only once it has been deleted. After a forced deletion it may still run there, but
- * nothing would ever confirm its end, so the deletion is trusted.
- */
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { EventRecorder } from "../kubernetes/index.ts";
 import { type CachedPod, isReady } from "./cluster-objects.ts";
@@ -14,12 +7,11 @@ import { record } from "./resource-loop.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import type { World } from "./world.ts";
 
-/** A pod whose machine is away, or that was deleted by force, may work on for so long, ms. */
+/** How long a pod may continue to work on an unreachable node, or after a forced deletion. */
 const silentMs = 30_000;
-/** Answers of which an event has told. */
+/** The limit of remembered takeovers for which an event was recorded. */
 const remembered = 10_000;
 
-/** What it works with. */
 export interface EndedPodsComponents {
   readonly world: Pick<World, "podOf" | "gonePod" | "selecting" | "nowMs">;
   readonly quota: Pick<NamespaceQuota, "isFull">;
@@ -29,7 +21,15 @@ export interface EndedPodsComponents {
   readonly leaderSinceMs: () => number;
 }
 
-/** See the head of the file. */
+/**
+ * Tells sidecars which pods are certainly down, so that a backup can take over their queues. A
+ * sidecar repeats the question in each report until it gets a response.
+ *
+ * Sidecars also ask which pods have terminated, before they call an item lost. That is stricter: a
+ * pod on an unreachable node may come back, so it counts only once it has been deleted. After a
+ * forced deletion it may still run there, but nothing would ever confirm its end, so the deletion
+ * is trusted.
+ */
 export class EndedPods {
   readonly #components: EndedPodsComponents;
   readonly #told = new Set<string>();
@@ -38,13 +38,13 @@ export class EndedPods {
     this.#components = components;
   }
 
-  /** Answers a sidecar that asks of pods which it cannot reach. */
+  /** Responds to a sidecar whose report lists pods that it cannot reach. */
   answer(podUid: string): void {
     const { sidecars } = this.#components;
     const { lostNodes = [], missingNodes = [] } = sidecars.stateOf(podUid)?.report ?? {};
     const namespace = this.#known(podUid)?.metadata.namespace;
     if (this.#components.quota.isFull(namespace ?? "")) return;
-    // Of pods elsewhere nobody is told anything, nor their names.
+    // Reveal nothing about pods in other namespaces, not even their names.
     const isHere = (uid: string): boolean =>
       (this.#known(uid)?.metadata.namespace ?? namespace) === namespace;
     const ended = lostNodes.filter((uid) => isHere(uid) && this.#hasEnded(uid));
@@ -77,11 +77,11 @@ export class EndedPods {
     return !isReady(pod) && !attached && clock.nowMs() - sinceMs >= silentMs;
   }
 
-  /** One event for each Demand whose queue goes on. */
+  /** Records one event for each Demand whose queue is taken over. */
   #note(podUid: string, lostUid: string): void {
     const { world, recorder } = this.#components;
     const lost = this.#known(lostUid);
-    // Unknown pods count as one: a sidecar can invent 64 of them in each report.
+    // Unknown pods count as one, because a sidecar can invent 64 of them in each report.
     const key = lost === undefined ? podUid : `${podUid} ${lostUid}`;
     const pod = world.podOf(podUid);
     if (pod === undefined || this.#told.has(key)) return;

@@ -1,7 +1,3 @@
-/**
- * A kind of ours as the operator follows it: what changed → its queue, its statuses, and the pods
- * that it selects.
- */
 import type { WritableStatus } from "../reconcile/index.ts";
 import {
   type ApiObject,
@@ -15,41 +11,40 @@ import type { CachedAny, CachedMetadata } from "./cached-resource.ts";
 import type { Serialized } from "./serialized.ts";
 import { differsBesidesStatus, type StatusWrites } from "./status-writes.ts";
 
-/** An object of such a kind. */
+/** A cached object of one of our kinds. */
 export interface Followed<Status> extends ApiObject, CachedAny {
   readonly metadata: CachedMetadata;
   readonly shown?: Serialized<Status> | undefined;
 }
 
-/** What a kind is followed with. */
 export interface FollowedKindComponents<
   Cached extends Followed<Status>,
   Status extends WritableStatus,
 > {
   readonly cache: ScopedCache<Cached>;
   readonly reconcile: Reconcile;
-  /** Makes its queue. */
+  /** Creates the controller that runs the reconciles. */
   readonly controller: (reconcile: Reconcile) => Controller;
   readonly statuses: StatusWrites<Status>;
   readonly assignments: { readonly forget: (uid: string) => void };
-  /** The pods that an object selects, or may have, are told what selects them now. */
+  /** Enqueues the pods that an object selects, or may have selected, for a new assignment. */
   readonly tellSelected: (object: CachedAny) => void;
-  /** Something of an object differs: what depends on it is looked at. @default nothing does */
+  /** Enqueues what depends on an object that has changed. @default nothing does */
   readonly touch?: (object: Cached) => void;
   /**
-   * An object is gone; its key is looked at once more, for what is to be taken back. @default
-   * nothing is
+   * Called when an object is deleted. Its key is then reconciled once more, for cleanup.
+   * @default no cleanup
    */
   readonly forget?: ((metadata: StoredMetadata) => void) | undefined;
 }
 
-/** See the head of the file. */
+/** Connects the informer cache of one kind to its work queue, its status writer and its pods. */
 export class FollowedKind<Cached extends Followed<Status>, Status extends WritableStatus> {
   readonly #components: FollowedKindComponents<Cached, Status>;
   readonly #queue: Controller;
   /** Keys that are being reconciled, with the objects that were deleted meanwhile. */
   readonly #running = new Map<string, StoredMetadata[]>();
-  /** No keys are collected before: those of deleted objects would pile up. */
+  /** Keys are not collected before the start, or those of deleted objects would pile up. */
   #isStarted = false;
 
   constructor(components: FollowedKindComponents<Cached, Status>) {
@@ -61,13 +56,13 @@ export class FollowedKind<Cached extends Followed<Status>, Status extends Writab
         return await components.reconcile(key, context);
       } finally {
         this.#running.delete(key);
-        // The run may have remembered them again.
+        // The reconcile may have stored state for them again.
         for (const metadata of gone) this.#forget(metadata);
       }
     });
   }
 
-  /** Hears of the changes that come after `start`. */
+  /** Subscribes to the cache. Changes before `start` are ignored. */
   listen(): void {
     this.#components.cache.onChange((change) => {
       if (!this.#isStarted) return;
@@ -76,7 +71,7 @@ export class FollowedKind<Cached extends Followed<Status>, Status extends Writab
     });
   }
 
-  /** Begins to act. */
+  /** Enqueues every object, and starts to reconcile. */
   start(): void {
     this.#components.statuses.start();
     this.#isStarted = true;
@@ -84,16 +79,16 @@ export class FollowedKind<Cached extends Followed<Status>, Status extends Writab
     this.#queue.start();
   }
 
-  /** Acts no more; waits for what runs. Final. */
+  /** Stops for good, and waits for running reconciles and writes. */
   async stop(): Promise<void> {
     await this.#queue.stop();
     await this.#components.statuses.stop();
   }
 
-  /** Objects are looked at; of several delays the earliest counts. */
+  /** Enqueues objects after a delay. Of several deadlines, the earliest applies. */
   enqueue(objects: readonly Cached[], delayMs = 0): void {
     if (!this.#isStarted) return;
-    // A key that runs already would run again.
+    // Deduplicate, because a key that has already started would run again.
     for (const object of new Set(objects)) this.#queue.enqueueAfter(keyOf(object), delayMs);
   }
 

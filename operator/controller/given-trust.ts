@@ -1,6 +1,6 @@
 /**
- * Which authorities a pod's sidecar was given when the pod was made. One that has not come to the
- * operator since can only come when one of them is left.
+ * The CAs that a pod's sidecar was given when the pod was created. A sidecar that has not connected
+ * since then can only do so while the operator still has one of them.
  */
 import { createHash } from "node:crypto";
 import { splitCertificates } from "../../runtime/pem.ts";
@@ -13,7 +13,7 @@ interface GivenContainer {
   readonly env?: readonly { readonly name: string; readonly value?: string }[];
 }
 
-/** A pod as the API has it, as far as it is looked at here. */
+/** The fields of a pod that are read here. */
 export interface InjectedPod extends ApiObject {
   readonly spec?: {
     readonly initContainers?: readonly GivenContainer[];
@@ -21,27 +21,27 @@ export interface InjectedPod extends ApiObject {
   };
 }
 
-/** Small: it is kept of every pod. */
+/** This is cached for every pod, so it must be small. */
 export interface GivenTrust {
-  /** As `authoritiesIn` tells them. */
+  /** As `caFingerprints` returns them. */
   readonly authorities: readonly string[];
-  /** What replaces the pod, to be typed. */
+  /** The command that replaces the pod. */
   readonly restart: string;
 }
 
-/** A bundle of the operator has three at most; the rest of a longer one is not looked at. */
+/** The operator's bundles have at most three CAs. The rest of a longer one is ignored. */
 const maxAuthorities = 4;
 
-/** Each authority of a bundle, in 16 digits. */
+/** A fingerprint of 16 hex digits for each CA in a bundle. */
 export function authoritiesIn(bundlePem: string): string[] {
   return splitCertificates(bundlePem)
     .slice(0, maxAuthorities)
     .map((pem) => createHash("sha256").update(pem).digest("hex").slice(0, 16));
 }
 
-/** @returns undefined when the pod has no sidecar, or none that was given authorities. */
+/** Undefined if the pod has no sidecar, or its sidecar has no trust bundle. */
 export function givenTrust({ metadata, spec }: InjectedPod): GivenTrust | undefined {
-  // Where sessions are kept it is no init container.
+  // In a relief pod, the sidecar is not an init container.
   const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
   const sidecar = containers.find(({ name }) => name === sidecarName);
   const bundle = sidecar?.env?.find(({ name }) => name === trustBundleVariable)?.value;

@@ -1,8 +1,3 @@
-/**
- * Pods that were removed lately. If they take too much memory, the namespace with the most loses
- * its oldest. So no namespace can push out the pods of another one, which would then count as ended
- * while they may still work.
- */
 import { goneAfterMs } from "../reconcile/index.ts";
 import { estimatedBytes } from "./quota/estimated-bytes.ts";
 import type { Hosting } from "./reported.ts";
@@ -10,7 +5,7 @@ import type { Hosting } from "./reported.ts";
 /** About 7,000 usual pods. */
 const maxGoneBytes = 32 * 1024 * 1024;
 
-/** A pod that is gone, and what its sidecar said last. */
+/** A removed pod, and the last state of its sidecar. */
 export interface GonePod extends Hosting {
   readonly goneAtMs: number;
 }
@@ -21,7 +16,11 @@ interface OfNamespace {
   bytes: number;
 }
 
-/** See the head of the file. */
+/**
+ * Recently removed pods. If they take too much memory, the namespace that uses the most loses its
+ * oldest. So no namespace can evict the pods of another, which would then count as down while they
+ * may still be working.
+ */
 export class GonePods {
   /** By uid, the oldest first. */
   readonly #all = new Map<string, GonePod>();
@@ -32,12 +31,12 @@ export class GonePods {
     return this.#all.get(uid);
   }
 
-  /** Those of one namespace. */
+  /** The removed pods of one namespace. */
   in(namespace: string): Iterable<GonePod> {
     return this.#namespaces.get(namespace)?.pods.values() ?? [];
   }
 
-  /** Also forgets those that went `goneAfterMs` before it. */
+  /** Also forgets the pods that were removed `removedPodGraceMs` or more before this one. */
   add(gone: GonePod): void {
     const { uid = "", namespace = "" } = gone.cached.metadata;
     this.#forget(uid);

@@ -1,8 +1,8 @@
 /**
- * The loops of the operator: watch → queue → reconcile → apply → status, for Demands, Capabilities
- * and the pods that they select; and what the control stream needs of Kubernetes.
- * Invariant: decides nothing about a resource (`operator/reconcile` does) and opens no listener.
- * Imported by `operator/main`.
+ * The operator's control loops, which `operator-loops.ts` explains, and the Kubernetes adapters
+ * that the control stream needs.
+ *
+ * This module decides nothing about a resource (`operator/reconcile` does) and opens no listener.
  */
 export { DiscoveryAgents } from "./discovery-agents.ts";
 export { InjectionSettingsCache, type InjectionSettingsComponents } from "./injection-settings.ts";

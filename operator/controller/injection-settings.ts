@@ -1,4 +1,3 @@
-/** The settings of injection: one ConfigMap, followed as it changes. */
 import { ownObjects } from "../manifests/index.ts";
 import {
   type ApiClient,
@@ -11,12 +10,11 @@ import {
 } from "../kubernetes/index.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
-/** The ConfigMap. */
+/** The ConfigMap with the settings of injection. */
 export interface InjectionMap extends ApiObject {
   readonly data?: Readonly<Record<string, string>>;
 }
 
-/** Where ConfigMaps live. */
 export const injectionMaps: ResourceType<InjectionMap> = resourceType<InjectionMap>({
   group: "",
   version: "v1",
@@ -25,16 +23,15 @@ export const injectionMaps: ResourceType<InjectionMap> = resourceType<InjectionM
   namespaced: true,
 });
 
-/** What the settings are followed with. */
 export interface InjectionSettingsComponents {
   readonly client: ApiClient;
   readonly surroundings: Surroundings;
   readonly metrics: RuntimeMetrics;
-  /** The operator's own. */
+  /** The operator's own namespace. */
   readonly namespace: string;
 }
 
-/** A copy of the settings. Nothing else of the namespace is read. */
+/** An informer cache of the one ConfigMap that has the settings of injection. */
 export class InjectionSettingsCache {
   readonly #cache: ResourceCache<InjectionMap>;
   readonly #key: string;
@@ -47,7 +44,7 @@ export class InjectionSettingsCache {
         resource: injectionMaps,
         name: "injection-settings",
         namespace,
-        // RBAC takes the name of it for the name of the object.
+        // With this selector, RBAC authorizes the list and watch by `resourceNames`.
         fieldSelector: `metadata.name=${ownObjects.injection}`,
         transform: ({ metadata, data }) => ({
           metadata: slimMetadata(metadata),
@@ -58,28 +55,28 @@ export class InjectionSettingsCache {
     );
   }
 
-  /** Whether it was read once. */
+  /** Whether the initial list has completed. */
   get hasSynced(): boolean {
     return this.#cache.hasSynced;
   }
 
-  /** The ConfigMap's data; undefined while there is none. */
+  /** The ConfigMap's data, or undefined while it does not exist. */
   get settings(): Readonly<Record<string, string>> | undefined {
     const map = this.#cache.get(this.#key);
     return map === undefined ? undefined : (map.data ?? {});
   }
 
-  /** Calls back whenever they may be others. */
+  /** Calls back whenever the settings may have changed. */
   onChange(handler: () => void): void {
     this.#cache.onChange(handler);
   }
 
-  /** Begins to follow it. Extra calls are harmless. */
+  /** Starts the watch. Idempotent. */
   start(): void {
     this.#cache.start();
   }
 
-  /** Follows it no more; final. */
+  /** Stops the watch for good. */
   async stop(): Promise<void> {
     await this.#cache.stop();
   }

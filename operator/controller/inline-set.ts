@@ -1,4 +1,3 @@
-/** Descriptors that stand in a resource: too large to be kept, read when they are needed. */
 import { type ApiClient, ApiError, type ApiObject, resourceType } from "../kubernetes/index.ts";
 import { capabilities, demands } from "./cached-resource.ts";
 import type { ContractOwner } from "./contract-resolver.ts";
@@ -10,9 +9,9 @@ interface Described extends ApiObject {
 }
 
 /**
- * The text of the descriptor set in a resource, as it is stored now. The operator may list
- * resources, not get one.
- * @throws {ApiError} `NOT_FOUND` when it has none any more: a watch is about to tell why.
+ * Fetches the current inline descriptor set of a resource, which is too large to be cached. It uses
+ * a list, because the operator has no permission to get resources.
+ * @throws {ApiError} `NOT_FOUND` if it has none any more. The watch will report that change.
  */
 export async function readInlineSet(
   client: Pick<ApiClient, "list">,

@@ -1,4 +1,3 @@
-/** What is told to pods of the resources of one kind. */
 import type { DescriptorSetBytes, ResolvedResource, UnresolvedResource } from "../control/index.ts";
 import type { StoredMetadata } from "../../resources/index.ts";
 import type { KeptSpec } from "./cached-resource.ts";
@@ -8,16 +7,16 @@ import type { Specified } from "./resource-loop.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { ServedSets } from "./quota/served-sets.ts";
 
-/** A resource was looked at. What its pods get is made when the first pod is to get it. */
+/** A reconciled resource. Its message for sidecars is built when the first pod needs it. */
 interface Decided<Resource extends Specified, Desired> {
   readonly names: Pick<StoredMetadata, "uid" | "namespace" | "name" | "generation">;
   readonly spec: KeptSpec<Resource["spec"]>;
-  /** Undefined: sidecars leave what they hold. */
+  /** Undefined if sidecars should retain what they have. */
   readonly set: DescriptorSetBytes | undefined;
   made: Desired | undefined;
 }
 
-/** How what pods get is made. */
+/** Builds the message for a resource that is served, or that sidecars should retain as it is. */
 export interface Making<Resource extends Specified, Desired> {
   readonly told: (resource: ResolvedResource<Resource>) => Desired;
   readonly kept: (resource: UnresolvedResource<Resource>) => Desired;
@@ -28,13 +27,13 @@ interface Named {
   readonly metadata: { readonly uid: string };
 }
 
-/** See the head of the file. */
+/** What is served to pods of the resources of one kind. */
 export class KindAssignments<Resource extends Specified, Desired> {
   readonly #making: Making<Resource, Desired>;
-  /** By uid; `unread`: it never could be read. */
+  /** By uid. `invalid` means that this leader has never seen a valid spec of it. */
   readonly #all = new Map<string, Decided<Resource, Desired> | "unread">();
 
-  /** What its resources are served with. */
+  /** The descriptor sets that its resources are served with. */
   readonly served: ServedSets;
 
   constructor(making: Making<Resource, Desired>, quota: Pick<NamespaceQuota, "charge">) {
@@ -42,16 +41,16 @@ export class KindAssignments<Resource extends Specified, Desired> {
     this.served = new ServedSets(quota);
   }
 
-  /** Whether this process has told a resource. */
+  /** Whether this process has served a resource. */
   serves(uid: string): boolean {
     const decided = this.#all.get(uid);
     return decided !== undefined && decided !== "unread" && decided.set !== undefined;
   }
 
   /**
-   * A resource is served with these descriptors; undefined: as before, also by sidecars that an
-   * operator before this one told of it.
-   * @returns whether its pods are to be told. What could not be read is told nothing.
+   * Serves a resource with these descriptors. If `set` is undefined, it is served as before, even
+   * by sidecars that got it from an earlier leader. An invalid spec changes nothing.
+   * @returns whether its pods need a new assignment.
    */
   decide(
     {
@@ -75,8 +74,8 @@ export class KindAssignments<Resource extends Specified, Desired> {
   }
 
   /**
-   * A resource whose spec cannot be read is served as before.
-   * @returns whether the pods of its namespace are to be told: any of them may hold it.
+   * Records a resource with an invalid spec, which is served as before.
+   * @returns whether all pods of its namespace need a new assignment, since any may have it.
    */
   decideUnread(uid: string): boolean {
     if (this.#all.has(uid)) return false;
@@ -84,7 +83,7 @@ export class KindAssignments<Resource extends Specified, Desired> {
     return true;
   }
 
-  /** A resource is gone. */
+  /** Forgets a deleted resource. */
   forget(uid: string): void {
     const known = this.#all.get(uid);
     if (known !== undefined && known !== "unread" && known.set !== undefined) {
@@ -94,11 +93,11 @@ export class KindAssignments<Resource extends Specified, Desired> {
   }
 
   /**
-   * What a pod is told. A resource that cannot be read any more selects whom it selected when it
-   * could be.
-   * @param of.selecting resources that select the pod.
-   * @param of.unread those of its namespace that cannot be read.
-   * @returns undefined while one of them was not looked at.
+   * The resources of this kind for a pod's assignment. One that has become invalid still selects
+   * the pods that its last valid spec selected.
+   * @param resources.selecting the resources that select the pod.
+   * @param resources.invalid the invalid resources of its namespace.
+   * @returns undefined until all of them have been reconciled.
    */
   told(
     pod: CachedPod,

@@ -1,4 +1,4 @@
-/** What the control stream needs of the cluster: reviews of tokens, and one Secret. */
+/** The Kubernetes adapters of the control stream: TokenReviews, and the Secret of the CA. */
 import type {
   SecretStore,
   StoredSecret,
@@ -25,10 +25,10 @@ const secrets = resourceType<Secret>({
 /** Source: Kubernetes API, `authentication.k8s.io/v1` TokenReview. */
 const reviewsPath = "/apis/authentication.k8s.io/v1/tokenreviews";
 
-/** Longest wait for a review, ms: a sidecar waits for it. */
+/** It is short, because a sidecar is waiting for the result. */
 const reviewTimeoutMs = 5_000;
 
-/** Asks the API server whose a token is. @param client every replica may ask. */
+/** Authenticates tokens with the API server. Every replica may, so the client needs no guard. */
 export function tokenReviews(client: ApiClient): TokenReviews {
   return {
     async review(token, audience) {
@@ -49,7 +49,7 @@ export function tokenReviews(client: ApiClient): TokenReviews {
   };
 }
 
-/** The part that is asked for; what is missing counts as a refusal. */
+/** Extracts the status of a TokenReview. Missing fields count as not authenticated. */
 export function reviewStatusOf(answer: unknown): TokenReviewStatus {
   const status = recordOf(recordOf(answer)["status"]);
   const user = recordOf(status["user"]);
@@ -74,8 +74,8 @@ function textsOf(value: unknown): readonly string[] {
 }
 
 /**
- * The Secret of the authority.
- * @param client guarded: only the leader writes it.
+ * The Secret of the CA.
+ * @param client a guarded client, because only the leader may write the Secret.
  */
 export function authoritySecret(client: ApiClient, namespace: string): SecretStore {
   const place = { namespace, name: ownObjects.authority };

@@ -1,6 +1,6 @@
 /**
  * Mirrors the losses in statuses as metrics. They are gauges, because a counter that appears with
- * its first loss shows no increase, and would start anew with each leader.
+ * its first loss shows no increase, and would restart with each leader.
  */
 import type { StoredMetadata } from "../../resources/index.ts";
 import type { Metrics } from "../../runtime/index.ts";
@@ -31,7 +31,7 @@ export class LossGauges {
     else this.#lost.set(uid, { namespace, name, uid, kind, count });
   }
 
-  /** A resource was deleted. */
+  /** Forgets a deleted resource. */
   forget({ uid }: Named): void {
     this.#lost.delete(uid);
   }

@@ -1,6 +1,6 @@
 import { declareMetrics, type Handles } from "../../runtime/index.ts";
 
-/** Metrics of the operator's loops, besides those of the runtime. */
+/** Metrics of the operator's loops, besides those of `operator/kubernetes`. */
 export const controllerMetrics = declareMetrics("operator/controller", {
   podsWithoutSidecar: {
     kind: "gauge",

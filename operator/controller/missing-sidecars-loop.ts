@@ -1,7 +1,7 @@
 /**
- * Looks for pods that opted in and have no sidecar, every minute while this process leads. They are
- * in no cache, since memory must not grow with pods that are none of ours: lists are read in pages,
- * and nothing of a page is kept.
+ * Scans for pods that opted in but have no sidecar, every minute while this process is the leader.
+ * These pods are not cached, because memory must not grow with pods that are not ours. They are
+ * listed in pages, and no page is retained.
  */
 import type { Metrics } from "../../runtime/index.ts";
 import { lacksSidecar, optedIn, type SeenPod } from "../injection/index.ts";
@@ -20,23 +20,21 @@ import {
 } from "../kubernetes/index.ts";
 import { type ControllerHandles, controllerMetrics } from "./metrics.ts";
 
-/** What the loop works with. */
 export interface MissingSidecarsComponents {
   readonly client: ApiClient;
   readonly surroundings: Surroundings;
   /** Writes with a guarded client. */
   readonly recorder: EventRecorder;
-  /** Takes `controllerMetrics`. One loop for each. */
+  /** `controllerMetrics` are registered here, so each loop needs its own. */
   readonly metrics: Metrics;
 }
 
-/** Where the loop looks. */
 export interface MissingSidecarsOptions {
-  /** Its pods are the operator's own. */
+  /** The pods in this namespace are the operator's own. */
   readonly operatorNamespace: string;
-  /** Namespaces that it looks at; an empty list is every one. */
+  /** The namespaces to scan. An empty list means all. */
   readonly watchNamespaces: readonly string[];
-  /** Whether anything injects pods as they are created. */
+  /** Whether sidecars are injected automatically when pods are created. */
   readonly injects: boolean;
 }
 
@@ -56,9 +54,9 @@ const namespaces = resourceType({
   namespaced: false,
 });
 
-/** From the end of a look to the next one. */
+/** The time from the end of one scan to the start of the next. */
 const lookEveryMs = 60_000;
-/** Objects in a page. A pod has some 10 KB. */
+/** Objects in a page. A pod has about 10 KB. */
 const pageSize = 250;
 
 const withoutSidecar = `${labels.injected}!=true`;
@@ -81,7 +79,7 @@ export class MissingSidecarsLoop {
     this.#figures = components.metrics.register(controllerMetrics);
   }
 
-  /** Begins with a look. Extra calls are harmless. */
+  /** Starts with a scan. Idempotent. */
   start(): void {
     if (this.#running !== undefined || this.#stopping.signal.aborted) return;
     this.#running = this.#look().then(() => {
@@ -92,14 +90,14 @@ export class MissingSidecarsLoop {
     });
   }
 
-  /** Ends the look that is under way; final. */
+  /** Aborts the current scan, and stops for good. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;
     this.#cancel?.();
   }
 
-  /** Never rejects. A look that fails changes no figure. */
+  /** Never rejects. A failed scan does not change the metrics. */
   async #look(): Promise<void> {
     const { watchNamespaces } = this.#options;
     this.#missing.begin();
@@ -119,7 +117,7 @@ export class MissingSidecarsLoop {
     }
   }
 
-  /** Namespaces that opted in, then pods that did so themselves. */
+  /** Scans the namespaces that opted in, and then the pods that opted in by themselves. */
   async #lookEverywhere(): Promise<void> {
     const labelSelector = `${labels.inject}=true`;
     for await (const namespace of this.#each(namespaces, { labelSelector })) {
@@ -134,13 +132,13 @@ export class MissingSidecarsLoop {
       const namespace = await this.#components.client.get(namespaces, { name }, { signal });
       await this.#lookAtPods(optedIn(namespace), name);
     } catch (error) {
-      // Its Roles stand in the namespace: without it they do not hold either.
+      // The operator's Roles are in the namespace, so they are gone with it.
       const isGone = error instanceof ApiError && error.code === "NOT_FOUND";
       if (!isGone) throw error;
     }
   }
 
-  /** @param namespace undefined: pods of every one. */
+  /** @param namespace undefined for all namespaces. */
   async #lookAtPods(namespaceOptedIn: boolean, namespace?: string): Promise<void> {
     const { operatorNamespace } = this.#options;
     const asked = namespaceOptedIn ? `${labels.inject}!=false` : `${labels.inject}=true`;
@@ -161,7 +159,7 @@ export class MissingSidecarsLoop {
     recorder.record({ regarding, action: "LookForSidecar", ...event });
   }
 
-  /** Objects of a collection as the server has them now, a page at a time. */
+  /** Lists the current objects of a collection, a page at a time. */
   async *#each<T extends ApiObject>(type: ResourceType<T>, query: ListQuery): AsyncGenerator<T> {
     let limit = pageSize;
     let continueToken: string | undefined;
@@ -178,7 +176,7 @@ export class MissingSidecarsLoop {
     }
   }
 
-  /** @returns undefined for a page that is too large: fewer objects are to be asked for. */
+  /** Returns undefined if the page is too large. The caller should then request fewer objects. */
   async #page<T extends ApiObject>(type: ResourceType<T>, query: ListQuery) {
     const { signal } = this.#stopping;
     try {

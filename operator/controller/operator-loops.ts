@@ -1,6 +1,38 @@
 /**
- * The loops of the operator: what changed → whose decision it touches → queue → reconcile. A queue
- * for each kind, and one for pods: what selects them is told to their sidecars.
+ * The operator's control loops, from a watch event to a status write.
+ *
+ * 1. **Observe.** Every replica fills informer caches with our three kinds, injected pods, contract
+ *    ConfigMaps and relief StatefulSets (`cluster-cache.ts`). The leader also gets the reports of
+ *    sidecars from the control stream. Only the leader runs the next steps. It starts when all
+ *    caches have synced, by enqueuing every object.
+ * 2. **Enqueue.** Each kind has a work queue (`kind-controller.ts`), and this file maps each change
+ *    to the keys that it affects. A pod or a report affects the resources that select the pod. A
+ *    Demand affects the Capabilities that scale for its route, and a ConfigMap the resources that
+ *    refer to it. Reports are batched for 100 ms, and changes of the work for 1 s. A change of only
+ *    an object's status does not enqueue that object, so the operator's own writes cause no loop.
+ * 3. **Reconcile.** The kind's loop (`served-loop.ts`, `capability-loop.ts`, `tier-loop.ts`)
+ *    resolves the contract, collects the observed state, and calls the pure function in
+ *    `operator/reconcile`. That returns actions, a status, events and a requeue time.
+ * 4. **Act.** The loop scales targets, quiesces pods and applies relief StatefulSets. If what is
+ *    served of a resource has changed, its pods go to a fourth work queue, which sends each pod its
+ *    complete assignment (`assignments.ts`).
+ * 5. **Write the status.** The loop hands it to `status-writer.ts` and returns without waiting.
+ *    `StatusSchedule` paces the writes. The next reconcile starts from that desired status, even if
+ *    it is not stored yet.
+ *
+ * The loops are level-triggered: a key says only that something may have changed, and a reconcile
+ * reads the current state. A key is never reconciled twice at the same time.
+ *
+ * **Failures.**
+ *
+ * - A reconcile that throws is retried with exponential backoff. If the API server has rejected the
+ *   request, for example for a missing permission, it is retried once a minute (`rejections.ts`).
+ * - A namespace that exceeds its memory quota is not reconciled (`quota/namespace-quota.ts`).
+ * - All writes use a guarded client, so they stop as soon as the Lease is lost.
+ * - A new leader has no reports. It retains the existing statuses for up to 15 s while the sidecars
+ *   reconnect, and never counts a missing report as zero.
+ *
+ * Source: the architecture of controller-runtime (informers, work queues, reconcilers).
  */
 import { fieldManagers, labels } from "../manifests/index.ts";
 import {
@@ -54,47 +86,46 @@ import { StatusWrites } from "./status-writes.ts";
 import { TierLoop } from "./tier-loop.ts";
 import { World } from "./world.ts";
 
-/** What the loops work with. */
 export interface OperatorLoopsComponents {
-  /** Guarded: who does not lead writes nothing. */
+  /** A guarded client, so that only the leader writes. */
   readonly client: ApiClient;
   readonly surroundings: Surroundings;
   readonly metrics: RuntimeMetrics;
-  /** Takes the metrics of losses. */
+  /** The metrics of losses are registered here. */
   readonly ownMetrics: Metrics;
   readonly sidecars: Sidecars;
-  /** Of every sidecar, as they are now. */
+  /** The current settings for all sidecars. */
   readonly settings: Pick<InjectionSettingsCache, "settings" | "onChange">;
   /** Writes with a guarded client. */
   readonly recorder: EventRecorder;
-  /** PEM of the operator's authorities, as it is now; empty while there is none. */
+  /** Returns the current CA certificates as PEM, or "" while there are none. */
   readonly bundlePem: () => string;
-  /** The operator's own; nothing is scaled there. */
+  /** Nothing is scaled in the operator's own namespace. */
   readonly operatorNamespace: string;
-  /** Namespaces that they look at; an empty list is every one. */
+  /** The namespaces to watch. An empty list means all. */
   readonly watchNamespaces: readonly string[];
   /** The memory that one namespace may use. */
   readonly namespaceQuotaBytes: number;
 }
 
-/** Keys of one kind worked on at once. */
+/** Concurrent reconciles of each kind. */
 const concurrency = 8;
-/** Reports come many at a time; what they touch is looked at once for all of them. */
+/** Reports arrive in bursts, so they are batched into one reconcile. */
 const gatherReportsMs = 100;
-/** A changed Demand touches who scales by it: a read of the target, so not more often than this. */
+/** A Demand's change makes its scaling Capability read the target, so these are batched longer. */
 const gatherWorkMs = 1_000;
 
-/** What every loop works with. */
+/** The components that all loops share. */
 type Shared = Omit<LoopComponents<Specified, WritableStatus>, "assignments" | "statuses">;
 
-/** What decides about the resources of a kind. */
+/** Reconciles the resources of one kind. */
 interface Loop {
   readonly reconcile: Reconcile;
-  /** A resource is gone: its key is looked at once more. */
+  /** Called when a resource is deleted. Its key is then reconciled once more. */
   readonly forget?: (metadata: StoredMetadata) => void;
 }
 
-/** How a kind is followed. */
+/** What differs between the controllers of the kinds. */
 interface Following<Cached extends Followed<Status>, Status extends WritableStatus> {
   readonly name: string;
   readonly resource: ResourceType<Cached>;
@@ -102,11 +133,11 @@ interface Following<Cached extends Followed<Status>, Status extends WritableStat
   readonly cache: ScopedCache<Cached>;
   readonly assignments: { readonly forget: (uid: string) => void };
   readonly loopOf: (statuses: StatusWrites<Status>) => Loop;
-  /** Something of an object differs: what depends on it is looked at. */
+  /** Enqueues what depends on an object that has changed. */
   readonly touch?: (object: Cached) => void;
 }
 
-/** The loops; they follow the cluster from `watch` on and act from `lead` on. */
+/** The loops watch the cluster after `watch`, and act after `lead`. */
 export class OperatorLoops {
   readonly #components: OperatorLoopsComponents;
   readonly #world: World;
@@ -118,7 +149,7 @@ export class OperatorLoops {
   readonly #refusals: RefusalLog;
   readonly #lossGauges: LossGauges;
   #leaderSinceMs = Number.POSITIVE_INFINITY;
-  /** The loops begin with a look at each object. Before that, a change touches no others. */
+  /** The start enqueues every object, so earlier changes need not enqueue their dependents. */
   #isActing = false;
 
   constructor(components: OperatorLoopsComponents) {
@@ -146,24 +177,24 @@ export class OperatorLoops {
     this.#listen();
   }
 
-  /** Whether every cache was whole once. */
+  /** Whether the initial list of every cache has completed. */
   get hasSynced(): boolean {
     return this.unsynced.length === 0;
   }
 
-  /** Names of caches that were never whole, such as `pods`, or `pods/shop`. */
+  /** The names of the caches that have not synced yet, such as `pods` or `pods/shop`. */
   get unsynced(): readonly string[] {
     return this.#world.caches.flatMap(({ unsynced }) => unsynced);
   }
 
-  /** Begins to follow the cluster; writes nothing. */
+  /** Starts the informer caches. It writes nothing. */
   watch(): void {
     for (const cache of this.#world.caches) cache.start();
   }
 
   /**
-   * Begins to act, once the caches are whole.
-   * @throws {ApiError} `ABORTED` when it is stopped before.
+   * Starts to reconcile, once the caches have synced.
+   * @throws {ApiError} `ABORTED` if the loops are stopped first.
    */
   async lead(): Promise<void> {
     this.#leaderSinceMs = this.#world.nowMs();
@@ -174,7 +205,7 @@ export class OperatorLoops {
     for (const part of this.#acting()) part.start();
   }
 
-  /** Acts no more: waits for what runs, then stops to follow the cluster. Final. */
+  /** Stops for good. It waits for running reconciles, and then stops the caches. */
   async stop(): Promise<void> {
     await Promise.all(this.#acting().map((part) => part.stop()));
     this.#refusals.end();
@@ -239,7 +270,7 @@ export class OperatorLoops {
           scales: new ScaleClient(client, operatorNamespace),
           orders: new QuiesceOrders({ world, sidecars, clock: surroundings.clock }),
         }),
-      // Those that scale the same.
+      // These may compete with it for a route or a target.
       touch: ({ metadata }) => {
         if (this.#isActing) this.#capabilities.enqueue(world.scaledIn(metadata.namespace));
       },
@@ -379,7 +410,7 @@ export class OperatorLoops {
     this.#capabilities.enqueue(ofCapabilities.byIndex("contract", keyOf(map)));
   }
 
-  /** Everything that selects a pod is looked at, and who scales by it. */
+  /** Enqueues the resources that select a pod, and the Capabilities that scale for its Demands. */
   #touch(versions: readonly CachedPod[], delayMs = 0): void {
     if (!this.#isActing) return;
     const selecting = versions.map((pod) => this.#world.selecting(pod));
@@ -409,7 +440,7 @@ function isShared({ kept }: CachedTier): boolean {
   return kept?.facts?.relief !== undefined;
 }
 
-/** What of a Capability's status is part of that of the Demands of its route. */
+/** The part of a Capability's status on which the Demands of its route depend. */
 function offerOf(capability: CachedCapability | undefined): string {
   const conditions = capability?.shown?.read().conditions ?? [];
   return conditions

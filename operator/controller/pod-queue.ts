@@ -1,26 +1,24 @@
-/** Pods whose sidecars are to be told what selects them. */
 import { type Controller, keyOf, type ReconcileAnswer } from "../kubernetes/index.ts";
 import type { Assignments } from "./assignments.ts";
 import type { CachedAny } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";
 import type { World } from "./world.ts";
 
-/** What the queue works with. */
 export interface PodQueueComponents {
   readonly world: Pick<World, "pods" | "podsSelectedBy">;
   readonly assignments: Pick<Assignments, "assign">;
-  /** Makes the queue behind it. */
+  /** Creates the controller that runs the queue. */
   readonly controller: (
     name: string,
     tell: (key: string) => Promise<ReconcileAnswer>,
   ) => Controller;
 }
 
-/** See the head of the file. */
+/** The work queue of pods whose sidecars need a new assignment. */
 export class PodQueue {
   readonly #world: PodQueueComponents["world"];
   readonly #queue: Controller;
-  /** No keys are collected before: those of deleted pods would pile up. */
+  /** Keys are not collected before the start, or those of deleted pods would pile up. */
   #isStarted = false;
 
   constructor({ world, assignments, controller }: PodQueueComponents) {
@@ -32,24 +30,23 @@ export class PodQueue {
     });
   }
 
-  /** Begins to tell. */
+  /** Enqueues every pod, and starts the queue. */
   start(): void {
     this.#isStarted = true;
     for (const pod of this.#world.pods.list()) this.add(pod);
     this.#queue.start();
   }
 
-  /** Tells nothing more; waits for what runs. Final. */
+  /** Stops for good, and waits for running assignments. */
   async stop(): Promise<void> {
     await this.#queue.stop();
   }
 
-  /** One pod is told. */
   add(pod: CachedPod): void {
     if (this.#isStarted) this.#queue.enqueue(keyOf(pod));
   }
 
-  /** Pods of a namespace are told. @param names undefined: all of them. */
+  /** Enqueues the named pods of a namespace, or all of them if `names` is undefined. */
   addNamed(namespace: string, names?: readonly string[]): void {
     if (names === undefined) {
       for (const pod of this.#world.pods.byIndex("namespace", namespace)) this.add(pod);
@@ -58,7 +55,10 @@ export class PodQueue {
     for (const name of names) this.#queue.enqueue(keyOf({ metadata: { namespace, name } }));
   }
 
-  /** The pods that a resource selects, or may have, are told. */
+  /**
+   * Enqueues the pods that a resource selects. For an invalid one, that may be any in its
+   * namespace.
+   */
   addSelected(object: CachedAny): void {
     if (object.kept?.facts === undefined) return this.addNamed(object.metadata.namespace);
     for (const pod of this.#world.podsSelectedBy(object)) this.add(pod);

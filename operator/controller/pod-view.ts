@@ -1,4 +1,4 @@
-/** A pod as the decisions and the control stream see it. */
+/** Converts a cached pod for the reconcile logic and for the control stream. */
 import type { AssignedPod } from "../control/index.ts";
 import { podDeletionCost, removedFirst } from "../manifests/index.ts";
 import type { ObservedPod } from "../reconcile/index.ts";
@@ -6,7 +6,7 @@ import { selects } from "../../resources/index.ts";
 import type { KeptSpec } from "./cached-resource.ts";
 import { type CachedPod, hasRun, isReady, tierKeptBy } from "./cluster-objects.ts";
 
-/** A pod as decisions see it. */
+/** A pod as `operator/reconcile` sees it. */
 export function observedPod({ metadata, status }: CachedPod): ObservedPod {
   const ran = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   const phase = status?.phase ?? "Pending";
@@ -22,13 +22,13 @@ export function observedPod({ metadata, status }: CachedPod): ObservedPod {
   };
 }
 
-/** A resource of ours, as far as it is asked for whom it selects. */
+/** The fields of a resource that decide which pods it selects. */
 export interface Selecting {
   readonly metadata: { readonly name: string };
   readonly kept?: Pick<KeptSpec<unknown>, "facts">;
 }
 
-/** Whether a resource selects a pod of its namespace. What keeps sessions serves its tier alone. */
+/** Whether a resource selects a pod of its namespace. A relief pod is selected only by its tier. */
 export function doesSelect({ metadata, kept }: Selecting, pod: CachedPod): boolean {
   if (kept?.facts === undefined || pod.hasTooManyLabels === true) return false;
   const tier = tierKeptBy(pod);
@@ -47,13 +47,13 @@ export function assignedPod({ metadata, status }: CachedPod): AssignedPod {
   };
 }
 
-/** Whether a change of a pod is one that any decision could see. */
+/** Whether a change of a pod can affect a reconcile. */
 export function podDiffers(before: CachedPod | undefined, after: CachedPod): boolean {
   if (before === undefined) return true;
   const seen = (pod: CachedPod): string =>
     JSON.stringify([
       ...[observedPod(pod), assignedPod(pod)],
-      // Of others it is asked when it is needed.
+      // The readiness of other pods is read only on demand.
       tierKeptBy(pod) !== undefined && isReady(pod),
     ]);
   return seen(before) !== seen(after);

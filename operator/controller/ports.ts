@@ -1,4 +1,4 @@
-/** What the loops need of the control stream; the server of `operator/control` is one. */
+/** The interface that the loops need from the control stream, which `operator/control` serves. */
 import type {
   AcknowledgedResource,
   QuiescedCapability,
@@ -6,45 +6,45 @@ import type {
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { PodAssignment, PreviousStart } from "../control/index.ts";
 
-/** What is known of a pod's sidecar since this process leads. Times are of the monotonic clock. */
+/** What this leader knows about a pod's sidecar. Times are on the monotonic clock. */
 export interface SidecarState {
   /** Its stream is open. */
   readonly attached: boolean;
-  /** When `attached` became what it is, ms. */
+  /** When `attached` last changed. */
   readonly sinceMs: number;
-  /** Start of the sidecar that attached last. Absent: none has. */
+  /** The incarnation of the sidecar that attached last. Absent if none has. */
   readonly incarnation?: bigint;
-  /** What its start before that one reported last. Absent: it was not restarted. */
+  /** The last report of the incarnation before that. Absent if it has not restarted. */
   readonly previous?: PreviousStart;
-  /** How it is doing; undefined: not told yet. */
+  /** Its last report. Undefined until it has sent one. */
   readonly report: Report | undefined;
-  /** When that came, ms. */
+  /** When that report arrived. */
   readonly reportedAtMs: number;
-  /** What is in force there, by uid; undefined: not told yet. */
+  /** The resources that it has acknowledged, by uid. Undefined until its first acknowledgement. */
   readonly acknowledged: ReadonlyMap<string, AcknowledgedResource> | undefined;
-  /** What it confirmed of the QUIESCE that is in force, by uid. */
+  /** Its confirmations of the current QUIESCE order, by Capability uid. */
   readonly quiesced: ReadonlyMap<string, QuiescedCapability>;
 }
 
 /** The sidecars of the cluster, as the loops see them. */
 export interface Sidecars {
-  /** What selects a pod, whole; told to its sidecar when it differs from what it was told. */
+  /** Sets a pod's complete assignment. It is sent to the sidecar if it has changed. */
   assign(assignment: PodAssignment): void;
-  /** The pod is gone: its stream ends, nothing of it is kept. */
+  /** Closes the stream of a removed pod, and forgets the pod. */
   release(podUid: string): void;
   /**
-   * Capabilities of a pod that take nothing more, whole; empty: all work. What was confirmed of the
-   * order before does not count any longer.
-   * @param ttlMs all work again after this unless it is ordered anew.
+   * Sets all Capabilities of a pod that must accept no more items. An empty list resumes them all.
+   * Confirmations of the previous order no longer count.
+   * @param ttlMs they all resume after this time, unless the order is renewed.
    */
   quiesce(podUid: string, capabilityUids: readonly string[], ttlMs: number): void;
   /**
-   * Answers a sidecar that asks of nodes which it lost: these have certainly ended.
-   * @param terminated those of the report's `missingNodes` that have ended or were deleted.
+   * Responds to a sidecar that has asked about lost nodes: these are certainly down.
+   * @param terminated those of the report's `missingNodes` that have terminated or were deleted.
    */
   tellEnded(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void;
   /** Undefined for a pod that was never assigned. */
   stateOf(podUid: string): SidecarState | undefined;
-  /** Calls back with a pod whose state changed; at once, and as often as that happens. */
+  /** Calls back synchronously each time the state of a pod's sidecar changes. */
   onChange(handler: (podUid: string) => void): void;
 }

@@ -1,4 +1,3 @@
-/** The queues that a pod has or had, as the decision about losses sees them. */
 import type { DemandReport } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { QueueStart } from "../reconcile/index.ts";
 import { isReady } from "./cluster-objects.ts";
@@ -6,8 +5,9 @@ import { observedPod } from "./pod-view.ts";
 import type { Hosting } from "./reported.ts";
 
 /**
- * The queue of a Demand in the present start of a pod's sidecar, and in the start before.
- * @param originMs added to a time of the monotonic clock, it makes Unix time.
+ * The queue of a Demand in the current and the previous incarnation of a pod's sidecar, for
+ * detecting losses.
+ * @param originMs converts a time of the monotonic clock to Unix time when added to it.
  */
 export function queueStartsOf(
   { cached, state, goneAtMs }: Hosting & { readonly goneAtMs?: number },
@@ -31,7 +31,7 @@ export function queueStartsOf(
   };
   const presentState = (): Pick<QueueStart, "state" | "sinceMs"> => {
     const sinceMs = state.sinceMs + originMs;
-    // The pod of a Job may be removed days after it has ended.
+    // The pod of a Job may be removed days after it has terminated.
     if (ended && !state.attached) return { state: "PodEnded", sinceMs };
     if (goneAtMs !== undefined) return { state: "PodEnded", sinceMs: goneAtMs };
     if (state.attached) return { state: "connected", sinceMs };

@@ -1,21 +1,20 @@
 /**
- * Who is to take nothing more. A pod goes as a whole: all of its Capabilities are quiet, for
- * whichever of them it is removed.
+ * Orders pods to accept no more items. A pod is removed as a whole, so all its Capabilities are
+ * quiesced, whichever of them is scaling it in.
  */
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { Sidecars } from "./ports.ts";
 import type { World } from "./world.ts";
 
-/** What orders work with. */
 export interface QuiesceOrdersComponents {
   readonly world: Pick<World, "podOf" | "capabilityUidsOf">;
   readonly sidecars: Pick<Sidecars, "quiesce">;
   readonly clock: Clock;
 }
 
-/** An order holds this long without the operator. */
+/** An order expires after this time if the operator does not renew it. */
 const ttlMs = 120_000;
-/** An order that still stands is given anew after this, and is then confirmed anew. */
+/** An order is renewed after this time, and the sidecar must then confirm it again. */
 const renewAfterMs = ttlMs / 2;
 
 interface Given {
@@ -23,10 +22,10 @@ interface Given {
   readonly atMs: number;
 }
 
-/** The orders that are in force. */
+/** The current quiesce orders. */
 export class QuiesceOrders {
   readonly #components: QuiesceOrdersComponents;
-  /** Pods that a Capability wants to be quiet, by its uid. */
+  /** The pods that each Capability wants quiesced, by its uid. */
   readonly #wanted = new Map<string, ReadonlySet<string>>();
   readonly #given = new Map<string, Given>();
 
@@ -34,7 +33,7 @@ export class QuiesceOrders {
     this.#components = components;
   }
 
-  /** A Capability wants these pods to be quiet, and no others. */
+  /** Sets the complete list of pods that a Capability wants quiesced. */
   want(capabilityUid: string, podUids: readonly string[]): void {
     const before = this.#wanted.get(capabilityUid) ?? new Set();
     if (podUids.length === 0) this.#wanted.delete(capabilityUid);

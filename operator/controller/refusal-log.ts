@@ -1,33 +1,33 @@
 /**
- * What goes wrong with thousands of objects alike is said once a minute, with how many there were:
- * a permission that is missing is one matter, not 10,000 lines.
+ * Aggregates errors that affect many objects alike into one log line a minute, with a count. A
+ * missing permission is one problem, and should not cause 10,000 lines.
  */
 import type { Log, Surroundings } from "../kubernetes/index.ts";
 
-/** Refusals of one kind and code are told once in this. */
+/** The minimum time between two lines for the same kind and code. */
 export const refusalLogMs = 60_000;
 
-/** Something that went wrong with an object. */
+/** An error that concerns one object. */
 export interface Refusal {
   readonly level: keyof Pick<Log, "error" | "warn">;
-  /** Of the object. */
+  /** The object's kind. */
   readonly kind: string;
-  /** Of the error; few, since each has its line. */
+  /** The error's code. There must be few different ones, because each gets its own line. */
   readonly code: string;
-  /** Which object, and the error: those of one of them are told. */
+  /** The object and the error. A line shows these for only one of the objects. */
   readonly fields: Readonly<Record<string, unknown>>;
-  /** What is said. */
+  /** The log message. */
   readonly sentence: string;
 }
 
-/** What came since the last line. */
+/** The errors since the last line. */
 interface Minute {
   count: number;
   latest: Refusal;
   cancel: () => void;
 }
 
-/** Tells the first of each kind and code at once, and the others at the end of each minute. */
+/** Logs the first error of each kind and code at once, and the rest at the end of each minute. */
 export class RefusalLog {
   readonly #surroundings: Pick<Surroundings, "log" | "timers">;
   readonly #minutes = new Map<string, Minute>();
@@ -36,7 +36,7 @@ export class RefusalLog {
     this.#surroundings = surroundings;
   }
 
-  /** Tells of a refusal, now or within a minute. */
+  /** Logs an error, now or within a minute. */
   note(refusal: Refusal): void {
     const { level, kind, code, sentence } = refusal;
     const key = [level, kind, code, sentence].join("|");
@@ -50,7 +50,7 @@ export class RefusalLog {
     minute.latest = refusal;
   }
 
-  /** Says what is not said yet. What is noted after it may hold the process for a minute. */
+  /** Logs what is pending and cancels the timers. A later `report` would start a new one. */
   end(): void {
     for (const { count, latest, cancel } of this.#minutes.values()) {
       cancel();

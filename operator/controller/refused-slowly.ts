@@ -1,4 +1,4 @@
-/** What the API server refuses for good is asked again slowly, or not at all. */
+/** Requests that the API server rejects for a lasting reason are retried slowly, or not at all. */
 import {
   ApiError,
   type ApiErrorCode,
@@ -8,32 +8,31 @@ import {
 import type { RefusalLog } from "./refusal-log.ts";
 import { LaterError } from "./later-error.ts";
 
-/** Refusals that the same request meets again, whoever is granted what. */
+/** The same request would fail again, whatever permissions are granted. */
 const terminal: ReadonlySet<ApiErrorCode> = new Set(["BAD_REQUEST", "INVALID"]);
 
-/** Refusals that the same request meets again, until a permission, a policy or a spec changes. */
+/** The same request would fail again until a permission, a policy or a spec changes. */
 const lasting: ReadonlySet<ApiErrorCode> = new Set([...terminal, "FORBIDDEN", "REFUSED"]);
 
-/** A key that was refused comes again after this; a change of its object brings it at once. */
+/** The requeue delay after a rejection. A change of the object still enqueues it at once. */
 export const refusedRetryMs = 60_000;
 
-/** Whether a request is of no use until the spec that it came from changes. */
+/** Whether retrying a request is useless until the spec that caused it changes. */
 export function isTerminal(error: unknown): boolean {
   return error instanceof ApiError && terminal.has(error.code);
 }
 
-/** Whose refusals these are, and where they are told. */
 export interface RefusedSlowlyOptions {
-  /** As it is told, such as the name of the controller. */
+  /** The kind in the log, such as the controller's name. */
   readonly kind: string;
-  /** Where they are told. */
+  /** Where the rejections are logged. */
   readonly refusals: RefusalLog;
 }
 
 /**
- * Wraps a reconcile: after a lasting refusal its key comes again after `refusedRetryMs` instead of
- * with growing waits, and it is logged as an error. Anything else that is thrown is thrown on. Who
- * meets a terminal one remembers it: the key comes to look at all else.
+ * Wraps a reconcile. A lasting rejection is logged as an error, and requeues the key after
+ * `rejectedRetryMs` instead of with backoff. Other errors are rethrown. The key is requeued even
+ * after a terminal rejection, for the rest of its work, so a reconcile must remember that itself.
  */
 export function refusedSlowly(
   reconcile: Reconcile,

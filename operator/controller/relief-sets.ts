@@ -1,7 +1,3 @@
-/**
- * StatefulSets of the pods that keep sessions for a tier, with their budgets: written where they
- * are not as wanted.
- */
 import { hash } from "node:crypto";
 import { reliefObjects, type InjectionSettings, reliefSetName } from "../injection/index.ts";
 import { annotations, fieldManagers, labels } from "../manifests/index.ts";
@@ -36,13 +32,13 @@ const budgets: ResourceType = resourceType({
   namespaced: true,
 });
 
-/** One of them, as far as it is kept. */
+/** The fields of a relief StatefulSet that are cached. */
 export interface CachedReliefSet extends ApiObject {
-  /** Undefined: it says none. */
+  /** Undefined if its annotation is missing or invalid. */
   readonly ring?: Ring | undefined;
 }
 
-/** What of them is there. */
+/** Creates the informer cache of relief StatefulSets. */
 export function reliefSetsOf(
   quota: NamespaceQuota,
   namespaces: readonly string[],
@@ -60,7 +56,7 @@ export function reliefSetsOf(
   return quota.cache<CachedReliefSet>(options);
 }
 
-/** The numbers of a ring in the order of its fields. */
+/** The annotation has the ring's numbers in the order of its fields. */
 function ringText({ epoch, members, next, pods }: Ring): string {
   return [epoch, members, next, pods].join(" ");
 }
@@ -74,40 +70,39 @@ function ringIn(text: string): Ring | undefined {
     : { epoch, members, next, pods };
 }
 
-/** What they work with. */
 export interface ReliefSetsComponents {
-  /** Guarded: who does not lead writes nothing. */
+  /** A guarded client, so that only the leader writes. */
   readonly client: ApiClient;
   readonly world: Pick<World, "keepersOf" | "nowMs" | "reliefSets">;
-  /** Of every sidecar; undefined: they are not read yet. */
+  /** The settings for all sidecars. Undefined until they are loaded. */
   readonly settings: () => InjectionSettings | undefined;
 }
 
-/** Until the settings are there, they are looked for again after this. */
+/** The requeue delay while the settings are missing. */
 const settingsRetryMs = 1_000;
-/** Until the cache has what was written last. */
+/** The requeue delay after a conflict, so that the cache can catch up with the last write. */
 const cacheRetryMs = 250;
 
-/** What stands in the cluster since it was written. */
+/** What was last applied for a tier. */
 interface Written {
-  /** Of the objects: their text has 4 KiB, which the quota of a namespace does not count. */
+  /** A digest, because the objects have 4 KiB that the namespace's quota does not count. */
   readonly digest: string;
   readonly generation: number | undefined;
 }
 
-/** See the head of the file. */
+/** Applies the StatefulSet and the PodDisruptionBudget of a tier's relief pods when they differ. */
 export class ReliefSets {
   readonly #components: ReliefSetsComponents;
   /** By uid of the tier. */
   readonly #written = new Map<string, Written>();
-  /** When a tier was to have more pods last; by its uid. */
+  /** When each tier last grew, by its uid. */
   readonly #grownAtMs = new Map<string, number>();
 
   constructor(components: ReliefSetsComponents) {
     this.#components = components;
   }
 
-  /** @throws {ApiError} when they could not be written. */
+  /** @throws {ApiError} if a write fails. */
   async keep({ metadata, kept }: CachedTier): Promise<ReconcileAnswer> {
     const { client, world } = this.#components;
     const settings = this.#components.settings();
@@ -131,7 +126,7 @@ export class ReliefSets {
     if (written?.digest === digest && isThere) return {};
     const mark = { fieldManager: fieldManagers.relief, force: true };
     await client.apply(budgets, budget, mark);
-    // An epoch that follows from an old one may not take the place of a newer one.
+    // The write is conditional, so that an epoch from a stale cache cannot replace a newer one.
     const { resourceVersion } = there?.metadata ?? {};
     const based = { ...set, metadata: { ...set.metadata, resourceVersion } };
     try {
@@ -144,7 +139,7 @@ export class ReliefSets {
     return {};
   }
 
-  /** A tier is gone, and the cluster takes what belongs to it. */
+  /** Forgets a deleted tier. Kubernetes garbage-collects the objects that it owns. */
   forget({ uid }: StoredMetadata): void {
     this.#written.delete(uid);
     this.#grownAtMs.delete(uid);

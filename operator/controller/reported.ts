@@ -1,23 +1,21 @@
-/** Which resources select a pod, and what its sidecar says of them. */
 import type { CachedAny } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";
 import { doesSelect } from "./pod-view.ts";
 import type { SidecarState } from "./ports.ts";
 
-/** A pod and what its sidecar said. */
+/** A pod and the state of its sidecar. */
 export interface Hosting {
   readonly cached: CachedPod;
   readonly state: SidecarState | undefined;
 }
 
-/** Resources by uid. */
 export function byUid<Cached extends CachedAny>(
   all: readonly Cached[],
 ): ReadonlyMap<string, Cached> {
   return new Map(all.map((it) => [it.metadata.uid, it]));
 }
 
-/** Of some resources those that select a pod and that its sidecar reports. */
+/** Those of the resources that select a pod and appear in its sidecar's report. */
 export function reportedOf<Cached extends CachedAny>(
   resources: ReadonlyMap<string, Cached>,
   reports: readonly { readonly resource?: { readonly uid: string } }[] = [],

@@ -1,4 +1,4 @@
-/** What the loops of all kinds share: how a decision is asked for and what becomes of it. */
+/** The steps that the loops of all kinds share, before and after the pure reconcile function. */
 import type { Action, ContractState, Outcome, WritableStatus } from "../reconcile/index.ts";
 import { type DescriptorSetBytes, noDescriptors } from "../control/index.ts";
 import type { EventRecorder, ReconcileAnswer } from "../kubernetes/index.ts";
@@ -21,24 +21,23 @@ import type { World } from "./world.ts";
 /** A resource that has a loop. */
 export type Specified = Demand | Capability | SessionTier;
 
-/** What a loop works with. */
 export interface LoopComponents<Resource extends Specified, Status extends WritableStatus> {
   readonly world: World;
   readonly contracts: ContractResolver;
-  /** Of its kind. */
+  /** The assignments of the loop's kind. */
   readonly assignments: Pick<
     KindAssignments<Resource, unknown>,
     "decide" | "decideUnread" | "served" | "serves"
   >;
   readonly statuses: StatusWrites<Status>;
   readonly recorder: EventRecorder;
-  /** Since when this process leads, on `World.nowMs`. */
+  /** When this process became the leader, on the clock of `ClusterCache.nowMs`. */
   readonly leaderSinceMs: () => number;
-  /** Pods of a namespace are to be told what selects them; undefined names: all of them. */
+  /** Enqueues the named pods of a namespace for a new assignment, or all if there are no names. */
   readonly tellPods: (namespace: string, names?: readonly string[]) => void;
 }
 
-/** A resource as the API server shows it, with the status that was decided last. */
+/** Replaces the status of a resource, for example with the last desired one. */
 export function withStatus<
   Status,
   Read extends ReadStored<{ readonly spec: unknown; readonly status: Status }>,
@@ -46,19 +45,19 @@ export function withStatus<
   return { ...read, resource: { ...read.resource, status } };
 }
 
-/** The annotation that stops the operator for one object is set. */
+/** Whether the object has the annotation `spillway.dev/reconcile: paused`. */
 export function isReconcilePaused(metadata: StoredMetadata): boolean {
   return metadata.annotations[annotations.reconcile] === reconcilePaused;
 }
 
-/** A contract as the decisions see it; a spec that cannot be read has none. */
+/** A contract as `operator/reconcile` sees it. `resolved` is undefined for an invalid spec. */
 export function contractStateOf(resolved: ResolvedContract | undefined): ContractState {
   if (resolved === undefined) return { ok: false, problem: "The spec cannot be read." };
   if (!resolved.ok) return { ok: false, problem: resolved.problem };
   return { ok: true };
 }
 
-/** What of a loop says to pods what was decided. */
+/** The components that pass a decision on to pods. */
 type Telling<Resource extends Specified> = Pick<
   LoopComponents<Resource, WritableStatus>,
   "assignments" | "tellPods" | "world"
@@ -72,9 +71,8 @@ interface Told<Resource extends Specified> {
 }
 
 /**
- * The contract of a resource.
- * @param of.contract undefined: it has none, which is as good as one that is found.
- * @throws {ApiError} when it could not be asked for; the resource's pods are told of all else.
+ * Resolves the contract of a resource. A resource without one counts as resolved.
+ * @throws {ApiError} if a request fails. Its pods still get the rest of their assignments.
  */
 export async function contractOf<Resource extends Specified>(
   components: Telling<Resource> & Pick<LoopComponents<Resource, WritableStatus>, "contracts">,
@@ -96,7 +94,7 @@ export async function contractOf<Resource extends Specified>(
   }
 }
 
-/** Has the pods of a resource told of it, as it was decided. */
+/** Updates what is served of a resource after its reconcile, and enqueues the affected pods. */
 export function serve<Resource extends Specified>(
   components: Telling<Resource>,
   object: Told<Resource>,
@@ -111,15 +109,15 @@ export function serve<Resource extends Specified>(
     if (assignments.decideUnread(metadata.uid)) tellPods(metadata.namespace);
     return;
   }
-  // Stopped for an object, a new leader still tells its pods what it finds: silence would mean that
-  // the object is gone.
+  // A new leader serves even a paused object once, because leaving it out of the assignments would
+  // mean that it was deleted.
   const serves =
     actions.some(({ type }) => type === "serve") ||
     (isReconcilePaused(metadata) && !assignments.serves(metadata.uid));
   tell(components, object, serves && contract?.ok === true ? contract.descriptorSet : undefined);
 }
 
-/** Undefined: the resource is served as before. */
+/** If `set` is undefined, the resource is served as before. */
 function tell<Resource extends Specified>(
   { assignments, tellPods, world }: Telling<Resource>,
   object: Told<Resource>,
@@ -130,7 +128,7 @@ function tell<Resource extends Specified>(
   tellPods(object.metadata.namespace, names);
 }
 
-/** Tells people what happened to an object. */
+/** Records Kubernetes events for an object. */
 export function record(
   recorder: Pick<EventRecorder, "record">,
   { kind, metadata }: { readonly kind: string; readonly metadata: StoredMetadata },
@@ -141,7 +139,7 @@ export function record(
   for (const event of events) recorder.record({ regarding, action: "Reconcile", ...event });
 }
 
-/** When to come again. Without a reason to, only a change brings the key back. */
+/** Requeues after the shortest of the delays. If all are infinite, only a change does. */
 export function comeAgain(...afterMs: readonly number[]): ReconcileAnswer {
   const requeueAfterMs = Math.min(...afterMs);
   return Number.isFinite(requeueAfterMs) ? { requeueAfterMs: Math.max(0, requeueAfterMs) } : {};

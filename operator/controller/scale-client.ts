@@ -1,4 +1,3 @@
-/** A Capability's target: its subresource `scale`, and the marks on its pods. */
 import {
   fieldManagers,
   podDeletionCost,
@@ -37,28 +36,28 @@ const targets = { Deployment: scalable("Deployment"), StatefulSet: scalable("Sta
 
 const subresource = "scale";
 
-/** Name and namespace of a target, and its kind. */
+/** Identifies a scale target. */
 export interface TargetPlace {
   readonly kind: keyof typeof targets;
   readonly namespace: string;
   readonly name: string;
 }
 
-/** The target that a Capability's author named; undefined without `scale`. */
+/** A Capability's scale target. Undefined if its spec has no `scale`. */
 export function targetOf({ metadata, spec }: StoredCapability): TargetPlace | undefined {
   if (spec.scale === undefined) return undefined;
   const { kind, name } = spec.scale.targetRef;
   return { kind, namespace: metadata.namespace, name };
 }
 
-/** Reads and writes targets. */
+/** Reads and writes the `scale` subresource of targets, and the deletion cost of their pods. */
 export class ScaleClient {
   readonly #client: ApiClient;
   readonly #unscaled: readonly string[];
 
   /**
-   * @param client guarded: who does not lead writes nothing.
-   * @param operatorNamespace nothing is scaled there.
+   * @param client a guarded client, so that only the leader writes.
+   * @param operatorNamespace nothing is scaled in this namespace.
    */
   constructor(client: ApiClient, operatorNamespace: string) {
     this.#client = client;
@@ -67,8 +66,8 @@ export class ScaleClient {
 
   /**
    * Reads a target.
-   * @param selected pods of the Capability; those of them that are the target's own are told apart.
-   * @throws {ApiError} when the API server could not be asked.
+   * @param selected the Capability's pods. The result says which of them belong to the target.
+   * @throws {ApiError} if the request fails.
    */
   async read(
     { kind, ...place }: TargetPlace,
@@ -96,8 +95,8 @@ export class ScaleClient {
   }
 
   /**
-   * Sets the replicas, if the target is still as it was read.
-   * @throws {ApiError} `CONFLICT` when it is not.
+   * Sets the replicas, if the target has not changed since it was read.
+   * @throws {ApiError} `CONFLICT` if it has.
    */
   async scale(
     { kind, ...place }: TargetPlace,
@@ -111,7 +110,7 @@ export class ScaleClient {
     );
   }
 
-  /** Has a pod removed first, or takes that back; a pod that is gone is no error. */
+  /** Sets or removes a pod's deletion cost. It is not an error if the pod is gone. */
   async mark(namespace: string, action: Extract<Action, { type: "markPod" }>): Promise<void> {
     const value = action.removedFirst ? removedFirst : null;
     const patch = { metadata: { annotations: { [podDeletionCost]: value } } };

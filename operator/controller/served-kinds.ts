@@ -1,4 +1,4 @@
-/** Demands and SessionTiers as their loops see them. */
+/** How the loops of Demands and SessionTiers collect their observed state. */
 import {
   type FrontReport,
   type QueueReport,
@@ -22,7 +22,6 @@ import { keyOfStored } from "./resource-loop.ts";
 import type { ServedKind } from "./served-loop.ts";
 import type { World } from "./world.ts";
 
-/** A Demand: its queues, and its contract. */
 export function servedDemands(
   world: World,
   gauges: LossGauges,
@@ -44,7 +43,6 @@ export function servedDemands(
   };
 }
 
-/** A SessionTier: its tables. */
 export function servedTiers(
   world: World,
   gauges: LossGauges,
@@ -65,7 +63,7 @@ export function servedTiers(
   };
 }
 
-/** The relief pods of a tier that are still there long after their deletion. */
+/** The relief pods of a tier that still exist long after their deletion. */
 export function stuckPodsOf(
   world: World,
   { metadata, kept }: CachedTier,
@@ -77,7 +75,7 @@ export function stuckPodsOf(
   return stuckReliefPods({ namespace: metadata.namespace, keepers, ring, hasClaims }, nowMs);
 }
 
-/** Who keeps the sessions now: not those that only copy them, nor those that end. */
+/** The current members of the ring, without pods that are joining or have left. */
 function keepingOf(world: World, tier: StoredMetadata) {
   const ring = world.ringOf(tier);
   const keepers = world.keepersOf(tier).slice(0, ring?.members);

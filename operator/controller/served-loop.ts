@@ -1,6 +1,6 @@
 /**
- * The loop of a kind that sidecars serve and that asks for nothing else: cache and reports →
- * decision → control stream, status, events.
+ * The loop that Demands and SessionTiers share: cache and reports → reconcile → assignments, status
+ * and events.
  */
 import type { Observed, Outcome, SelectedPod, WritableStatus } from "../reconcile/index.ts";
 import type { ReconcileAnswer, ReconcileContext } from "../kubernetes/index.ts";
@@ -18,18 +18,18 @@ import {
   withStatus,
 } from "./resource-loop.ts";
 
-/** What differs from kind to kind. */
+/** The parts of the loop that differ between kinds. */
 export interface ServedKind<
   Kind extends DefinedKind,
   Resource extends Specified,
   Status extends WritableStatus,
   Part,
 > {
-  /** @returns the object of a key; undefined when it is gone. */
+  /** Returns undefined if the object was deleted. */
   readonly find: (key: string) => CachedResource<Kind, Resource, Status> | undefined;
-  /** Pods that it selects, with what their sidecars say of it. */
+  /** The pods that it selects, with their sidecars' reports about it. */
   readonly podsOf: (object: CachedResource<Kind, Resource, Status>) => SelectedPod<Part>[];
-  /** Undefined: the kind has none. */
+  /** Absent if the kind has no contract. */
   readonly contractIn?: (spec: Resource["spec"]) => Contract;
   readonly decide: (
     read: ReadStored<Stored<Resource, Status> & { readonly kind: Kind }>,
@@ -38,7 +38,7 @@ export interface ServedKind<
   ) => Outcome<Status>;
 }
 
-/** Reconciles the resources of one kind, one key at a time. */
+/** Reconciles the resources of one kind. */
 export class ServedLoop<
   Kind extends DefinedKind,
   Resource extends Specified,
@@ -56,7 +56,7 @@ export class ServedLoop<
     this.#components = components;
   }
 
-  /** @throws {ApiError} when the API server could not be asked; the key comes back. */
+  /** @throws {ApiError} if a request fails. The key is then retried. */
   async reconcile(key: string, { signal }: ReconcileContext): Promise<ReconcileAnswer> {
     const object = this.#kind.find(key);
     return object === undefined ? {} : await this.#look(object, signal);

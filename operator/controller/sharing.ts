@@ -1,4 +1,4 @@
-/** Who takes part in a SessionTier whose pods share their sessions, as its sidecars are told. */
+/** Builds the `Sharing` message, which tells sidecars who takes part in a shared SessionTier. */
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { type Sharing, SharingSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
@@ -10,21 +10,21 @@ import type { KeeperPod, World } from "./world.ts";
 interface Told {
   readonly ring: Ring | undefined;
   readonly keepers: readonly KeeperPod[];
-  /** Undefined: who only uses the tier is not told who else does. */
+  /** Undefined for fronts, which are not told about the other fronts. */
   readonly selected: readonly CachedPod[] | undefined;
   readonly sharing: Sharing;
 }
 
-/** What was told of a tier last: thousands of pods may use hundreds, or keep their sessions. */
+/** Memoizes the last message of each tier, because thousands of pods may use hundreds of tiers. */
 const lastTold = {
   fronts: new WeakMap<CachedTier, Told>(),
   keepers: new WeakMap<CachedTier, Told>(),
 } as const;
 
 /**
- * @param to a pod that takes part. One that only uses the tier may use thousands: for it no others
- *   are looked through.
- * @returns undefined: the pod keeps sessions, and is none of those that are to.
+ * @param to a pod of the tier. A front may use thousands of tiers, so for it this does not go
+ *   through the other pods.
+ * @returns undefined for a relief pod that is neither a member of the ring nor joining it.
  */
 export function sharingOf(
   tier: CachedTier,
@@ -70,7 +70,7 @@ function sharingAmong(
   });
 }
 
-/** Nobody outside of the namespace knows the uid, and it never changes. */
+/** The uid is unknown outside the namespace, and never changes. */
 function seedOf(uid: string): string {
   return createHash("sha256").update(`hash seed ${uid}`).digest("hex").slice(0, 16);
 }

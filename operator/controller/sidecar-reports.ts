@@ -1,4 +1,4 @@
-/** Messages of the control stream, as decisions see them. */
+/** Converts messages of the control stream to the reports of `operator/reconcile`. */
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import {
   type AcknowledgedResource,
@@ -20,37 +20,37 @@ import type {
 } from "../reconcile/index.ts";
 import type { SidecarState } from "./ports.ts";
 
-/** Whose report, and when it came on the decisions' clock. */
+/** Which resource a report is about, and the clocks to convert its times. */
 export interface ReportOf {
-  /** metadata.uid of the resource. */
+  /** The resource's `metadata.uid`. */
   readonly uid: string;
-  /** Adds to the monotonic clock's time what makes it Unix time, ms. */
+  /** Converts a time of the monotonic clock to Unix time when added to it. */
   readonly originMs: number;
-  /** Capabilities that select the pod: all of them are quiet when the pod is. */
+  /** The Capabilities that select the pod. The pod is quiesced only if all of them are. */
   readonly capabilityUids: readonly string[];
-  /** Now, by the monotonic clock. */
+  /** On the monotonic clock. */
   readonly nowMs: number;
 }
 
-/** Whether anything was heard of a sidecar since this process leads. */
+/** Whether a sidecar has contacted this leader. */
 export function wasHeard({ attached, report, acknowledged }: SidecarState): boolean {
   return attached || report !== undefined || acknowledged !== undefined;
 }
 
-/** What a sidecar says of a queue. @param desiredProviders of the Demand. */
+/** A sidecar's report about its queue of a Demand. */
 export function queueReport(
   state: SidecarState,
   of: ReportOf,
   desiredProviders: number,
 ): SidecarReport<QueueReport> {
   const report = state.report?.demands.find(({ resource }) => resource?.uid === of.uid);
-  // What a lost pod had is still to go on.
+  // The queue is not redundant while a lost pod's items still wait to be taken over.
   const isSettled = state.report?.lostNodes.length === 0;
   const part = report && queueOf(report, desiredProviders, isSettled);
   return { ...sharedOf(state, of), ...(part === undefined ? {} : { part }) };
 }
 
-/** What a sidecar says of a Capability. */
+/** A sidecar's report about a Capability. */
 export function poolReport(state: SidecarState, of: ReportOf): SidecarReport<PoolReport> {
   const report = state.report?.capabilities.find(({ resource }) => resource?.uid === of.uid);
   if (report === undefined) return sharedOf(state, of);
@@ -60,8 +60,8 @@ export function poolReport(state: SidecarState, of: ReportOf): SidecarReport<Poo
 }
 
 /**
- * Why the application behind a Capability takes no items, although queues are joined and nobody
- * asked it to stop; undefined: it takes them, or that is not known.
+ * Why a Capability's application accepts no items, although it has joined queues and was not asked
+ * to stop. Undefined if it accepts them, or if that is not known.
  */
 export function whyNotTaking({ report }: SidecarState, uid: string): string | undefined {
   const found = report?.capabilities.find(({ resource }) => resource?.uid === uid);
@@ -71,7 +71,7 @@ export function whyNotTaking({ report }: SidecarState, uid: string): string | un
   return isAsked && notDelivering !== "" ? notDelivering : undefined;
 }
 
-/** What a sidecar says of its table of a SessionTier. */
+/** A sidecar's report about its table of a SessionTier. */
 export function frontReport(state: SidecarState, of: ReportOf): SidecarReport<FrontReport> {
   const report = state.report?.tiers.find(({ resource }) => resource?.uid === of.uid);
   return { ...sharedOf(state, of), ...(report === undefined ? {} : { part: frontOf(report) }) };
@@ -118,7 +118,7 @@ function sharedOf(state: SidecarState, { uid, originMs, capabilityUids, nowMs }:
   const acknowledged = acknowledgedOf(state.acknowledged?.get(uid));
   const heard = multicastOf(state.report);
   const quiesced = isQuiet(state, capabilityUids);
-  // A confirmation is always of the order in force, so it holds now.
+  // A confirmation always refers to the current order, so it counts as received now.
   const receivedAtMs = attached ? (quiesced ? nowMs : Math.max(sinceMs, reportedAtMs)) : sinceMs;
   return {
     receivedAtMs: receivedAtMs + originMs,
@@ -167,7 +167,7 @@ const findings: ReadonlyMap<MulticastFinding, MulticastSeen["finding"]> = new Ma
   [MulticastFinding.ALL_HEARD, "all"],
 ]);
 
-/** What a sidecar of before says, that tells no finding. */
+/** Older sidecars report only a reachability, and no finding. */
 const findingsBefore: ReadonlyMap<MulticastReachability, MulticastSeen["finding"]> = new Map([
   [MulticastReachability.OFF, "off"],
   [MulticastReachability.REACHABLE, "all"],

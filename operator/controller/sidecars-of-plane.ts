@@ -1,24 +1,22 @@
-/** The control stream as the loops see it; it opens only after the loops are made. */
 import type { ControlPlane, PodAssignment } from "../control/index.ts";
 import type { Sidecars, SidecarState } from "./ports.ts";
 
-/** What of a control plane is used. */
 export type SidecarPlane = Pick<
   ControlPlane,
   "assign" | "release" | "quiesce" | "tellEnded" | "sidecar"
 >;
 
-/** Hands calls on to the control plane once there is one. */
+/** Forwards calls to the control plane, which opens only after the loops have been created. */
 export class SidecarsOfPlane implements Sidecars {
   #plane: SidecarPlane | undefined;
   readonly #handlers: ((podUid: string) => void)[] = [];
 
-  /** The control stream is open. */
+  /** Call this when the control plane is open. Earlier calls are dropped. */
   connect(plane: SidecarPlane): void {
     this.#plane = plane;
   }
 
-  /** To be called by the control plane when a sidecar's state changed. */
+  /** The control plane calls this when a sidecar's state has changed. */
   changed(podUid: string): void {
     for (const handler of this.#handlers) handler(podUid);
   }

@@ -1,8 +1,7 @@
-/** Metadata of a cached object, cut down. */
 import { annotations, reconcilePaused } from "../manifests/index.ts";
 import type { ObjectMeta } from "../kubernetes/index.ts";
 
-/** Identity, versions and the one annotation of ours, where it says what it can say. */
+/** Reduces metadata to identity, versions, timestamps, and our annotation if it says `paused`. */
 export function slimMetadata(metadata: ObjectMeta): ObjectMeta {
   const { name, namespace, uid, resourceVersion, generation } = metadata;
   const { creationTimestamp, deletionTimestamp } = metadata;

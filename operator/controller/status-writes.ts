@@ -1,4 +1,4 @@
-/** Writes statuses when `StatusSchedule` says so: the one place that does. */
+/** Writes the statuses of one kind. `StatusSchedule` decides when, and explains the pacing. */
 import { sameValue, StatusSchedule, statusRates, type WritableStatus } from "../reconcile/index.ts";
 import {
   type ApiClient,
@@ -12,53 +12,50 @@ import type { Serialized } from "./serialized.ts";
 import type { RefusalLog } from "./refusal-log.ts";
 import { isTerminal } from "./refused-slowly.ts";
 
-/** Whose statuses are written, and by whom. */
 export interface StatusWritesOptions {
-  /** Whose statuses. */
+  /** The kind whose statuses are written. */
   readonly resource: ResourceType<ApiObject>;
-  /** Who owns the written fields, at most 128 characters. */
+  /** The owner of the written fields, at most 128 characters. */
   readonly fieldManager: string;
 }
 
-/** What the writes work with. */
 export interface StatusWritesComponents {
-  /** Guarded: who does not lead writes nothing. */
+  /** A guarded client, so that only the leader writes. */
   readonly client: ApiClient;
   readonly surroundings: Surroundings;
-  /** Where failed writes are told. */
+  /** Where failed writes are logged. */
   readonly refusals: RefusalLog;
 }
 
 /**
- * Statuses of a kind on their way at once: enough to keep an API server of two cores busy. More of
- * them wait longer, each with a connection and a request in memory, and add nothing to the rate.
+ * Concurrent writes for each kind. This keeps an API server with two cores busy. More would not
+ * raise the rate, but each would hold a connection and a request in memory.
  */
 const concurrency = 4;
 
-/** The API's subresource. */
 const subresource = "status";
 
-/** All kinds share the bound of writes that change counts only, in equal parts. */
+/** The kinds get equal shares of the rate limit for writes that only change counts. */
 const rates = { countsPerSecond: statusRates.countsPerSecond / definedKinds.length };
 
-/** An object whose status waits, is being written, or has not come back yet. */
+/** An object whose status is waiting, is being written, or has not reached the cache yet. */
 interface Target<Status> {
   readonly namespace: string;
   readonly name: string;
   readonly uid: string;
-  /** Of the spec that the wanted status is about. */
+  /** The generation that the desired status is about. */
   generation: number;
-  /** A status of this generation was refused for good: none is written until there is another. */
+  /** A status of this generation was rejected permanently. Writes resume with the next one. */
   refusedGeneration: number | undefined;
-  /** Version that the last write of ours made. */
+  /** The `resourceVersion` after our last write. */
   ownVersion: string | undefined;
-  /** What the cache showed since that write. */
+  /** The last version that the cache has reported. */
   shown: { readonly version: string; readonly status: Serialized<Status> | undefined } | undefined;
 }
 
-/** An object whose status stands: what is wanted is what the cache shows. */
+/** An object whose cached status equals the desired one. */
 interface Rest<Status> {
-  /** The cache's own: nothing is kept twice. */
+  /** Shared with the cache, so that it is not stored twice. */
   readonly status: Serialized<Status>;
   readonly writtenAtMs: number | undefined;
 }
@@ -81,25 +78,24 @@ export class StatusWrites<Status extends WritableStatus> {
     this.#components = components;
   }
 
-  /** Objects whose status waits to be written. */
+  /** The number of objects whose status waits to be written. */
   get dirtyCount(): number {
     return this.#schedule.dirtyCount;
   }
 
-  /** Begins to write. */
   start(): void {
     this.#open = true;
     this.#pump();
   }
 
-  /** Writes nothing more; waits for what is on its way. */
+  /** Starts no more writes, and waits for those in flight. */
   async stop(): Promise<void> {
     this.#open = false;
     this.#cancel?.();
     if (this.#running > 0) await this.#idle.promise;
   }
 
-  /** What should stand. @param shown what the cache shows. */
+  /** Sets the desired status of an object. `cached` is its status in the informer cache. */
   want(metadata: StoredMetadata, wanted: Status, shown: Serialized<Status> | undefined): void {
     const { uid, generation } = metadata;
     const key = keyOf(metadata);
@@ -123,14 +119,14 @@ export class StatusWrites<Status extends WritableStatus> {
     this.#pump();
   }
 
-  /** What was wanted last of an object; undefined when nothing was. */
+  /** The last desired status of an object, if there is one. */
   wanted(metadata: StoredMetadata): Status | undefined {
     return this.#targetOf(metadata) === undefined
       ? this.#resting.get(metadata.uid)?.status.read()
       : this.#schedule.wanted(keyOf(metadata));
   }
 
-  /** The cache shows an object: what somebody else wrote over ours is written again. */
+  /** Records a status from the cache. If another client overwrote ours, it is written again. */
   observe(metadata: StoredMetadata, shown: Serialized<Status> | undefined): void {
     const { uid, resourceVersion: version } = metadata;
     const target = this.#targetOf(metadata);
@@ -145,7 +141,7 @@ export class StatusWrites<Status extends WritableStatus> {
     this.#pump();
   }
 
-  /** The object is gone. */
+  /** Forgets a deleted object. */
   forget(metadata: Pick<StoredMetadata, "namespace" | "name" | "uid">): void {
     this.#resting.delete(metadata.uid);
     if (this.#targetOf(metadata) === undefined) return;
@@ -154,26 +150,26 @@ export class StatusWrites<Status extends WritableStatus> {
     this.#schedule.forget(key);
   }
 
-  /** What was refused of one generation says nothing of the next. */
+  /** The rejection of one generation does not apply to the next. */
   #forgetRefusal(metadata: StoredMetadata): void {
     const refused = this.#targetOf(metadata)?.refusedGeneration;
     if (refused !== undefined && refused !== metadata.generation) this.forget(metadata);
   }
 
-  /** An object that was made anew under the name of another is none yet. */
+  /** A new object with the name of an old one does not inherit its entry. */
   #targetOf(metadata: Pick<StoredMetadata, "namespace" | "name" | "uid">) {
     const target = this.#targets.get(keyOf(metadata));
     return target?.uid === metadata.uid ? target : undefined;
   }
 
-  /** Something other than what stands is wanted. */
+  /** Schedules an object whose desired status differs from the stored one. */
   #wake(
     { namespace, name, uid, generation }: StoredMetadata,
     wanted: Status,
     stored: Status | undefined,
   ): void {
     const key = keyOf({ namespace, name });
-    // Whoever had the name before is gone.
+    // Any earlier object with this name has been deleted.
     this.#schedule.forget(key);
     const writtenAtMs = this.#resting.get(uid)?.writtenAtMs;
     this.#resting.delete(uid);
@@ -189,7 +185,9 @@ export class StatusWrites<Status extends WritableStatus> {
     this.#schedule.want(key, wanted, { stored, writtenAtMs, nowMs: this.#nowMs() });
   }
 
-  /** What is shown while a write is under way counts once its answer tells which is newer. */
+  /**
+   * A version that is cached during a write counts only once the response shows that it is newer.
+   */
   #observe(key: string, target: Target<Status>): void {
     const { shown, ownVersion } = target;
     if (shown === undefined) return;
@@ -199,7 +197,7 @@ export class StatusWrites<Status extends WritableStatus> {
     this.#restIfDone(key, target);
   }
 
-  /** Once the cache shows what is wanted, that is all there is to be kept. */
+  /** Once the cache has the desired status, nothing else has to be retained. */
   #restIfDone(key: string, { uid, shown, ownVersion }: Target<Status>): void {
     if (shown?.status === undefined) return;
     if (ownVersion !== undefined && isNewer(ownVersion, shown.version)) return;
@@ -247,20 +245,20 @@ export class StatusWrites<Status extends WritableStatus> {
     }
   }
 
-  /** An object that went meanwhile may have a successor under its name. */
+  /** The object may have been deleted and recreated under the same name meanwhile. */
   #isCurrent(key: string, target: Target<Status>): boolean {
     return this.#targets.get(key) === target;
   }
 
   #apply({ namespace, name, uid }: Target<Status>, status: Status): Promise<string> {
     const { resource, fieldManager } = this.#options;
-    // The uid makes it fail for an object that was made anew under the same name.
+    // With the uid, the write fails if the object was recreated under the same name.
     const object = { metadata: { namespace, name, uid }, status };
     const options = { fieldManager, subresource, fieldValidation: "Ignore" } as const;
     return this.#components.client.applyForVersion(resource, object, options);
   }
 
-  /** @param failure.generation of the status that was written. */
+  /** @param failure.generation the generation of the status that was written. */
   #failed(
     target: Target<Status>,
     { generation, error }: { readonly generation: number; readonly error: unknown },
@@ -298,7 +296,7 @@ function keyOf(object: { readonly namespace: string; readonly name: string }): s
   return `${object.namespace}/${object.name}`;
 }
 
-/** Versions of one object are numbers that rise. Source: Kubernetes, KEP-5504. */
+/** The versions of one object are increasing numbers. Source: Kubernetes, KEP-5504. */
 function isNewer(version: string, than: string | undefined): boolean {
   if (than === undefined) return true;
   const [left, right] = [Number(version), Number(than)];

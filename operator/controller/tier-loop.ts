@@ -1,4 +1,3 @@
-/** The loop of SessionTiers: as that of Demands, and who keeps the sessions that pods share. */
 import { createHash } from "node:crypto";
 import type { FrontReport, StuckPods } from "../reconcile/index.ts";
 import type { ApiClient, ReconcileAnswer, ReconcileContext } from "../kubernetes/index.ts";
@@ -11,22 +10,21 @@ import { comeAgain, isReconcilePaused, type LoopComponents, record } from "./res
 import { servedTiers, stuckPodsOf } from "./served-kinds.ts";
 import { ServedLoop } from "./served-loop.ts";
 
-/** What it works with. */
 export interface TierLoopComponents extends LoopComponents<SessionTier, SessionTierStatus> {
-  /** Guarded: only the leader writes. */
+  /** A guarded client, so that only the leader writes. */
   readonly client: Pick<ApiClient, "delete">;
   readonly reliefSets: ReliefSets;
   readonly lossGauges: LossGauges;
 }
 
-/** See the head of the file. */
+/** The loop of SessionTiers. It works like that of Demands, and also manages their relief pods. */
 export class TierLoop {
   readonly #components: TierLoopComponents;
   readonly #served: ServedLoop<"SessionTier", SessionTier, SessionTierStatus, FrontReport>;
 
-  /** Which pods take part, as these were told; by uid of the tier. */
+  /** Digests of the participants that the pods were last sent, by uid of the tier. */
   readonly #told = new Map<string, { readonly keepers: string; readonly all: string }>();
-  /** The pod that was deleted by force last, by uid of the tier. A finalizer may make it stay. */
+  /** The last pod that was deleted by force, by uid of the tier. A finalizer may make it stay. */
   readonly #replaced = new Map<string, string>();
 
   constructor(components: TierLoopComponents) {
@@ -34,10 +32,10 @@ export class TierLoop {
     this.#served = new ServedLoop(servedTiers(components.world, components.lossGauges), components);
   }
 
-  /** @throws {ApiError} when the API server could not be asked; the key comes back. */
+  /** @throws {ApiError} if a request fails. The key is then retried. */
   async reconcile(key: string, context: ReconcileContext): Promise<ReconcileAnswer> {
     const { world, reliefSets } = this.#components;
-    // Read first, so that a pod which the status does not call stuck yet brings the key back.
+    // Read the time first, so that a pod that the status does not call stuck yet causes a requeue.
     const nowMs = world.nowMs();
     const answer = await this.#served.reconcile(key, context);
     const tier = world.tiers.get(key);
@@ -67,7 +65,9 @@ export class TierLoop {
     record(recorder, tier, [{ type: "Warning", reason: "ReliefPodReplaced", note }]);
   }
 
-  /** Whoever shares sessions is told when others come, go, or are made anew. */
+  /**
+   * Enqueues the tier's pods for a new assignment when participants join, leave or are recreated.
+   */
   #tellSharers(tier: CachedTier): void {
     const { world, tellPods } = this.#components;
     const { uid, namespace } = tier.metadata;
@@ -78,13 +78,13 @@ export class TierLoop {
     const before = this.#told.get(uid);
     if (before?.all === told.all) return;
     this.#told.set(uid, told);
-    // Those that only use the tier are not told who else does.
+    // Fronts are not told about other fronts, so only a change of the relief pods concerns them.
     const changed = before?.keepers === told.keepers ? keepers : pods;
     const names = changed.map(({ metadata }) => metadata.name);
     tellPods(namespace, names);
   }
 
-  /** A tier is gone. */
+  /** Forgets a deleted tier. */
   forget(metadata: StoredMetadata): void {
     this.#told.delete(metadata.uid);
     this.#replaced.delete(metadata.uid);

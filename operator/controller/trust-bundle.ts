@@ -1,32 +1,30 @@
 /**
- * Keeps the trust bundle where injection takes it from, while this process leads. What others
- * change there is looked at again and again, and put right.
+ * Publishes the trust bundle where injection reads it, while this process is the leader. It checks
+ * these objects periodically, and reverts changes by others.
  */
 import { JitteredBackoff } from "../../runtime/pure/backoff.ts";
 import type { Surroundings } from "../kubernetes/index.ts";
 
-/** One place where the bundle stands. */
+/** An object in which the bundle is published. */
 export interface TrustPlace {
   /** For the log. */
   readonly name: string;
-  /** Writes the bundle there, unless it stands there already. */
+  /** Writes the bundle, unless the object already has it. */
   keep(bundlePem: string): Promise<void>;
 }
 
-/** What the trust bundle is written with. */
 export interface TrustBundleComponents {
   readonly surroundings: Surroundings;
   readonly places: readonly TrustPlace[];
-  /** PEM of the authorities, as it is now. */
+  /** Returns the current CA certificates as PEM. */
   readonly bundlePem: () => string;
 }
 
-/** What stands there is looked at this often. */
 const lookAgainMs = 60_000;
-/** After a failure; longer and longer. */
+/** The backoff after failures. */
 const retries = { initialMs: 1_000, maxMs: lookAgainMs };
 
-/** Keeps the places as they should be, between `start` and `stop`. Writes only what differs. */
+/** Keeps the targets up to date between `start` and `stop`. It writes only what differs. */
 export class TrustBundle {
   readonly #components: TrustBundleComponents;
   readonly #backoff: JitteredBackoff;
@@ -40,20 +38,20 @@ export class TrustBundle {
     this.#backoff = new JitteredBackoff(retries, components.surroundings.random);
   }
 
-  /** Begins with a look. Extra calls are harmless. */
+  /** Starts with a sync. Idempotent. */
   start(): void {
     if (this.#isOpen) return;
     this.#isOpen = true;
     this.#look();
   }
 
-  /** The bundle differs from before. Without effect before `start`. */
+  /** Call this when the bundle has changed. It has no effect before `start`. */
   changed(): void {
     this.#isChanged = true;
     this.#look();
   }
 
-  /** Waits for a write that is on its way; final. */
+  /** Stops for good, and waits for writes in flight. */
   async stop(): Promise<void> {
     this.#isOpen = false;
     this.#cancel?.();
@@ -75,8 +73,8 @@ export class TrustBundle {
   }
 
   /**
-   * Never rejects; a place that fails keeps no other one waiting.
-   * @returns when to look again, ms.
+   * Never rejects. A target that fails does not delay the others.
+   * @returns the delay until the next sync.
    */
   async #tend(): Promise<number> {
     const { places, surroundings, bundlePem } = this.#components;

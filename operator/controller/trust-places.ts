@@ -1,4 +1,4 @@
-/** Where the trust bundle stands: what injection gives to pods, and what the API server asks by. */
+/** The objects that have the trust bundle: ConfigMaps for pods, and the webhook's configuration. */
 import { fieldManagers, ownObjects } from "../manifests/index.ts";
 import {
   type ApiClient,
@@ -10,22 +10,20 @@ import {
 import { type InjectionMap, injectionMaps } from "./injection-settings.ts";
 import type { TrustPlace } from "./trust-bundle.ts";
 
-/** How a place writes. */
 const mark = { fieldManager: fieldManagers.trust };
 
-/** Of the ConfigMap that injection reads. */
 export interface InjectionPlaceOptions {
-  /** The operator's own. */
+  /** The operator's own namespace. */
   readonly namespace: string;
-  /** Of this program; it is written beside the bundle. */
+  /** This program's version, which is written beside the bundle. */
   readonly operatorVersion: string;
 }
 
 /**
- * The keys `trustBundle` and `operatorVersion` of the ConfigMap; the chart owns the others, and
- * `spillway check` tells by the version which one leads. A pod that is injected without the bundle
- * cannot attach.
- * @param client guarded: only the leader writes.
+ * The keys `trustBundle` and `operatorVersion` of the injection ConfigMap. The chart owns the other
+ * keys. `spillway check` reads the version to see which operator leads. A pod that is injected
+ * without the bundle cannot attach.
+ * @param client a guarded client, so that only the leader writes.
  */
 export function injectionPlace(
   client: ApiClient,
@@ -45,9 +43,9 @@ export function injectionPlace(
 }
 
 /**
- * The ConfigMap with the key `trustBundle` that the pods of the discovery agent are given.
- * @param client guarded: only the leader writes.
- * @param namespace theirs.
+ * The ConfigMap with the key `trustBundle` for the pods of the discovery agent.
+ * @param client a guarded client, so that only the leader writes.
+ * @param namespace the agents' namespace.
  */
 export function discoveryAgentPlace(client: ApiClient, namespace: string): TrustPlace {
   const place = { namespace, name: ownObjects.discoveryTrust };
@@ -80,8 +78,8 @@ const webhookConfigurations: ResourceType<WebhookConfiguration> =
   });
 
 /**
- * `caBundle` of each webhook of the configuration, which the chart owns besides.
- * @param client guarded: only the leader writes.
+ * The `caBundle` of each webhook in the configuration. The chart owns the other fields.
+ * @param client a guarded client, so that only the leader writes.
  */
 export function webhookPlace(client: ApiClient): TrustPlace {
   const name = ownObjects.webhookConfiguration;
@@ -99,10 +97,10 @@ export function webhookPlace(client: ApiClient): TrustPlace {
 }
 
 /**
- * Whether injection has a bundle to give to pods; without one they are refused. Whose does not
- * matter, nor what else a leader writes: one of an earlier version, or with other settings, may
- * lead until this replica is ready.
- * @param namespace the operator's own.
+ * Whether injection has a bundle to give to pods, which are refused without one. Any bundle will
+ * do, because an operator of an earlier version, or with other settings, may lead until this
+ * replica is ready.
+ * @param namespace the operator's own namespace.
  */
 export async function isTrustPlaced(client: ApiClient, namespace: string): Promise<boolean> {
   const map = await found(client, { namespace, name: ownObjects.injection });

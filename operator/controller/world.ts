@@ -1,4 +1,3 @@
-/** What the operator knows of the cluster: caches, and who selects whom. */
 import { reliefPodNames, reliefSetName } from "../injection/index.ts";
 import {
   type FrontReport,
@@ -43,42 +42,43 @@ import {
   whyNotTaking,
 } from "./sidecar-reports.ts";
 
-/** What a world is made of. */
 export interface WorldComponents extends CachesComponents {
   readonly sidecars: Sidecars;
-  /** PEM of the operator's authorities, as it is now; empty while there is none. */
+  /** Returns the current CA certificates as PEM, or "" while there are none. */
   readonly bundlePem: () => string;
 }
 
-/** What the names of the pods follow from that keep the sessions of a SessionTier. */
+/** The fields of a SessionTier that determine the names of its relief pods. */
 type TierPlace = Pick<CachedMetadata, "namespace" | "name" | "uid">;
 
-/** A pod that is made to keep the sessions of a tier. */
+/** One of the relief pods that a tier should have. */
 export interface KeeperPod {
   readonly pod: string;
-  /** Empty: there is none. */
+  /** Empty if the pod does not exist. */
   readonly uid: string;
   readonly cached?: CachedPod;
 }
 
-/** They, and what they follow from besides the pods. */
+/** A memoized list of relief pods, with the tier's uid and the ring that it was computed for. */
 interface KeeperPods {
   readonly uid: string;
   readonly ring: Ring | undefined;
   readonly pods: readonly KeeperPod[];
 }
 
-/** Caches of everything that is watched, and the questions that loops ask of them. */
+/** The operator's view of the cluster: the informer caches, and the loops' queries on them. */
 export class World extends Caches {
   readonly #components: WorldComponents;
   readonly #gone = new GonePods();
-  /** By route, as long as nothing changes that they follow from: all Demands of a route ask. */
+  /** Memoized by route until an input changes, because all Demands of a route need it. */
   readonly #supplies = new Map<string, Supply>();
-  /** By namespace and name of the tier: thousands of pods that use hundreds of tiers ask. */
+  /**
+   * Memoized by `namespace/name` of the tier, because thousands of pods may use hundreds of tiers.
+   */
   readonly #keeperPods = new Map<string, KeeperPods>();
-  /** What was asked for lately: all pods that keep the sessions of a tier ask for the same. */
+  /** Memoizes recent selections, because all relief pods of a tier need the same one. */
   readonly #selected = new Map<CachedAny, CachedPod[]>();
-  /** What `bundlePem` said last, and the authorities in it. */
+  /** The last result of `bundlePem`, and the fingerprints of its CAs. */
   #present: { readonly bundlePem: string; readonly authorities: readonly string[] } = {
     bundlePem: "",
     authorities: [],
@@ -93,26 +93,26 @@ export class World extends Caches {
     this.#listen();
   }
 
-  /** Unix time in ms of a clock that never goes back: the time of decisions. */
+  /** Unix time on a clock that never goes back. Reconciles use this time. */
   nowMs(): number {
     return this.#components.surroundings.clock.nowMs() + this.#originMs;
   }
 
-  /** A pod was removed: its work counts as unknown, or as done, for a while. */
+  /** Remembers a removed pod for a while, because its work may still count as unknown or lost. */
   remember(pod: CachedPod): void {
     const hosting = this.#hosting(pod);
     const { pending, ended } = observedPod(pod);
-    // It has no work.
+    // Such a pod cannot have any work.
     if ((pending || ended) && (hosting.state === undefined || !wasHeard(hosting.state))) return;
     this.#gone.add({ ...hosting, goneAtMs: this.nowMs() });
   }
 
-  /** A pod that was removed lately. */
+  /** A recently removed pod. */
   gonePod(uid: string): { readonly cached: CachedPod; readonly goneAtMs: number } | undefined {
     return this.#gone.get(uid);
   }
 
-  /** Pods that a Demand selects, with what their sidecars say of its queue. */
+  /** The pods that a Demand selects, with their sidecars' reports about its queue. */
   queuesOf(demand: CachedDemand): SelectedPod<QueueReport>[] {
     return this.podsSelectedBy(demand).map((cached) => {
       const hosting = this.#hosting(cached);
@@ -121,7 +121,7 @@ export class World extends Caches {
     });
   }
 
-  /** Queues of a Demand in pods that were removed lately. */
+  /** The queues of a Demand in recently removed pods. */
   removedQueuesOf(demand: CachedDemand): QueueStart[] {
     const { uid, namespace } = demand.metadata;
     const gone = [...this.#gone.in(namespace)].filter(({ cached }) => doesSelect(demand, cached));
@@ -129,8 +129,8 @@ export class World extends Caches {
   }
 
   /**
-   * Queues of a route, and pods whose queue is not known; also of pods that are gone since a little
-   * while. Pod by pod: thousands of Demands may select thousands of pods.
+   * The queues of a route, including unreported ones and those of recently removed pods. They are
+   * yielded pod by pod, because thousands of Demands may select thousands of pods.
    */
   *queuesIn(route: string): Generator<readonly QueuePod[]> {
     const demands = byUid(this.demandsOf(route));
@@ -141,7 +141,7 @@ export class World extends Caches {
     }
   }
 
-  /** Pods that a Capability selects, with what their sidecars say of it. */
+  /** The pods that a Capability selects, with their sidecars' reports about it. */
   poolsOf(capability: CachedCapability): SelectedPod<PoolReport>[] {
     const { uid } = capability.metadata;
     return this.podsSelectedBy(capability).map((cached): SelectedPod<PoolReport> => {
@@ -153,7 +153,7 @@ export class World extends Caches {
     });
   }
 
-  /** Pods that the front of a SessionTier selects, with what their sidecars say of its table. */
+  /** The fronts of a SessionTier, with their sidecars' reports about its table. */
   frontsOf(tier: CachedTier): SelectedPod<FrontReport>[] {
     const fronts = this.podsSelectedBy(tier).filter((pod) => tierKeptBy(pod) === undefined);
     return fronts.map((cached): SelectedPod<FrontReport> => {
@@ -164,12 +164,12 @@ export class World extends Caches {
     });
   }
 
-  /** Who is to keep the sessions of a tier; undefined: nobody is made yet. */
+  /** The ring of a tier. Undefined until its StatefulSet exists. */
   ringOf(tier: TierPlace): Ring | undefined {
     return this.reliefSets.get(`${tier.namespace}/${reliefSetName(tier)}`)?.ring;
   }
 
-  /** Pods that are made to keep the sessions of a tier: the same list until one changes. */
+  /** The relief pods that a tier should have. It returns the same array until one changes. */
   keeperPodsOf(tier: TierPlace): readonly KeeperPod[] {
     const { namespace, name, uid } = tier;
     const ring = this.ringOf(tier);
@@ -177,7 +177,7 @@ export class World extends Caches {
     if (known?.uid === uid && known.ring === ring) return known.pods;
     const pods = reliefPodNames(tier, (ring ?? unmadeRing).pods).map((pod): KeeperPod => {
       const cached = this.pods.get(`${namespace}/${pod}`);
-      // Another pod may have the name.
+      // An unrelated pod may have the name.
       if (cached === undefined || tierKeptBy(cached) !== name) return { pod, uid: "" };
       return { pod, uid: cached.metadata.uid ?? "", cached };
     });
@@ -185,14 +185,14 @@ export class World extends Caches {
     return pods;
   }
 
-  /** The same pods, with what their sidecars say. */
+  /** The same pods, with their sidecars' reports. */
   keepersOf(tier: TierPlace): Keeper[] {
     return this.keeperPodsOf(tier).map(({ pod, cached }) => {
       if (cached === undefined) return { pod, isReady: false };
       const { state } = this.#hosting(cached);
       const { part: kept } = state ? frontReport(state, this.#reportOf(tier.uid, [])) : {};
       const start = state?.attached === true ? state.incarnation?.toString() : undefined;
-      // The API server sets the time stamp to the end of the grace period.
+      // The API server sets `deletionTimestamp` to the end of the grace period.
       const { uid = "", deletionTimestamp: end } = cached.metadata;
       const deletion = end === undefined ? undefined : { uid, graceEndsAtMs: Date.parse(end) };
       const machine = cached.spec?.nodeName;
@@ -200,12 +200,12 @@ export class World extends Caches {
     });
   }
 
-  /** Demands whose work a route is. */
+  /** The Demands of a route. */
   demandsOf(route: string): CachedDemand[] {
     return this.demands.byIndex("route", route);
   }
 
-  /** Capabilities that scale by the work of a route. */
+  /** The Capabilities that scale for the work of a route. */
   scalingBy(route: string): CachedCapability[] {
     return this.capabilities.byIndex("scalesBy", route);
   }
@@ -234,8 +234,9 @@ export class World extends Caches {
   }
 
   /**
-   * The oldest Capability that scales by the same route as one, and the oldest that scales the same
-   * target; it may be among them. Only these are read: there may be hundreds, and each asks.
+   * The oldest Capability that scales for the same route, and the oldest that scales the same
+   * target. Either may be the given one. Only these two are deserialized, because there may be
+   * hundreds and each makes this query.
    */
   scalingLike(capability: StoredCapability, target: TargetPlace): StoredCapability[] {
     const oldest = [
@@ -248,12 +249,12 @@ export class World extends Caches {
     });
   }
 
-  /** Uids of the Capabilities that select a pod. */
+  /** The uids of the Capabilities that select a pod. */
   capabilityUidsOf(pod: CachedPod): string[] {
     return selectingIn(this.capabilities, pod).map(({ metadata }) => metadata.uid);
   }
 
-  /** Resources that select a pod. */
+  /** The resources that select a pod. */
   selecting(pod: CachedPod) {
     return {
       demands: selectingIn(this.demands, pod),
@@ -262,10 +263,7 @@ export class World extends Caches {
     };
   }
 
-  /**
-   * Pods that a resource selects, those that keep the sessions of a tier too; none when it cannot
-   * be read.
-   */
+  /** The pods that a resource selects, including a tier's relief pods. None if it is invalid. */
   podsSelectedBy(object: CachedAny): CachedPod[] {
     const known = this.#selected.get(object);
     if (known !== undefined) return known;
@@ -276,12 +274,12 @@ export class World extends Caches {
     return pods;
   }
 
-  /** Capabilities of a namespace that scale something. */
+  /** The Capabilities of a namespace that scale something. */
   scaledIn(namespace: string): CachedCapability[] {
     return this.capabilities.byIndex("scaledIn", namespace);
   }
 
-  /** Resources of a namespace that cannot be read: whom they select is not known. */
+  /** The invalid resources of a namespace. It is unknown which pods they select. */
   unreadIn(namespace: string) {
     return {
       demands: this.demands.byIndex("unread", namespace),
@@ -290,7 +288,6 @@ export class World extends Caches {
     };
   }
 
-  /** The pod of a uid. */
   podOf(uid: string): CachedPod | undefined {
     return this.pods.byIndex("uid", uid)[0];
   }
@@ -332,7 +329,7 @@ export class World extends Caches {
     });
     const { pending, ended } = observedPod(cached);
     if (pending || ended) return queues;
-    // Of those that are not known one is enough: the pod's work may be anything.
+    // One unreported queue is enough to make the pod's work unknown.
     for (const demand of demands.values()) {
       if (known.has(demand) || !doesSelect(demand, cached)) continue;
       return [...queues, { ...this.#queuePod(demand, of), maxItems: 0, maxProviders: 0 }];
@@ -356,7 +353,7 @@ export class World extends Caches {
     return isKnown ? { pod } : { pod, restart: trust.restart };
   }
 
-  /** Made once for each bundle: after a change of leader it is asked for every pod. */
+  /** Memoized for each bundle, because a new leader needs it for every pod. */
   #presentAuthorities(): readonly string[] {
     const bundlePem = this.#components.bundlePem();
     if (bundlePem !== this.#present.bundlePem) {
@@ -371,7 +368,7 @@ export class World extends Caches {
   }
 }
 
-/** Resources whose pods are remembered: there may be thousands, of thousands of pods each. */
+/** The limit of memoized selections. Thousands of resources may each select thousands of pods. */
 const maxSelected = 64;
 
 function selectingIn<Cached extends CachedAny & ApiObject>(

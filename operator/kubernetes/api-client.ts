@@ -1,6 +1,6 @@
 /**
- * The verbs of the API for any resource type: small, typed, without generated code. How a
- * request is sent and repeated stands in api-requests.ts.
+ * The verbs of the Kubernetes API for any resource type, typed but without generated code.
+ * `api-requests.ts` sends and retries the requests.
  */
 import { ApiConnection } from "./api-connection.ts";
 import { ApiError } from "./api-error.ts";
@@ -22,14 +22,14 @@ import {
 import type { WatchEvent } from "./watch-event.ts";
 import { WatchLines } from "./watch-lines.ts";
 
-/** One object, or a subresource of it. */
+/** Identifies an object, or one of its subresources. */
 export interface ObjectPlace extends ResourcePlace {
   readonly name: string;
 }
 
-/** Which objects of a collection. */
+/** Selects objects of a collection. */
 export interface Selection {
-  /** Absent: all namespaces. */
+  /** Absent means all namespaces. */
   readonly namespace?: string | undefined;
   /** For example `app=web,tier!=cache`. */
   readonly labelSelector?: string | undefined;
@@ -39,57 +39,49 @@ export interface Selection {
 
 /** One page of a collection. */
 export interface ListQuery extends Selection {
-  /** Objects in a page at most. Absent: all in one answer. */
+  /** The maximum number of objects in the page. Absent means all of them. */
   readonly limit?: number | undefined;
-  /** From the page before. */
+  /** The token from the previous page. */
   readonly continueToken?: string | undefined;
 }
 
-/** How a page is read. */
 export interface ListOptions extends RequestOptions {
-  /**
-   * Longest page that is taken, bytes; a page of one object is always taken.
-   * @default 32 MiB
-   */
+  /** The size limit of a page. It does not apply if `limit` is 1. @default 32 MiB */
   readonly maxPageBytes?: number;
 }
 
-/** What a list answers. */
 export interface ListPage<T> {
   readonly items: readonly T[];
-  /** Version of the collection that the page shows. */
+  /** The version of the collection that the page belongs to. */
   readonly resourceVersion: string;
   /** Absent on the last page. */
   readonly continueToken: string | undefined;
 }
 
-/** From when on a collection is watched. */
 export interface WatchQuery extends Selection {
-  /** Changes after this version; "" with `initialEvents`: everything as it is now. */
+  /** Watch for changes after this version. With `initialEvents`, "" means the current state. */
   readonly resourceVersion: string;
-  /** Whether what exists is sent first, ended by a bookmark (a streamed list). */
+  /** Whether the existing objects are sent first, followed by a bookmark (a streamed list). */
   readonly initialEvents: boolean;
-  /** The server ends the watch after about this, s. */
+  /** The server closes the watch after about this time. */
   readonly timeoutSeconds: number;
 }
 
-/** How writes are marked. */
 export interface WriteOptions extends RequestOptions {
-  /** Who owns the written fields; at most 128 characters. */
+  /** The owner of the written fields, at most 128 characters. */
   readonly fieldManager?: string | undefined;
-  /** Validates and answers, and stores nothing. @default false */
+  /** Validates the request and responds, but stores nothing. @default false */
   readonly dryRun?: boolean;
   /**
-   * Fields that the API does not know: `Ignore` drops them, unlooked for. Of an apply it saves the
-   * server a second reading of the body; for who writes what a type of the program allows.
-   * @default the server's: it warns, and nobody listens
+   * How the server treats unknown fields. `Ignore` drops them without a check, which saves the
+   * server from parsing an apply twice. Use it if the program's types already constrain the body.
+   * @default the server's: it returns warnings, which this client ignores
    */
   readonly fieldValidation?: "Ignore" | "Strict" | undefined;
 }
 
-/** How an apply is marked. */
 export interface ApplyOptions extends WriteOptions {
-  /** Who wishes: what this manager wished before and leaves out now is given up. */
+  /** The owner of the applied fields. It gives up fields that it applied before and now omits. */
   readonly fieldManager: string;
   /** Takes over fields that others own. @default true, as controllers should */
   readonly force?: boolean;
@@ -100,9 +92,8 @@ export interface ApplyOptions extends WriteOptions {
 /** The three kinds of patch that are not apply. */
 export type PatchType = "merge" | "json" | "strategic";
 
-/** What is deleted, and how. */
 export interface DeleteOptions extends RequestOptions {
-  /** Refused with `CONFLICT` if the object is another one by now. */
+  /** The request fails with `CONFLICT` if the object has another uid. */
   readonly uid?: string | undefined;
   /** 0 removes a pod without waiting for its kubelet. @default that of the object */
   readonly gracePeriodSeconds?: number;
@@ -125,8 +116,8 @@ export class ApiClient {
   }
 
   /**
-   * Opens nothing yet: connections are made by requests.
-   * @throws {ApiError} `CREDENTIALS_INVALID` for an address that is none.
+   * Creates a client. Connections are opened by the first requests.
+   * @throws {ApiError} `CREDENTIALS_INVALID` for an invalid server address.
    */
   static connect(credentials: Credentials, components: ApiClientComponents): ApiClient {
     const connection = new ApiConnection(credentials, components.surroundings);
@@ -134,20 +125,20 @@ export class ApiClient {
   }
 
   /**
-   * The same client, whose writes are refused (`WRITE_REFUSED`) whenever the guard says false:
-   * asked again in the moment when a request would go out on its connection. Reads are not asked.
+   * Returns a view of this client whose writes fail with `WRITE_REFUSED` while `mayWrite` returns
+   * false. The guard is checked again just before a request is sent. Reads are not guarded.
    */
   guardedBy(mayWrite: () => boolean): ApiClient {
     return new ApiClient(this.#requests.guardedBy(mayWrite));
   }
 
-  /** Ends every request of this client and those guarded from it; final. */
+  /** Aborts every request of this client and of its guarded views. Final. */
   close(): Promise<void> {
     return this.#requests.close();
   }
 
   /**
-   * Any request with a JSON answer: for what has no verb here.
+   * Sends any request that has a JSON response, for what the other methods do not cover.
    * @throws {ApiError}
    */
   request(raw: RawRequest): Promise<unknown> {
@@ -164,8 +155,8 @@ export class ApiClient {
   }
 
   /**
-   * @throws {ApiError} `GONE` for a continue token that is too old, `ANSWER_TOO_LARGE` for a
-   *   page that is to be asked for again with a smaller limit, among others.
+   * @throws {ApiError} `GONE` if the continue token has expired, `ANSWER_TOO_LARGE` if the page
+   *   must be requested again with a smaller limit, among others.
    */
   async list<T extends ApiObject>(
     type: ResourceType<T>,
@@ -181,9 +172,9 @@ export class ApiClient {
   }
 
   /**
-   * Watches a collection until the server ends it. Never repeated here.
-   * @param onEvent gets each event in order; what it throws ends the watch.
-   * @throws {ApiError} `GONE` when the version is too old, in the answer or in the stream.
+   * Watches a collection until the server closes the stream. It is not retried here.
+   * @param onEvent gets each event in order. If it throws, the watch is aborted.
+   * @throws {ApiError} `GONE` if the version is too old, whether in the response or in the stream.
    */
   async watch<T extends ApiObject>(
     type: ResourceType<T>,
@@ -219,8 +210,8 @@ export class ApiClient {
   }
 
   /**
-   * Replaces an object as it was read.
-   * @throws {ApiError} `CONFLICT` when it has changed since.
+   * Replaces an object that was read before.
+   * @throws {ApiError} `CONFLICT` if it has changed since.
    */
   async update<T extends ApiObject>(
     type: ResourceType<T>,
@@ -234,7 +225,7 @@ export class ApiClient {
     return this.#object(type, { ...options, method: "PUT", path, body: typed(type, object) });
   }
 
-  /** Changes what the patch names. @throws {ApiError} `NOT_FOUND`, `INVALID` among others. */
+  /** @throws {ApiError} `NOT_FOUND`, `INVALID` among others. */
   async patch<T extends ApiObject>(
     type: ResourceType<T>,
     place: ObjectPlace,
@@ -254,9 +245,10 @@ export class ApiClient {
   }
 
   /**
-   * Server-side apply: the manager's whole wish; fields it leaves out are given up.
-   * @param object name, namespace and wished fields; apiVersion and kind are filled in.
-   * @throws {ApiError} `CONFLICT` when others own a field and `force` is false.
+   * Server-side apply. The object is the manager's full intent, so fields that it omits are given
+   * up.
+   * @param object name, namespace and desired fields. `apiVersion` and `kind` are filled in.
+   * @throws {ApiError} `CONFLICT` if another manager owns a field and `force` is false.
    */
   async apply<T extends ApiObject>(
     type: ResourceType<T>,
@@ -267,9 +259,9 @@ export class ApiClient {
   }
 
   /**
-   * As `apply`, for who writes much and reads the result elsewhere, in a cache: nothing but the
-   * version is kept of the answer.
-   * @returns the version that was made, or stood already.
+   * Like `apply`, but retains only the version from the response. This saves memory for callers
+   * that write a lot and read the result from a cache.
+   * @returns the object's `resourceVersion` after the write.
    * @throws {ApiError} as `apply`.
    */
   async applyForVersion(
@@ -285,7 +277,7 @@ export class ApiClient {
     return String(await this.request({ ...raw, pick }));
   }
 
-  /** Deletes an object; one that is gone already is no error. */
+  /** Deletes an object. It is not an error if the object does not exist. */
   async delete(type: ResourceType, place: ObjectPlace, options: DeleteOptions = {}): Promise<void> {
     const { uid, gracePeriodSeconds, propagationPolicy = "Background" } = options;
     const body = {
@@ -297,7 +289,7 @@ export class ApiClient {
     };
     try {
       const path = resourcePath(type, place);
-      // With a uid it deletes that object or none, however often it is sent.
+      // With a uid, a retry cannot delete another object of the same name.
       const idempotent = uid !== undefined;
       await this.request({ ...options, method: "DELETE", path, body, idempotent });
     } catch (error) {

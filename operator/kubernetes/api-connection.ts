@@ -1,7 +1,7 @@
 /**
- * One connection pool to one API server: adds credentials, bounds time and size, translates what
- * fails. Knows nothing of resources. HTTP/1.1 on purpose: a watch has a connection of its own, so a
- * stalled one stalls nothing else.
+ * The connection pool to one API server. It adds credentials, limits time and size, and translates
+ * errors, but knows nothing about resources. It uses HTTP/1.1 on purpose: each watch has its own
+ * connection, so a stalled one blocks nothing else.
  */
 import { Agent, ProxyAgent, type Dispatcher } from "undici";
 import { ApiError, errorOfConnection } from "./api-error.ts";
@@ -12,31 +12,29 @@ import type { Surroundings } from "./surroundings.ts";
 import type { Timers } from "../../runtime/clock.ts";
 import { RequestDeadline } from "./request-deadline.ts";
 
-/** Verbs of HTTP that the API knows. */
 export type HttpMethod = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 
-/** One request, once. */
+/** A single attempt of a request. */
 export interface WireRequest {
   readonly method: HttpMethod;
   /** Path with its query. */
   readonly path: string;
-  /** Body with its media type. */
   readonly body?: { readonly text: string; readonly contentType: string } | undefined;
-  /** Until the answer has begun, and for `whole` until it is, ms. */
+  /** Applies until the response is complete. For a stream, it applies until the stream begins. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** Asked at the last moment, when a connection is there: false refuses the request. */
+  /** Checked at the last moment, once there is a connection. False refuses the request. */
   readonly mayWrite?: (() => boolean) | undefined;
-  /** Longest answer that is taken, bytes. @default `maxAnswerBytes` */
+  /** The size limit of the response. @default `maxResponseBytes` */
   readonly maxBytes?: number | undefined;
-  /** Makes the value of an answer below 300 of its text; what it throws is thrown. */
+  /** Parses the body of a response with a status below 300. Its errors are rethrown. */
   readonly read?: ((text: string) => unknown) | undefined;
 }
 
-/** Connections at most, those of watches included. */
+/** Includes the connections of watches. */
 const maxConnections = 160;
 
-/** Kubelets renew tokens well before their end; client-go reads them as often. */
+/** How long credentials are cached, as in client-go. Kubelets renew tokens well before expiry. */
 const credentialsLifeMs = 60_000;
 
 const connectTimeoutMs = 10_000;
@@ -51,7 +49,7 @@ interface Held {
   readonly readAtMs: number;
 }
 
-/** A pool of connections with the credentials of the moment. */
+/** A connection pool that always uses the current credentials. */
 export class ApiConnection {
   /** Host and port, for metrics. */
   readonly host: string;
@@ -59,14 +57,14 @@ export class ApiConnection {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #origin: string;
-  /** What comes before each path: an API server may live below one. */
+  /** The prefix of every path, because an API server may be served below one. */
   readonly #prefix: string;
   #held: Held | undefined;
   #resolving: Promise<ResolvedCredentials> | undefined;
   #pool: Pool | undefined;
   #closed = false;
 
-  /** @throws {ApiError} `CREDENTIALS_INVALID` for an address that is none. */
+  /** @throws {ApiError} `CREDENTIALS_INVALID` for an invalid server address. */
   constructor(credentials: Credentials, { clock, timers }: Pick<Surroundings, "clock" | "timers">) {
     const url = URL.parse(credentials.server);
     if (url === null || !/^https?:$/.test(url.protocol)) {
@@ -82,17 +80,17 @@ export class ApiConnection {
   }
 
   /**
-   * Sends a request and reads the whole answer, whatever its status.
-   * @throws {ApiError} for everything but an answer.
+   * Sends a request and reads the whole response, whatever its status.
+   * @throws {ApiError} if there is no usable response.
    */
   whole(wire: WireRequest): Promise<WireAnswer> {
     return this.#exchange(wire, undefined);
   }
 
   /**
-   * Sends a request and hands out the answer's bytes as they come, if its status is 200.
-   * @param sink gets the status, then each piece; what it throws ends the request.
-   * @returns an answer of another status, whole; undefined when the stream has ended.
+   * Sends a request, and streams the response if its status is 200.
+   * @param sink gets the status and then each chunk. If it throws, the request is aborted.
+   * @returns the whole response if it has another status, or undefined when the stream has ended.
    * @throws {ApiError} for everything else.
    */
   async stream(wire: WireRequest, sink: StreamSink): Promise<WireAnswer | undefined> {
@@ -100,12 +98,12 @@ export class ApiConnection {
     return answer.status === 200 ? undefined : answer;
   }
 
-  /** The next request reads the credentials anew: the server did not take the last ones. */
+  /** Makes the next request reload the credentials, after the server has rejected them. */
   distrustCredentials(): void {
     this.#held = undefined;
   }
 
-  /** Ends every request; final. */
+  /** Aborts every request. Final. */
   async close(): Promise<void> {
     this.#closed = true;
     await this.#pool?.dispatcher.destroy();
@@ -134,7 +132,7 @@ export class ApiConnection {
       },
     });
     try {
-      // The credentials are waited for no longer than the answer.
+      // The race applies the timeout to loading the credentials as well.
       await Promise.race([this.#send(wire, { exchange, deadline }), exchange.answer]);
       return await exchange.answer;
     } catch (error) {
@@ -162,7 +160,7 @@ export class ApiConnection {
         ...(body === undefined ? {} : { "content-type": body.contentType }),
       },
       body: body?.text ?? null,
-      // Our own clocks bound requests, and a watch is silent for minutes.
+      // We apply our own timeouts, and a watch can be idle for minutes.
       headersTimeout: 0,
       bodyTimeout: 0,
     };
@@ -176,7 +174,7 @@ export class ApiConnection {
   }
 
   async #resolve(): Promise<ResolvedCredentials> {
-    // One reading for all who ask meanwhile: an exec plug-in would be started for each of them.
+    // Concurrent callers share one load, or each of them would start an exec plugin.
     this.#resolving ??= this.#credentials.resolve().finally(() => {
       this.#resolving = undefined;
     });
@@ -185,10 +183,10 @@ export class ApiConnection {
     return resolved;
   }
 
-  /** The pool of these TLS settings. A changed certificate gets a new one; old requests end. */
+  /** The pool for these TLS settings. A changed certificate gets a new pool. */
   #poolFor(tls: TlsOptions): Dispatcher {
     const known = this.#pool;
-    // Mostly the very same record; one that was read anew seldom differs.
+    // Usually it is the same object. Reloaded settings seldom differ either.
     if (known?.tls === tls) return known.dispatcher;
     if (known !== undefined && JSON.stringify(known.tls) === JSON.stringify(tls)) {
       this.#pool = { tls, dispatcher: known.dispatcher };
@@ -196,7 +194,7 @@ export class ApiConnection {
     }
     const dispatcher = this.#createPool(tls);
     this.#pool = { tls, dispatcher };
-    // Requests in flight end by themselves; watches are ended by the server within minutes.
+    // Requests in flight finish by themselves, and the server closes watches within minutes.
     void known?.dispatcher.close().catch(() => undefined);
     return dispatcher;
   }
@@ -220,7 +218,7 @@ export class ApiConnection {
   }
 }
 
-/** A request in a sentence: without its query, which may hold a continue token. */
+/** Describes a request for a message. It omits the query, which may hold a continue token. */
 function nameOf({ method, path }: WireRequest): string {
   return `${method} ${path.split("?", 1)[0] ?? ""}`;
 }

@@ -1,16 +1,15 @@
 /**
- * The one error of this room. What the API server answers, what the connection does and what a
- * caller got wrong are translated here once; match on `code`.
+ * The only error class of this module. Error responses, connection errors and invalid arguments are
+ * all translated to it here. Match on `code`.
  */
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** Everything that can go wrong. */
 export type ApiErrorCode =
-  /** 400: the request is not understood. */
+  /** 400: the request is malformed. */
   | "BAD_REQUEST"
-  /** 401: no or a stale identity. */
+  /** 401: the credentials are missing or have expired. */
   | "UNAUTHORIZED"
-  /** 403: a permission is missing, or a policy refuses. */
+  /** 403: a permission is missing, or a policy denies the request. */
   | "FORBIDDEN"
   | "NOT_FOUND"
   | "ALREADY_EXISTS"
@@ -18,54 +17,52 @@ export type ApiErrorCode =
   | "CONFLICT"
   /** 410: the resource version or the continue token is too old; list again. */
   | "GONE"
-  /** 422: the object breaks its schema. */
+  /** 422: the object violates its schema. */
   | "INVALID"
-  /** 429: told to come later; see `retryAfterMs`. */
+  /** 429: the client is throttled; see `retryAfterMs`. */
   | "TOO_MANY_REQUESTS"
   /** Other 4xx. */
   | "REFUSED"
   /** 5xx. */
   | "SERVER_ERROR"
-  /** No answer within the request's time. */
+  /** No response within the request's timeout. */
   | "TIMEOUT"
-  /** No connection, or it broke. */
+  /** The connection could not be opened, or it broke. */
   | "UNREACHABLE"
-  /** The caller's signal ended the request, or the client is closed. */
+  /** The caller's signal aborted the request, or the client is closed. */
   | "ABORTED"
-  /** An answer that is not what the API promises. */
+  /** The response does not have the format of the API. */
   | "MALFORMED_ANSWER"
-  /** An answer or a line of a watch beyond its bound. */
+  /** The response exceeds its size limit. */
   | "ANSWER_TOO_LARGE"
-  /** The write guard said no: this process does not lead (any more). */
+  /** The write guard refused the request, because this process is not the leader. */
   | "WRITE_REFUSED"
-  /** kubeconfig or service account files are missing or wrong. */
+  /** The kubeconfig or the service account files are missing or invalid. */
   | "CREDENTIALS_INVALID"
-  /** A caller's option is outside its bounds. */
+  /** The caller passed an invalid option. */
   | "OPTION_INVALID";
 
-/** Facts about a failed request. */
 export interface ApiErrorFacts extends ErrorOptions {
-  /** HTTP status; absent where there was no answer. */
+  /** HTTP status. Absent if there was no response. */
   readonly status?: number | undefined;
   /** `reason` of the API's Status, for example `AlreadyExists`. */
   readonly reason?: string | undefined;
-  /** What the server asked to wait, ms. */
+  /** The server's `Retry-After`. */
   readonly retryAfterMs?: number | undefined;
   /** Whether the request certainly did not reach the server. */
   readonly unsent?: boolean | undefined;
 }
 
-/** The error of the runtime; match on `code`. */
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly code: ApiErrorCode;
-  /** HTTP status; undefined where there was no answer. */
+  /** HTTP status. Undefined if there was no response. */
   readonly status: number | undefined;
   /** `reason` of the API's Status. */
   readonly reason: string | undefined;
-  /** What the server asked to wait, ms. */
+  /** The server's `Retry-After`. */
   readonly retryAfterMs: number | undefined;
-  /** Whether the request certainly did not reach the server, so that any verb may be repeated. */
+  /** Whether the request certainly did not reach the server, so that any verb may be retried. */
   readonly unsent: boolean;
 
   constructor(code: ApiErrorCode, message: string, facts: ApiErrorFacts = {}) {
@@ -89,18 +86,18 @@ const codesByStatus = new Map<number, ApiErrorCode>([
   [429, "TOO_MANY_REQUESTS"],
 ]);
 
-/** @returns the code of an HTTP status ≥ 400 with the reason of its Status. */
+/** Maps an HTTP status ≥ 400 and the reason of its Status to a code. */
 export function codeOfStatus(status: number, reason?: string): ApiErrorCode {
-  // Two different situations share 409; only the reason parts them.
+  // Two different situations share 409, and only the reason distinguishes them.
   if (reason === "AlreadyExists") return "ALREADY_EXISTS";
-  // A watch that ends with "Expired" in its body says 410 there; keep both ways the same.
+  // An expired version is `GONE`, whether it is reported in a response or inside a watch.
   if (reason === "Expired" || reason === "Gone") return "GONE";
   return codesByStatus.get(status) ?? (status >= 500 ? "SERVER_ERROR" : "REFUSED");
 }
 
 /**
- * @param value seconds, as the API server sends it; dates are not used there.
- * @returns ms; undefined where the header is absent or not a number of 0 … 3600 s.
+ * Converts a `Retry-After` in seconds to milliseconds, capped at an hour. The API server never
+ * sends dates. Returns undefined unless the value is a number of up to four digits.
  */
 export function retryAfterMsOf(value: string | undefined): number | undefined {
   if (value === undefined || !/^\d{1,4}$/.test(value.trim())) return undefined;
@@ -126,15 +123,15 @@ const causes = new Map<string, { readonly code: ApiErrorCode; readonly unsent: b
 function codeIn(error: unknown): string | undefined {
   for (let at = error, depth = 0; at instanceof Error && depth < 5; at = at.cause, depth++) {
     if ("code" in at && typeof at.code === "string" && causes.has(at.code)) return at.code;
-    // Several addresses were tried: one of them speaks for all.
+    // Several addresses were tried. The first error stands for all of them.
     if (at instanceof AggregateError) return codeIn(at.errors[0]);
   }
   return undefined;
 }
 
 /**
- * Translates what the connection threw.
- * @param what the request, for the sentence: `GET /api/v1/pods`.
+ * Translates an error of the connection.
+ * @param what the request, for the message: `GET /api/v1/pods`.
  */
 export function errorOfConnection(error: unknown, what: string): ApiError {
   if (error instanceof ApiError) return error;
@@ -146,6 +143,6 @@ export function errorOfConnection(error: unknown, what: string): ApiError {
 /** Whether a write failed because its namespace is gone, or is being deleted. */
 export function isOfEndingNamespace(error: unknown): boolean {
   if (!(error instanceof ApiError)) return false;
-  // The API server answers Forbidden, and has no reason of its own for it outside the message.
+  // The API server responds with Forbidden, and only its message says why.
   return error.code === "NOT_FOUND" || error.message.includes("because it is being terminated");
 }

@@ -1,11 +1,11 @@
 /**
- * One request and its answer, as undici's dispatcher tells of them: without streams, signals and
- * iterators around each, which are half of what a short request costs.
+ * One request and its response, as a handler for undici's dispatcher. This avoids the streams,
+ * signals and iterators of undici's higher APIs, which take half the time of a short request.
  */
 import type { Dispatcher } from "undici";
 import { ApiError } from "./api-error.ts";
 
-/** An answer, whole. */
+/** A complete response. */
 export type WireAnswer = {
   /** HTTP status. */
   readonly status: number;
@@ -13,57 +13,58 @@ export type WireAnswer = {
   readonly retryAfter: string | undefined;
 } & (
   | { readonly ok: true; readonly value: unknown }
-  /** A status of 300 and more. */
+  /** A status of 300 or more. */
   | { readonly ok: false; readonly text: string }
 );
 
-/** Who takes an answer of status 200 in pieces. */
+/** Receives a response with status 200 in chunks. */
 export interface StreamSink {
-  /** HTTP status, before anything else. */
+  /** Called first, with the HTTP status. */
   onStatus(status: number): void;
-  /** The next bytes; valid during the call. What it throws ends the request. */
+  /** The chunk is valid only during the call. If this throws, the request is aborted. */
   onChunk(chunk: Uint8Array): void;
 }
 
-/** Answers apart from watches are at most this long. */
+/** The size limit of responses other than watches. */
 export const maxAnswerBytes = 32 * 1024 * 1024;
 
 /**
- * Longest page of several objects that a program with a small heap reads: JSON takes up to 13 times
- * its length when it is parsed. 500 objects at 16 KiB each fit.
+ * The size limit of a page for a program with a small heap. Parsed JSON takes up to 13 times its
+ * length. 500 objects of 16 KiB fit.
  */
 export const maxPageBytes = 8 * 1024 * 1024;
 
-/** After a sink has worked for so many ms, others get a turn, such as the renewal of a Lease. */
+/** After this much work, a sink yields to the event loop, so that the Lease can be renewed. */
 const turnAfterMs = 10;
 
 /**
- * What may wait for a sink before its connection is paused. Each time undici resumes, it reads more
- * from the socket. So a pause after each turn would move the server's whole backlog into memory.
+ * How much is buffered for a sink before its connection is paused. Each time undici resumes, it
+ * reads more from the socket. So a pause after every time slice would move the server's whole
+ * backlog into memory.
  */
 const maxWaitingBytes = 1024 * 1024;
 
-/** @returns the refusal of a write by who does not lead. */
+/** The error for a write by a process that is not the leader. */
 export function writeRefused(): ApiError {
   return new ApiError("WRITE_REFUSED", "not written: this process does not lead", { unsent: true });
 }
 
-/** Settings of an exchange. */
 export interface ApiExchangeOptions {
-  /** Asked when a connection is there: false refuses the request. */
+  /** Checked once there is a connection. False refuses the request. */
   readonly mayWrite?: (() => boolean) | undefined;
-  /** Longest answer that is taken, unless it has a sink. @default `maxAnswerBytes` */
+  /** The size limit of a response that is not streamed. @default `maxResponseBytes` */
   readonly maxBytes?: number | undefined;
-  /** Absent: the answer is handed out whole. */
+  /** Without a sink, the response is buffered and returned whole. */
   readonly sink?: StreamSink | undefined;
   /**
-   * Makes of the text of an answer below 300 what is asked for, there and then: what waits for an
-   * answer is old for the garbage collector, and what it is given grows old with it.
+   * Parses the body of a response with a status below 300 as soon as it is complete. The promise of
+   * a slow response is in V8's old generation by then, and so promotes whatever it resolves to.
+   * Extracting the result here lets the rest die young.
    */
   readonly read?: ((text: string) => unknown) | undefined;
 }
 
-/** A request on its way. */
+/** A request in flight. */
 export class ApiExchange implements Dispatcher.DispatchHandler {
   readonly #options: ApiExchangeOptions;
   readonly #answer = Promise.withResolvers<WireAnswer>();
@@ -71,7 +72,7 @@ export class ApiExchange implements Dispatcher.DispatchHandler {
   #sizeBytes = 0;
   #controller: Dispatcher.DispatchController | undefined;
   #endedBy: Error | undefined;
-  /** For the sink. */
+  /** Chunks that the sink has not processed yet. */
   #waiting: Uint8Array[] = [];
   #workedMs = 0;
   #isResting = false;
@@ -81,16 +82,16 @@ export class ApiExchange implements Dispatcher.DispatchHandler {
 
   constructor(options: ApiExchangeOptions) {
     this.#options = options;
-    // Whoever ends it before anybody waits for the answer is not in the wrong.
+    // Aborting before anything awaits the response must not be an unhandled rejection.
     this.#answer.promise.catch(() => undefined);
   }
 
-  /** Resolves when the answer is whole, or its sink has had all of it. */
+  /** Resolves when the response is complete, or the sink has processed all of it. */
   get answer(): Promise<WireAnswer> {
     return this.#answer.promise;
   }
 
-  /** Ends it, wherever it is; `answer` is rejected with the reason at once. */
+  /** Aborts the request at any stage. `response` rejects with the reason at once. */
   end(reason: Error): void {
     this.#endedBy ??= reason;
     this.#waiting = [];
@@ -109,7 +110,7 @@ export class ApiExchange implements Dispatcher.DispatchHandler {
     status: number,
     headers: Readonly<Record<string, string | string[] | undefined>>,
   ): void {
-    // Informational answers come before the real one.
+    // Informational responses precede the final one.
     if (status < 200) return;
     this.#status = status;
     this.#retryAfter = oneHeader(headers["retry-after"]);
@@ -155,7 +156,7 @@ export class ApiExchange implements Dispatcher.DispatchHandler {
     this.#answer.reject(error);
   }
 
-  /** Gives the sink what waits, until its turn is over. */
+  /** Passes buffered chunks to the sink until its time slice is used up. */
   #feed(sink: StreamSink): void {
     while (this.#workedMs < turnAfterMs) {
       const chunk = this.#waiting.shift();

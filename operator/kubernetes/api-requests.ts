@@ -1,7 +1,6 @@
 /**
- * Requests with everything around them that does not depend on resources: bounds of time,
- * repetition where it is safe (core/retry-policy.ts), the guard of writes, counting, errors as
- * codes.
+ * The parts of a request that do not depend on the resource: timeouts, retries where they are safe
+ * (`core/retry-policy.ts`), the write guard, metrics and error codes.
  */
 import type { ApiConnection, HttpMethod, WireRequest } from "./api-connection.ts";
 import { ApiError, codeOfStatus, retryAfterMsOf } from "./api-error.ts";
@@ -11,20 +10,19 @@ import type { RuntimeMetrics } from "./metrics.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { isRecord } from "./resource-type.ts";
 
-/** Of every request. */
 export interface RequestOptions {
-  /** Ends the request, its repetitions included. */
+  /** Aborts the request, including its retries. */
   readonly signal?: AbortSignal | undefined;
-  /** For all attempts together, ms. @default 30,000 */
+  /** The time limit for all attempts together. @default 30,000 */
   readonly timeoutMs?: number;
   /**
-   * Longest Retry-After that is kept to, ms; a longer one is cut. For what cannot wait, such as a
-   * Lease. @default each is kept to
+   * A longer `Retry-After` is capped to this. It is for requests that cannot wait, such as the
+   * renewal of a Lease. @default no cap
    */
   readonly longestRetryAfterMs?: number;
 }
 
-/** Any request: for subresources and reviews that are no stored objects. */
+/** An arbitrary request, for subresources and reviews that are not stored objects. */
 export interface RawRequest extends RequestOptions {
   readonly method: HttpMethod;
   /** Path with its query, for example `/apis/authentication.k8s.io/v1/tokenreviews`. */
@@ -32,24 +30,22 @@ export interface RawRequest extends RequestOptions {
   readonly body?: unknown;
   /** @default "application/json" */
   readonly contentType?: string;
-  /** Whether sending it twice does what sending it once does. @default only GET */
+  /** Whether sending it twice has the same effect as sending it once. @default true only for GET */
   readonly idempotent?: boolean;
-  /** Longest answer that is taken. @default 32 MiB */
+  /** The size limit of the response. @default 32 MiB */
   readonly maxBytes?: number | undefined;
   /**
-   * What is wanted of the answer, taken out of it as soon as it is there; what it throws is thrown.
-   * @default all of it
+   * Extracts the result from the response as soon as it has arrived. Its errors are rethrown.
+   * @default the whole response
    */
   readonly pick?: (answer: unknown) => unknown;
 }
 
-/** What a client works with. */
 export interface ApiClientComponents {
   readonly surroundings: Surroundings;
   readonly metrics: RuntimeMetrics;
 }
 
-/** For all attempts of a request together, where its caller says nothing else. */
 const defaultTimeoutMs = 30_000;
 
 /** Sends requests over one connection pool. */
@@ -58,7 +54,7 @@ export class ApiRequests {
   readonly #components: ApiClientComponents;
   readonly #mayWrite: (() => boolean) | undefined;
 
-  /** @param mayWrite asked before each write; undefined = always. */
+  /** @param mayWrite is checked before each write. Without it, all writes are allowed. */
   constructor(
     connection: ApiConnection,
     components: ApiClientComponents,
@@ -69,18 +65,18 @@ export class ApiRequests {
     this.#mayWrite = mayWrite;
   }
 
-  /** The same requests with a guard of writes. */
+  /** A view of the same connection pool with a write guard. */
   guardedBy(mayWrite: () => boolean): ApiRequests {
     return new ApiRequests(this.#connection, this.#components, mayWrite);
   }
 
-  /** Ends every request; final. */
+  /** Aborts every request. Final. */
   close(): Promise<void> {
     return this.#connection.close();
   }
 
   /**
-   * A request with a JSON answer.
+   * Sends a request that has a JSON response, with retries.
    * @throws {ApiError}
    */
   async send(raw: RawRequest): Promise<unknown> {
@@ -111,9 +107,9 @@ export class ApiRequests {
   }
 
   /**
-   * A GET whose answer comes in pieces; never repeated here.
-   * @param onChunk gets each piece; what it throws ends the request.
-   * @throws {ApiError} also for an answer of another status than 200.
+   * Sends a GET and streams its response. It is not retried here.
+   * @param onChunk gets each chunk. If it throws, the request is aborted.
+   * @throws {ApiError} also for any status other than 200.
    */
   async stream(
     path: string,
@@ -140,7 +136,7 @@ export class ApiRequests {
     }
   }
 
-  /** The token may have been renewed since it was read: one more attempt with fresh credentials. */
+  /** The token may have been rotated since it was read, so retry once with fresh credentials. */
   #mayBeRenewed(error: ApiError, attempts: number): boolean {
     return error.code === "UNAUTHORIZED" && attempts === 1;
   }
@@ -166,7 +162,7 @@ export class ApiRequests {
     try {
       answer = await this.#connection.whole(wire);
     } catch (error) {
-      // As client-go names it. What was never sent, or was ended by its caller, is no failure.
+      // `<error>` is client-go's label. A refused write or an aborted request is not a failure.
       const code = error instanceof ApiError ? error.code : undefined;
       if (code !== "WRITE_REFUSED" && code !== "ABORTED") this.#count(wire, "<error>");
       throw error;
@@ -185,7 +181,7 @@ export class ApiRequests {
     return errorOfAnswer(answer, wire);
   }
 
-  /** @throws {ApiError} `ABORTED` when the caller's signal ends the wait. */
+  /** @throws {ApiError} `ABORTED` if the caller's signal aborts the wait. */
   #pause(delayMs: number, { method, path, signal }: WireRequest): Promise<void> {
     return new Promise((resolve, reject) => {
       const end = (): void => {
@@ -214,7 +210,7 @@ function parse(text: string, { method, path }: RawRequest): unknown {
   }
 }
 
-/** A sentence out of a Status, or the beginning of whatever came instead of one. */
+/** Takes the message from the Status, or else from the beginning of the body. */
 function errorOfAnswer(answer: Refusal, { method, path }: WireRequest): ApiError {
   let reason: string | undefined;
   let message = answer.text.slice(0, 200).trim();
@@ -223,7 +219,7 @@ function errorOfAnswer(answer: Refusal, { method, path }: WireRequest): ApiError
     if (isRecord(status) && typeof status.reason === "string") reason = status.reason;
     if (isRecord(status) && typeof status.message === "string") message = status.message;
   } catch {
-    // Some refusals (of proxies, or before the API is up) are plain text; it is quoted as it is.
+    // Proxies, and an API server that is starting, may respond in plain text. It is quoted.
   }
   const code = codeOfStatus(answer.status, reason);
   const what = `${method} ${path.split("?", 1)[0] ?? ""}: ${answer.status} ${message}`;

@@ -1,6 +1,6 @@
 /**
- * Runs a reconcile function over the keys of a work queue. All decisions are the queue's
- * (core/work-queue.ts); here they meet promises, timers and metrics.
+ * Runs a reconcile function for the keys of a work queue. `core/work-queue.ts` makes all decisions,
+ * and this file adds promises, timers and metrics.
  */
 import { ApiError } from "./api-error.ts";
 import type { Backoff } from "../../runtime/pure/backoff.ts";
@@ -10,52 +10,51 @@ import type { ReconcileResult, RuntimeMetrics } from "./metrics.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
 
-/** What a reconcile answers. Anything thrown is a failure that is retried. */
+/** The result of a reconcile. If the reconcile throws instead, it is retried with backoff. */
 export interface ReconcileAnswer {
-  /** Come again after this, ms, ≥ 0. Absent: not before something changes. */
+  /** Reconcile again after this delay, ≥ 0. If it is absent, only a change triggers a reconcile. */
   readonly requeueAfterMs?: number | undefined;
   /**
-   * Failed, and the same would fail again: one sentence for the log. Not retried until the key is
-   * added again.
+   * A sentence for the log, if the reconcile failed and would fail again. It is not retried until
+   * the key is enqueued again.
    */
   readonly terminalError?: string | undefined;
 }
 
-/** What a reconcile is given besides its key. */
 export interface ReconcileContext {
-  /** Aborted when the run has lasted too long or the controller will not wait any longer. */
+  /** Aborted when the run times out, or when the grace period of `stop` has passed. */
   readonly signal: AbortSignal;
 }
 
-/** Makes the world as the object of this key wants it. Called again whenever in doubt. */
+/** Moves the cluster towards the desired state of an object. It must be idempotent. */
 export type Reconcile = (key: string, context: ReconcileContext) => Promise<ReconcileAnswer>;
 
-/** Settings of a controller. */
 export interface ControllerOptions {
-  /** Name in metrics and lines, for example `deployment`. */
+  /** The name in metrics and logs, for example `deployment`. */
   readonly name: string;
-  /** What is run for each key. */
+  /** Called for each key. */
   readonly reconcile: Reconcile;
-  /** Keys worked on at once, integer ≥ 1. @default 1 */
+  /** The number of concurrent reconciles, an integer ≥ 1. @default 1 */
   readonly concurrency?: number;
-  /** A run is told to end after this, ms. It keeps its key until it does. @default 60,000 */
+  /**
+   * A run's signal is aborted after this time. It holds its key until it returns. @default 60,000
+   */
   readonly timeoutMs?: number;
-  /** Waits of a key that fails again and again. @default 5 ms … 1,000 s */
+  /** The backoff of a key that fails repeatedly. @default 5 ms … 1,000 s */
   readonly backoff?: Backoff;
-  /** Failures over all keys that may come back. @default 10 a second, burst 100 */
+  /** The rate limit of retries over all keys. @default 10 a second, burst 100 */
   readonly retryRate?: TokenBucketOptions;
 }
 
-/** What a controller works with. */
 export interface ControllerComponents {
   readonly surroundings: Surroundings;
   readonly metrics: RuntimeMetrics;
 }
 
-/** After runs of so many ms others get a turn: runs that wait for nothing would leave them none. */
+/** After this much work, yield to the event loop. Reconciles without I/O would starve it. */
 const turnAfterMs = 10;
 
-/** Collects keys from the start on; works on them between `start` and `stop`. */
+/** Collects keys as soon as it is created, and reconciles them between `start` and `stop`. */
 export class Controller {
   readonly name: string;
   readonly #reconcile: Reconcile;
@@ -64,17 +63,17 @@ export class Controller {
   readonly #metrics: RuntimeMetrics;
   readonly #queue: WorkQueue;
   readonly #scheduler: Scheduler;
-  /** What ends each run. By hand: AbortSignal.any leaves a trace in a signal that lives long. */
+  /** One for each run. `AbortSignal.any` is avoided, because it leaks into a long-lived signal. */
   readonly #runs = new Set<AbortController>();
   #endedBy: ApiError | undefined;
   readonly #drained = Promise.withResolvers<undefined>();
   readonly #forgetFigures: () => void;
-  /** When the first run of this turn of the event loop began. */
+  /** When the first run of the current tick of the event loop began. */
   #turnSinceMs: number | undefined;
-  /** What begins each run that waits for a turn. */
+  /** Callbacks that start the runs that are waiting for a time slice. */
   readonly #waiting: (() => void)[] = [];
 
-  /** @throws {RangeError} for options outside their bounds. */
+  /** @throws {RangeError} if an option is out of range. */
   constructor(options: ControllerOptions, { surroundings, metrics }: ControllerComponents) {
     const { name, reconcile, concurrency = 1, timeoutMs = 60_000, ...rates } = options;
     this.name = name;
@@ -104,25 +103,25 @@ export class Controller {
     return this.#queue.depth;
   }
 
-  /** Adds a key; a key that waits already is not added twice. Without effect after `stop`. */
+  /** Adds a key unless it is already waiting. It has no effect after `stop`. */
   enqueue(key: string): void {
     this.#metrics.queue.adds.inc({ name: this.name, controller: this.name });
     this.#tell({ type: "add", key });
   }
 
-  /** Adds a key after a delay, ms; of several delays the earliest counts. */
+  /** Adds a key after a delay. Of several deadlines, the earliest applies. */
   enqueueAfter(key: string, delayMs: number): void {
     this.#tell({ type: "addAfter", key, delayMs });
   }
 
-  /** Begins to work on keys. Extra calls are harmless. */
+  /** Starts to reconcile. Idempotent. */
   start(): void {
     this.#tell({ type: "open" });
   }
 
   /**
-   * Takes nothing new, drops what has not begun, waits for what runs; final.
-   * @param graceMs how long runs may last until their signal is aborted, ms. @default 10,000
+   * Stops for good. It drops the keys that have not started, and waits for the running ones.
+   * @param graceMs how long runs may continue before their signals are aborted. @default 10,000
    */
   async stop(graceMs = 10_000): Promise<void> {
     const cancel = this.#surroundings.timers.after(graceMs, () => {
@@ -169,7 +168,7 @@ export class Controller {
     this.#tell({ type: "done", key, outcome });
   }
 
-  /** Runs begin one by one, so that the time of each counts before the next one begins. */
+  /** Runs start one by one, so that the time of each is counted before the next one starts. */
   #beginNext(): void {
     const { clock, immediate } = this.#surroundings;
     immediate(() => {

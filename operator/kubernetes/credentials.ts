@@ -1,43 +1,43 @@
 /**
- * Who we are and whom we trust. Two sources: the files that a pod gets, and a kubeconfig. Both give
- * the same record, asked for again every minute, because tokens and certificates rotate.
+ * Credentials for the API server, from a pod's service account or from a kubeconfig. They are
+ * reloaded every minute, because tokens and certificates rotate.
  */
 import { readFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import type { ConnectionOptions } from "node:tls";
 import { ApiError } from "./api-error.ts";
 
-/** TLS of a connection, as Node takes it. */
 export type TlsOptions = Pick<
   ConnectionOptions,
   "ca" | "cert" | "key" | "pfx" | "passphrase" | "rejectUnauthorized" | "servername"
 >;
 
-/** What one request and its connection carry at this moment. */
+/** The current credentials for a request and its connection. */
 export interface ResolvedCredentials {
   /** Headers of every request: authorization, impersonation. */
   readonly headers: Readonly<Record<string, string>>;
   readonly tls: TlsOptions;
 }
 
-/** Where the API server is and how to be let in. */
+/** The address of the API server, and how to authenticate to it. */
 export interface Credentials {
   /** Base address, for example `https://10.0.0.1:443`. */
   readonly server: string;
-  /** HTTP proxy on the way, if any. */
+  /** The HTTP proxy to use, if any. */
   readonly proxy?: string | undefined;
   /** Namespace of the pod or of the kubeconfig's context. */
   readonly namespace: string | undefined;
   /**
-   * Reads what may have rotated.
+   * Loads the parts that can rotate.
    * @throws {ApiError} `CREDENTIALS_INVALID`
    */
   resolve(): Promise<ResolvedCredentials>;
 }
 
 /**
- * Uid of the ServiceAccount by whose token these let us in; undefined for any other way. By the
- * token's own word: the API server judges tokens.
+ * The uid of the ServiceAccount in the bearer token, or undefined for other credentials. The token
+ * is not verified here: the API server does that.
+ *
  * Source: Kubernetes, "Managing Service Accounts", bound tokens.
  */
 export function accountUidOf({ headers }: ResolvedCredentials): string | undefined {

@@ -1,6 +1,6 @@
 /**
- * Events of `events.k8s.io/v1`: what `kubectl describe` shows under an object. Recording never
- * fails and never waits: an event that cannot be written is counted and dropped.
+ * Records events of `events.k8s.io/v1`, which `kubectl describe` shows under an object. Recording
+ * never fails and never blocks: an event that cannot be written is counted and dropped.
  */
 import type { ApiClient } from "./api-client.ts";
 import { isOfEndingNamespace } from "./api-error.ts";
@@ -10,7 +10,6 @@ import type { Surroundings } from "./surroundings.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
 import { resourceType, type ApiObject } from "./resource-type.ts";
 
-/** A reference to an object. */
 export interface ObjectReference {
   readonly apiVersion: string;
   readonly kind: string;
@@ -33,7 +32,6 @@ export interface Event extends ApiObject {
   readonly series?: { readonly count: number; readonly lastObservedTime: string };
 }
 
-/** Where Events live. */
 export const events = resourceType<Event>({
   group: "events.k8s.io",
   version: "v1",
@@ -42,22 +40,21 @@ export const events = resourceType<Event>({
   namespaced: true,
 });
 
-/** What happened. */
+/** An event to record. */
 export interface RecordedEvent {
-  /** What it happened to. */
+  /** The object that the event is about. */
   readonly regarding: ObjectReference;
-  /** A second object that takes part. */
+  /** A second object that is involved. */
   readonly related?: ObjectReference;
   readonly type: "Normal" | "Warning";
-  /** Why, one word in CamelCase; cut at 128 characters. */
+  /** Why it happened, in CamelCase. Truncated to 128 characters. */
   readonly reason: string;
-  /** What was done, one word in CamelCase; cut at 128 characters. */
+  /** What was done, in CamelCase. Truncated to 128 characters. */
   readonly action: string;
-  /** A sentence; cut at 1,024 bytes. */
+  /** A sentence. Truncated to 1,024 bytes. */
   readonly note: string;
 }
 
-/** Settings of a recorder. */
 export interface EventRecorderOptions {
   /** Name of the controller, for example `example.com/controller`; at most 128 characters. */
   readonly reportingController: string;
@@ -65,23 +62,22 @@ export interface EventRecorderOptions {
   readonly reportingInstance: string;
 }
 
-/** What a recorder works with. */
 export interface EventRecorderComponents {
-  /** Guarded, so that who does not lead says nothing. */
+  /** A guarded client, so that only the leader writes events. */
   readonly client: ApiClient;
   readonly surroundings: Surroundings;
   readonly metrics: RuntimeMetrics;
 }
 
-/** The API's bounds of texts. */
+/** The API's limits. */
 const bounds = { wordCharacters: 128, noteBytes: 1_024 } as const;
 
-/** Writes at once; more wait in line. */
+/** The limit of queued writes. Further ones are dropped. */
 const maxWaiting = 256;
 
 interface Written {
   readonly namespace: string;
-  /** Resolves to the event's name when it is written; undefined if that failed. */
+  /** Resolves to the event's name once it is created, or to undefined if that failed. */
   readonly name: Promise<string | undefined>;
 }
 
@@ -123,7 +119,7 @@ export class EventRecorder {
     this.#scheduler.arm();
   }
 
-  /** Nothing is recorded any more; waits for what is in line. Final. */
+  /** Stops recording for good, and waits for the queued writes. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#scheduler.close();
@@ -138,7 +134,7 @@ export class EventRecorder {
       return created.metadata.name;
     });
     this.#written.set(series, { namespace, name });
-    // Series are remembered as long as core/event-series.ts does, at most.
+    // The same limit as `maxSeries` in `core/event-series.ts`.
     const oldest = this.#written.keys().next();
     if (this.#written.size > 4_096 && oldest.done !== true) this.#written.delete(oldest.value);
   }
@@ -182,7 +178,7 @@ export class EventRecorder {
   #eventOf(recorded: RecordedEvent): Event {
     const { regarding, related, type, reason, action, note } = recorded;
     const { reportingController, reportingInstance } = this.#options;
-    // Events of objects without a namespace live in the default one.
+    // Events of cluster-scoped objects go to the namespace `default`.
     const namespace = regarding.namespace ?? "default";
     return {
       metadata: { namespace, name: `${regarding.name.slice(0, 200)}.${this.#suffix()}` },
@@ -203,7 +199,7 @@ export class EventRecorder {
     return new Date(nowEpochMs).toISOString().replace(/Z$/, "000Z");
   }
 
-  /** 16 hex digits: names are unique however many there are in a moment. */
+  /** 16 hex digits of time and randomness, so that simultaneous events get different names. */
   #suffix(): string {
     const { random, wallClock } = this.#components.surroundings;
     const time = Math.floor(wallClock.nowEpochMs()).toString(16).slice(-8).padStart(8, "0");
@@ -216,7 +212,7 @@ function cutWord(text: string): string {
   return text.slice(0, bounds.wordCharacters);
 }
 
-/** Cuts at a whole character. */
+/** Truncates at a character boundary. */
 function cutBytes(text: string, maxBytes: number): string {
   const bytes = Buffer.from(text);
   if (bytes.length <= maxBytes) return text;

@@ -1,29 +1,27 @@
 /**
- * `/healthz`, `/readyz` and `/metrics` over HTTP, as kubelets and Prometheus expect them. A check
- * is a name and a question; `/readyz?verbose` lists the answers.
+ * Serves `/healthz`, `/readyz` and `/metrics` over HTTP for kubelets and Prometheus.
+ * `/readyz?verbose` lists the result of each check.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { MetricsSource } from "../../runtime/cached-metrics.ts";
 import { isLoopback, mayBeWebPage } from "../../runtime/web-pages.ts";
 
-/** @returns one sentence why it is not so; undefined = it is. Quick and without waiting. */
+/** Returns why the check fails, or undefined if it passes. It must be fast. */
 export type HealthCheck = () => string | undefined;
 
-/** Settings of the server. */
 export interface HealthServerOptions {
   /** Address to listen on. @default "::", every address */
   readonly host?: string;
-  /** TCP port; 0 = a free one. */
+  /** The TCP port. 0 picks a free one. */
   readonly port: number;
-  /** Asked by `/healthz`, by name. A failing one gets the process restarted. @default none */
+  /** The checks of `/healthz`, by name. If one fails, the process is restarted. @default none */
   readonly liveness?: Readonly<Record<string, HealthCheck>>;
-  /** Asked by `/readyz`, by name. @default none */
+  /** The checks of `/readyz`, by name. @default none */
   readonly readiness?: Readonly<Record<string, HealthCheck>>;
-  /** What `/metrics` shows, one after the other. */
+  /** `/metrics` concatenates these sources. */
   readonly metrics: readonly MetricsSource[];
 }
 
-/** A server without upkeep: it listens until it is closed. */
 export class HealthServer {
   /** Takes any number of connections; whoever makes it sets a bound before `listen`. */
   readonly server: Server;
@@ -32,7 +30,7 @@ export class HealthServer {
   constructor(options: HealthServerOptions) {
     this.#options = options;
     this.server = createServer(
-      // Probes are small and quick; nobody holds a connection for long.
+      // Probes are small and quick, so no client needs to hold a connection for long.
       { requestTimeout: 5_000, headersTimeout: 5_000, maxHeaderSize: 8_192 },
       (request, response) => {
         void this.#answer(request, response);
@@ -41,9 +39,9 @@ export class HealthServer {
   }
 
   /**
-   * Begins to listen.
+   * Starts to listen.
    * @returns the port.
-   * @throws {Error} of Node, for example `EADDRINUSE`.
+   * @throws {Error} Node's errors, for example `EADDRINUSE`.
    */
   listen(): Promise<number> {
     const { host, port } = this.#options;
@@ -57,7 +55,7 @@ export class HealthServer {
     });
   }
 
-  /** Ends every connection; final. */
+  /** Closes all connections. Final. */
   async close(): Promise<void> {
     this.server.closeAllConnections();
     await new Promise<void>((resolve) => {
@@ -69,7 +67,7 @@ export class HealthServer {
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = "", query] = (request.url ?? "").split("?", 2);
-    // On the pod's address, scrapers may call it by any name.
+    // On the pod's address, scrapers may use any host name.
     if (isLoopback(request.socket.localAddress) && mayBeWebPage(request.headers)) {
       send(response, 403, "not for web pages: call it by its IP address\n");
     } else if (request.method !== "GET" && request.method !== "HEAD") {

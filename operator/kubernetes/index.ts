@@ -1,8 +1,9 @@
 /**
- * controller-runtime's parts for TypeScript: a client for any resource, caches, work queues, leader
- * election, events, metrics, health. README.md shows a whole operator.
- * Invariant: knows nothing of the program that uses it; every wait, queue and retry is bounded;
- * nothing that the API server or a handler does ends the process.
+ * The parts of controller-runtime for TypeScript: a client for any resource, informer caches, work
+ * queues, leader election, events, metrics and health probes. README.md shows a whole operator.
+ *
+ * Invariants: this module knows nothing about the program that uses it. Every wait, queue and retry
+ * has a limit. Nothing that the API server or a handler does crashes the process.
  */
 export { ApiClient } from "./api-client.ts";
 export type {

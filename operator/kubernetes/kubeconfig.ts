@@ -1,7 +1,7 @@
 /**
- * Credentials of a kubeconfig, by the client library: every way to authenticate that it knows
- * (certificates, tokens, files, exec plug-ins, OIDC). The library costs about 60 MB and half a
- * second, so it is loaded when a kubeconfig is asked for and never in a pod.
+ * Loads credentials from a kubeconfig with `@kubernetes/client-node`, and so supports all its ways
+ * to authenticate: certificates, tokens, files, exec plugins and OIDC. The library takes about 60
+ * MB and half a second, so it is loaded on demand, and never in a pod.
  */
 import type { RequestOptions } from "node:https";
 import type { KubeConfig } from "@kubernetes/client-node";
@@ -9,7 +9,6 @@ import { errorMessage } from "../../runtime/error-message.ts";
 import { ApiError } from "./api-error.ts";
 import type { Credentials, ResolvedCredentials, TlsOptions } from "./credentials.ts";
 
-/** Which kubeconfig, and which context in it. */
 export interface KubeconfigOptions {
   /** Path of the file. @default `KUBECONFIG`, else `~/.kube/config` */
   readonly path?: string | undefined;
@@ -63,8 +62,8 @@ async function load(options: KubeconfigOptions): Promise<KubeConfig> {
 
 /**
  * The credentials of a kubeconfig's context.
- * @throws {ApiError} `CREDENTIALS_INVALID` for a file that cannot be read, a context or cluster
- *   that does not exist, or a proxy that is SOCKS or no address.
+ * @throws {ApiError} `CREDENTIALS_INVALID` if the file cannot be read, the context or cluster does
+ *   not exist, or the proxy is SOCKS or has an invalid address.
  */
 export async function kubeconfigCredentials(options: KubeconfigOptions = {}): Promise<Credentials> {
   const config = await load(options);
@@ -84,7 +83,7 @@ export async function kubeconfigCredentials(options: KubeconfigOptions = {}): Pr
   };
 }
 
-/** What it refuses it does not quote: user and password may stand in it. */
+/** The errors do not quote the address, because it may contain a password. */
 function checkProxy(address: string | undefined): void {
   if (address === undefined) return;
   if (address.startsWith("socks")) {
@@ -106,7 +105,7 @@ async function resolve(config: KubeConfig): Promise<ResolvedCredentials> {
   try {
     await config.applyToHTTPSOptions(options);
   } catch (cause) {
-    // The text of an exec plug-in's failure tells what to do; it holds no secret of ours.
+    // An exec plugin's error says what to do, and contains none of our secrets.
     throw refuse(`no credentials: ${errorMessage(cause)}`, cause);
   }
   return { headers: headersOf(options), tls: tlsOf(options) };

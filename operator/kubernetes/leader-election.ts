@@ -1,6 +1,6 @@
 /**
- * Leader election by a Lease of `coordination.k8s.io/v1`. Decisions are core/lease-elector.ts; here
- * are the Lease and the clocks.
+ * Leader election with a Lease of `coordination.k8s.io/v1`. `core/lease-elector.ts` explains the
+ * protocol and makes the decisions. This file adds the requests and the clocks.
  */
 import type { ApiClient } from "./api-client.ts";
 import { ApiError } from "./api-error.ts";
@@ -28,7 +28,6 @@ export interface Lease extends ApiObject {
   };
 }
 
-/** Where Leases live. */
 export const leases = resourceType<Lease>({
   group: "coordination.k8s.io",
   version: "v1",
@@ -37,37 +36,36 @@ export const leases = resourceType<Lease>({
   namespaced: true,
 });
 
-/** Why a leader is none any more. */
+/** Why the leadership was lost. */
 export type LossReason = Extract<ElectionEffect, { type: "lost" }>["why"];
 
-/** Settings of an election. */
 export interface LeaderElectionOptions extends ElectionOptions {
   /** Namespace of the Lease. */
   readonly namespace: string;
   /** Name of the Lease. */
   readonly name: string;
-  /** Our name in it, for example `10.0.0.7:8443`; unique among the candidates. */
+  /** This candidate's unique identity, for example `10.0.0.7:8443`. */
   readonly identity: string;
   /**
-   * The ServiceAccount that this process writes by, noted on the Lease. One that an account of
-   * another uid holds is taken at once: that account was deleted, and its tokens are refused.
+   * The ServiceAccount of this process, which is recorded on the Lease. A Lease that an account
+   * with another uid holds is acquired at once: that account was deleted, so its tokens are
+   * rejected.
    * @default every holder is waited for
    */
   readonly account?: {
-    /** Its metadata.uid. */
+    /** Its `metadata.uid`. */
     readonly uid: string;
-    /** Name of the annotation that has it. */
+    /** The annotation that stores the uid. */
     readonly annotation: string;
   };
-  /** Called once, when this process leads. */
+  /** Called once, when this process becomes the leader. */
   readonly onElected: () => void;
-  /** Called once after that, when it does not lead any more; for `released` not an accident. */
+  /** Called once after that, when it stops leading. Only `released` is voluntary. */
   readonly onLost: (why: LossReason) => void;
-  /** Called with who leads; "" = nobody. */
+  /** Called with the identity of the new leader, or "" if there is none. */
   readonly onLeaderChanged?: (holder: string) => void;
 }
 
-/** What an election works with. */
 export interface LeaderElectionComponents {
   /** A client that is not guarded by this election. */
   readonly client: ApiClient;
@@ -83,12 +81,12 @@ export class LeaderElection {
   readonly #sleep: SleepDetector;
   readonly #scheduler: Scheduler;
   readonly #ended = Promise.withResolvers<undefined>();
-  /** As read or written last. */
+  /** The Lease as it was last read or written. */
   #lease: Lease | undefined;
 
   /**
-   * @throws {RangeError} for times that do not fit each other, and for a lease duration that is no
-   *   whole number of seconds: the API has no others.
+   * @throws {RangeError} if the times are inconsistent, or if the lease duration is not a whole
+   *   number of seconds, which the API requires.
    */
   constructor(options: LeaderElectionOptions, components: LeaderElectionComponents) {
     this.#options = options;
@@ -112,25 +110,26 @@ export class LeaderElection {
     components.metrics.leader.set({ name: options.name }, 0);
   }
 
-  /** Who leads, as seen last; "" = nobody. */
+  /** The last observed leader, or "" if there is none. */
   get holder(): string {
     return this.#elector.holder;
   }
 
-  /** Whether this process may write at this moment: the guard of `ApiClient.guardedBy`. */
+  /** Whether this process may write now. Pass it to `ApiClient.guardedBy`. */
   readonly isLeader = (): boolean => {
     this.#mindSleep();
     return this.#elector.isLeader(this.#components.surroundings.clock.nowMs());
   };
 
-  /** Becomes a candidate. Extra calls are harmless. */
+  /** Joins the election. Idempotent. */
   start(): void {
     this.#tell({ type: "start" });
   }
 
   /**
-   * Gives the lease back, if it is ours, so that another leads within seconds; final. Stop the
-   * controllers before: from the call on nothing is written.
+   * Leaves the election for good, and releases the Lease if we hold it, so that another candidate
+   * leads within seconds. Stop the controllers first, because guarded writes fail from this call
+   * on.
    */
   async release(): Promise<void> {
     this.#tell({ type: "release" });
@@ -244,7 +243,7 @@ export class LeaderElection {
     const spec = {
       ...before,
       holderIdentity: releases ? "" : identity,
-      // One second, as client-go does: an older client that reads it does not wait.
+      // One second, as in client-go, so that an older client that reads it does not wait.
       leaseDurationSeconds: releases ? 1 : this.#elector.times.leaseDurationMs / 1_000,
       renewTime: now,
       ...(purpose === "take" ? { acquireTime: now, leaseTransitions: transitions(before) } : {}),
@@ -257,10 +256,10 @@ export class LeaderElection {
       : { metadata: { ...metadata, resourceVersion, annotations }, spec };
   }
 
-  /** A renewal that hangs must leave time for another one. Not repeated below: the elector does. */
   /**
-   * A server that turns everybody away asks them to wait longer than the renew deadline may last:
-   * whoever leads must not lose the lead by keeping to it.
+   * A renewal that hangs must leave time for another one. `Retry-After` is capped, because an
+   * overloaded server may ask for a wait beyond the renew deadline, and the leader must not lose
+   * the Lease by obeying it.
    */
   #bounds(): { readonly timeoutMs: number; readonly longestRetryAfterMs: number } {
     const { retryPeriodMs } = this.#elector.times;
@@ -284,7 +283,7 @@ function transitions(before: Lease["spec"]): number {
   return before === undefined ? 0 : (before.leaseTransitions ?? 0) + 1;
 }
 
-/** The API's MicroTime: six digits of a second. */
+/** Formats the API's MicroTime, which has six fractional digits. */
 function microTimeOf(nowEpochMs: number): string {
   return new Date(nowEpochMs).toISOString().replace(/Z$/, "000Z");
 }

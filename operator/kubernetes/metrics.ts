@@ -1,10 +1,11 @@
 /**
- * Metrics under the names of controller-runtime and client-go, so that dashboards made for those
- * work. Source: https://book.kubebuilder.io/reference/metrics-reference
+ * Metrics with the names of controller-runtime and client-go, so that their dashboards work.
+ *
+ * Source: https://book.kubebuilder.io/reference/metrics-reference
  */
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 
-/** controller-runtime's buckets of `controller_runtime_reconcile_time_seconds`, s. */
+/** controller-runtime's buckets of `controller_runtime_reconcile_time_seconds`. */
 const reconcileBuckets = [
   0.005, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.6, 0.7, 0.8, 0.9, 1,
   1.25, 1.5, 1.75, 2, 2.5, 3, 3.5, 4, 4.5, 5, 6, 7, 8, 9, 10, 15, 20, 25, 30, 40, 50, 60,
@@ -13,11 +14,11 @@ const reconcileBuckets = [
 /** controller-runtime's buckets of `workqueue_*_seconds`: 10 ns … 1,000 s, tenfold. */
 const queueBuckets = [1e-8, 1e-7, 1e-6, 1e-5, 1e-4, 0.001, 0.01, 0.1, 1, 10, 100, 1_000];
 
-/** What a queue says about itself when metrics are collected. */
+/** The state of a work queue when metrics are collected. */
 export interface QueueFigures {
   /** Keys that wait for a worker. */
   readonly depth: number;
-  /** How long each run has lasted, ms. */
+  /** How long each current run has lasted. */
   readonly runningForMs: readonly number[];
 }
 
@@ -72,7 +73,7 @@ function queueMetrics(registers: Registry[], collect: () => void) {
   const gauge = (name: string, help: string): Gauge =>
     new Gauge({ name, help, labelNames, registers });
   return {
-    // The gauges below mirror state; the first of them to be collected sets them all.
+    // These gauges mirror state. Collecting the first one sets all of them.
     depth: new Gauge({
       name: "workqueue_depth",
       help: "Keys that wait for a worker.",
@@ -142,25 +143,22 @@ function reflectorMetrics(registers: Registry[]) {
   };
 }
 
-/** Every metric of the runtime, in one registry. One object per process; parts share it. */
+/** All metrics of this module, in one registry. A process has one instance. */
 export class RuntimeMetrics {
-  /** Where they are registered; add more of the program's own. */
+  /** The program may add its own metrics to it. */
   readonly registry: Registry;
-  /** Metrics of controllers. */
   readonly reconcile: ReturnType<typeof reconcileMetrics>;
-  /** Metrics of work queues. */
   readonly queue: ReturnType<typeof queueMetrics>;
-  /** Metrics of caches. */
+  /** Metrics of informer caches. */
   readonly reflector: ReturnType<typeof reflectorMetrics>;
   /** Requests to the API server, by status, method and host. */
   readonly requests: Counter;
   /** 1 for the leader, 0 for the others. */
   readonly leader: Gauge;
-  /** Events that could not be written or were above their rate. */
+  /** Events that could not be written or exceeded their rate limit. */
   readonly eventsDropped: Counter;
   readonly #queues = new Map<string, () => QueueFigures>();
 
-  /** @param registry where to register. @default a new one */
   constructor(registry: Registry = new Registry()) {
     this.registry = registry;
     const registers = [registry];
@@ -189,7 +187,7 @@ export class RuntimeMetrics {
     });
   }
 
-  /** Asks a queue for its figures at each collection, until it is told to forget it. */
+  /** Reads a queue's state at each collection. Returns a function that unregisters the queue. */
   watchQueue(name: string, figures: () => QueueFigures): () => void {
     this.#queues.set(name, figures);
     return () => {
@@ -201,7 +199,7 @@ export class RuntimeMetrics {
     };
   }
 
-  /** @returns the Prometheus text form. */
+  /** The metrics in the Prometheus text format. */
   expose(): Promise<string> {
     return this.registry.metrics();
   }

@@ -1,25 +1,23 @@
-/** The time that a request has, together with its caller's wish to end it. */
 import type { Timers } from "../../runtime/clock.ts";
 
-/** Of what a deadline is made. */
 export interface RequestDeadlineOptions {
   readonly timers: Timers;
-  /** ms. */
+  /** The time that the request may take. */
   readonly timeoutMs: number;
-  /** Of the caller; counts besides. */
+  /** The caller's signal, which can abort the request earlier. */
   readonly signal: AbortSignal | undefined;
-  /** Called once at most, when the time is over or the caller ends the request. */
+  /** Called when the request times out or the caller aborts it. */
   readonly onOver: () => void;
 }
 
-/** Ends a request when its time is over or its caller says so. `end` it in any case. */
+/** Combines a request's timeout with its caller's abort signal. Always call `dispose`. */
 export class RequestDeadline {
   readonly #caller: AbortSignal | undefined;
   readonly #onOver: () => void;
   readonly #cancel: () => void;
   #expired = false;
 
-  /** A signal that is aborted already is not told of: ask `aborted`. */
+  /** `onAbort` is not called for a signal that is already aborted, so check `aborted`. */
   constructor({ timers, timeoutMs, signal, onOver }: RequestDeadlineOptions) {
     this.#caller = signal;
     this.#onOver = onOver;
@@ -27,26 +25,26 @@ export class RequestDeadline {
       this.#expired = true;
       this.#over();
     });
-    // By hand: AbortSignal.any keeps a trace in a caller's signal that lives long.
+    // `AbortSignal.any` is avoided, because it leaks into a caller's long-lived signal.
     signal?.addEventListener("abort", this.#over, { once: true });
   }
 
-  /** Whether the time is over. */
+  /** Whether the timeout has passed. */
   get expired(): boolean {
     return this.#expired;
   }
 
-  /** Whether the caller ended it. */
+  /** Whether the caller has aborted the request. */
   get aborted(): boolean {
     return this.#caller?.aborted === true;
   }
 
-  /** The answer has begun: from here on only the caller ends it. */
+  /** Call this when a stream has begun. From then on, only the caller can abort it. */
   stopTimer(): void {
     this.#cancel();
   }
 
-  /** Lets go of timer and caller; extra calls are harmless. */
+  /** Releases the timer and the listener. Idempotent. */
   end(): void {
     this.#cancel();
     this.#caller?.removeEventListener("abort", this.#over);

@@ -1,6 +1,7 @@
 /**
- * A copy of a collection that is kept true, with indexes and change handlers. What to ask next is
- * decided by core/list-watch.ts, what is in it by core/object-store.ts; here are the requests.
+ * An informer cache: an up-to-date copy of a collection, with indexes and change handlers.
+ * `core/list-watch.ts` decides what to request and `core/object-store.ts` holds the objects. This
+ * file sends the requests.
  */
 import type { ApiClient, Selection } from "./api-client.ts";
 import { ApiError } from "./api-error.ts";
@@ -17,34 +18,32 @@ import type { Surroundings } from "./surroundings.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
 import { type ApiObject, keyOf, type ObjectMeta, type ResourceType } from "./resource-type.ts";
 
-/** Settings of a cache. */
 export interface ResourceCacheOptions<T extends ApiObject> extends Selection, ListWatchOptions {
   readonly resource: ResourceType<T>;
-  /** Name in metrics and lines. @default the resource's plural */
+  /** The name in metrics and logs. @default the resource's plural */
   readonly name?: string;
   /**
-   * What is kept of an object. Drop what is not read: it is memory for each object. `known` is what
-   * is kept of the version before, whose parts may be shared.
-   * @default everything but `managedFields` and the copy that `kubectl apply` leaves
+   * Reduces an object before it is cached. Drop what is not read, to save memory. `known` is the
+   * cached previous version, whose parts may be shared.
+   * @default everything but `managedFields` and the annotation that `kubectl apply` leaves
    */
   readonly transform?: (object: T, known: T | undefined) => T;
-  /** Values under which objects are found with `byIndex`. @default none */
+  /** The indexes for `byIndex`. @default none */
   readonly indexes?: Indexes<T>;
   /**
-   * Decides whether an object is stored, after `transform`. If not, the version before it stays,
-   * and only `reload` or its next change brings it. @default every object is stored
+   * Decides whether an object is stored, after `transform`. If not, the previous version stays,
+   * until `reload` or the object's next change offers it again. @default every object is stored
    */
   readonly admit?: (object: T) => boolean;
 }
 
-/** What a cache works with. */
 export interface ResourceCacheComponents {
   readonly client: ApiClient;
   readonly surroundings: Surroundings;
   readonly metrics: RuntimeMetrics;
 }
 
-/** Told of each change after it is in the cache, in order. What it throws is logged, no more. */
+/** Called for each change, in order, after the cache has applied it. Its errors are only logged. */
 export type ChangeHandler<T extends ApiObject> = (change: StoreChange<T>) => void;
 
 /** A list of one namespace that is in flight. */
@@ -54,19 +53,17 @@ interface Reload {
   readonly removedUids: Set<string | undefined>;
 }
 
-/** The server ends a watch after 5 to 10 minutes, so that load spreads over its replicas. */
+/** A random timeout of 5 to 10 minutes spreads the watches over the API server's replicas. */
 const watchSeconds = { least: 300, most: 600 } as const;
 
 const lastAppliedAnnotation = "kubectl.kubernetes.io/last-applied-configuration";
 
-/** @returns the object without what no controller reads. */
+/** Removes `managedFields` and the last-applied annotation, which no controller reads. */
 export function dropBookkeeping<T extends ApiObject>(object: T): T {
   return { ...object, metadata: keptMetadata(object.metadata) };
 }
 
-/**
- * Built anew instead of deleted from: `delete` makes objects that take several times the memory.
- */
+/** Builds a new object, because `delete` makes an object take several times the memory. */
 function keptMetadata(metadata: ObjectMeta): object {
   const kept: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(metadata)) {
@@ -82,7 +79,6 @@ function keptAnnotations(annotations: ObjectMeta["annotations"]): ObjectMeta["an
   return Object.fromEntries(kept);
 }
 
-/** A live copy of a collection. */
 export class ResourceCache<T extends ApiObject> {
   readonly #options: ResourceCacheOptions<T>;
   readonly #components: ResourceCacheComponents;
@@ -100,7 +96,7 @@ export class ResourceCache<T extends ApiObject> {
   #lastError: unknown;
   #stopped = false;
 
-  /** @throws {RangeError} for options outside their bounds. */
+  /** @throws {RangeError} if an option is out of range. */
   constructor(options: ResourceCacheOptions<T>, components: ResourceCacheComponents) {
     this.#options = options;
     this.#components = components;
@@ -117,36 +113,35 @@ export class ResourceCache<T extends ApiObject> {
         this.#carryOut(this.#listWatch.advance(nowMs));
       },
     });
-    // Nobody has to wait for it.
+    // It must not be an unhandled rejection if nothing awaits it.
     this.#synced.promise.catch(() => undefined);
   }
 
-  /** Its name in metrics and lines. */
+  /** The name in metrics and logs. */
   get name(): string {
     return this.#name;
   }
 
-  /** Objects in it. */
   get size(): number {
     return this.#store.size;
   }
 
-  /** Whether it was whole once. */
+  /** Whether the initial list has completed. */
   get hasSynced(): boolean {
     return this.#listWatch.synced;
   }
 
   /**
-   * Waits until it is whole.
-   * @throws {ApiError} `ABORTED` when it is stopped before.
+   * Waits for the initial list.
+   * @throws {ApiError} `ABORTED` if the cache is stopped first.
    */
   async synced(): Promise<void> {
     await this.#synced.promise;
   }
 
   /**
-   * Lists one namespace again, to get the objects that `admit` has refused. Call it once at a time
-   * for a namespace. It gives up at the first object that is refused again.
+   * Lists one namespace again, to get the objects that `admit` has refused. Calls for one namespace
+   * must not overlap. It gives up at the first object that is refused again.
    * @returns whether the cache now has every object of the namespace.
    */
   async reload(namespace: string): Promise<boolean> {
@@ -175,25 +170,25 @@ export class ResourceCache<T extends ApiObject> {
     return !signal.aborted;
   }
 
-  /** @returns the object of a key (`namespace/name`, or `name`). Not to be changed. */
+  /** Looks up `namespace/name`, or `name` if cluster-scoped. Do not modify the result. */
   get(key: string): T | undefined {
     return this.#store.get(key);
   }
 
-  /** @returns every object, in no order. Not to be changed. */
+  /** All objects, in no particular order. Do not modify them. */
   list(): T[] {
     return [...this.#store.values()];
   }
 
   /**
-   * @returns the objects with a value in an index, in no order. Not to be changed.
+   * The objects with a value in an index, in no particular order. Do not modify them.
    * @throws {RangeError} for an index that was not declared.
    */
   byIndex(name: string, value: string): T[] {
     return this.#store.byIndex(name, value);
   }
 
-  /** Adds a handler; it is told of every object that is there already, as if it had just come. */
+  /** Adds a handler, and calls it at once for every object that is already cached. */
   onChange(handler: ChangeHandler<T>): void {
     for (const object of this.list()) {
       this.#call(handler, { type: "upserted", object, previous: undefined });
@@ -201,12 +196,12 @@ export class ResourceCache<T extends ApiObject> {
     this.#handlers.push(handler);
   }
 
-  /** Begins to list and watch. Extra calls are harmless. */
+  /** Starts to list and watch. Idempotent. */
   start(): void {
     this.#tell({ type: "start" });
   }
 
-  /** Ends its request; no handler is called once it was called. Final. */
+  /** Aborts the requests for good. No handler is called after this call. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#tell({ type: "stop" });
@@ -266,7 +261,7 @@ export class ResourceCache<T extends ApiObject> {
     const kept = this.#transform(object, known);
     const isAdmitted = this.#options.admit?.(kept) ?? true;
     if (!isAdmitted) this.#reloads.get(object.metadata.namespace ?? "")?.request.abort();
-    // The old version is named again, or a list would take it for removed.
+    // Upsert the old version again, or a relist would treat it as removed.
     const next = isAdmitted ? kept : known;
     if (next !== undefined) this.#changed(this.#store.upsert(next));
   }

@@ -1,10 +1,10 @@
 /**
- * Objects of the API and where they live. A resource type is data: nothing is generated, and custom
+ * API objects and their paths. A resource type is plain data: nothing is generated, and custom
  * resources are like any other.
  */
 import { ApiError } from "./api-error.ts";
 
-/** Who owns an object. Source: Kubernetes API, `meta/v1` OwnerReference. */
+/** Source: Kubernetes API, `meta/v1` OwnerReference. */
 export interface OwnerReference {
   readonly apiVersion: string;
   readonly kind: string;
@@ -14,7 +14,7 @@ export interface OwnerReference {
   readonly blockOwnerDeletion?: boolean;
 }
 
-/** What every object carries. Source: Kubernetes API, `meta/v1` ObjectMeta. */
+/** Source: Kubernetes API, `meta/v1` ObjectMeta. */
 export interface ObjectMeta {
   readonly name: string;
   readonly namespace?: string;
@@ -37,7 +37,7 @@ export interface ApiObject {
   readonly metadata: ObjectMeta;
 }
 
-/** A kind of object and its place in the API. */
+/** A kind of object and its path in the API. */
 export interface ResourceType<T extends ApiObject = ApiObject> {
   /** API group; "" for the core group. */
   readonly group: string;
@@ -49,21 +49,18 @@ export interface ResourceType<T extends ApiObject = ApiObject> {
   readonly kind: string;
   /** Whether its objects live in namespaces. */
   readonly namespaced: boolean;
-  /**
-   * Whether a value is such an object: looks at its metadata; the rest is the API server's word.
-   */
+  /** A type guard that checks only the metadata, and trusts the API server for the rest. */
   readonly matches: (value: unknown) => value is T;
 }
 
-/** What `resourceType` needs to be told. */
 export type ResourceTypeOptions = Omit<ResourceType, "matches">;
 
-/** @returns whether a value is a record; an array is not. */
+/** Whether a value is an object, but not an array. */
 export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** @returns whether a value has the metadata that every stored object has. */
+/** Whether a value has the metadata that every stored object has. */
 export function isApiObject(value: unknown): value is ApiObject {
   return isRecord(value) && isRecord(value.metadata) && typeof value.metadata.name === "string";
 }
@@ -77,16 +74,16 @@ export function resourceType<T extends ApiObject>(options: ResourceTypeOptions):
   return { ...options, matches: (value): value is T => isApiObject(value) };
 }
 
-/** @returns the `apiVersion` of its objects, for example `apps/v1`. */
+/** The `apiVersion` of a type's objects, for example `apps/v1`. */
 export function apiVersionOf(type: ResourceTypeOptions): string {
   return type.group === "" ? type.version : `${type.group}/${type.version}`;
 }
 
-/** A collection or one object in it. */
+/** Identifies a collection, or one object in it. */
 export interface ResourcePlace {
-  /** Absent: all namespaces, or a resource without namespaces. */
+  /** Absent for all namespaces, or for a cluster-scoped resource. */
   readonly namespace?: string | undefined;
-  /** Absent: the collection. */
+  /** Absent for the whole collection. */
   readonly name?: string | undefined;
   /** For example `status`, `scale`. */
   readonly subresource?: string | undefined;
@@ -94,8 +91,8 @@ export interface ResourcePlace {
 
 /**
  * The path of a collection, an object or its subresource.
- * @throws {ApiError} `OPTION_INVALID` for an object of a namespaced type without its namespace, a
- *   namespace for a type that has none, or an empty part: each would name something else.
+ * @throws {ApiError} `OPTION_INVALID` for a namespaced object without a namespace, a cluster-scoped
+ *   one with a namespace, or an empty part. Each of these paths would address something else.
  */
 export function resourcePath(type: ResourceTypeOptions, place: ResourcePlace): string {
   const { namespace, name, subresource } = place;
@@ -120,14 +117,15 @@ export function resourcePath(type: ResourceTypeOptions, place: ResourcePlace): s
   return `${root}/${type.version}/${parts.map(encodeURIComponent).join("/")}`;
 }
 
-/** @returns `namespace/name`, or the name alone where there is no namespace: the key of queues. */
+/** The key in caches and queues: `namespace/name`, or `name` for a cluster-scoped object. */
 export function keyOf(object: { readonly metadata: ObjectMeta }): string {
   const { namespace, name } = object.metadata;
-  // Joined, it is one flat text; put together, it is a tree of its parts, and keys are kept.
+  // Keys live long. `join` creates a flat string, whereas a template creates a larger tree of
+  // parts.
   return namespace === undefined ? name : [namespace, name].join("/");
 }
 
-/** @returns the parts of a key that `keyOf` made. */
+/** The inverse of `keyOf`. */
 export function splitKey(key: string): { readonly namespace?: string; readonly name: string } {
   const at = key.indexOf("/");
   return at < 0 ? { name: key } : { namespace: key.slice(0, at), name: key.slice(at + 1) };

@@ -1,7 +1,3 @@
-/**
- * A copy of a collection in some namespaces or in every one: a watch for each namespace, or one for
- * all of them, behind the same questions. Roles in a few namespaces allow no more.
- */
 import {
   type ChangeHandler,
   ResourceCache,
@@ -10,23 +6,25 @@ import {
 } from "./resource-cache.ts";
 import { type ApiObject, splitKey } from "./resource-type.ts";
 
-/** Settings of a scoped cache. */
 export interface ScopedCacheOptions<T extends ApiObject>
   extends Omit<ResourceCacheOptions<T>, "namespace"> {
   /**
-   * Namespaces that are followed, each once; an empty list is every one. In metrics and lines each
-   * has the name of the cache and its own, such as `pods/shop`.
+   * The namespaces to watch, without duplicates. An empty list means all. In metrics and logs, the
+   * namespace is appended to the cache's name, as in `pods/shop`.
    */
   readonly namespaces: readonly string[];
 }
 
-/** See the head of the file. */
+/**
+ * An informer cache for some namespaces or for all, with the interface of `ResourceCache`. Given a
+ * list of namespaces, it watches each separately, so Roles in them are enough.
+ */
 export class ScopedCache<T extends ApiObject> {
-  /** By namespace; by "" the one of all of them. */
+  /** The key "" holds the cache of all namespaces. */
   readonly #byNamespace: ReadonlyMap<string, ResourceCache<T>>;
   readonly #all: readonly ResourceCache<T>[];
 
-  /** @throws {RangeError} for options outside their bounds. */
+  /** @throws {RangeError} if an option is out of range. */
   constructor(
     { namespaces, ...options }: ScopedCacheOptions<T>,
     components: ResourceCacheComponents,
@@ -43,24 +41,23 @@ export class ScopedCache<T extends ApiObject> {
     this.#all = [...this.#byNamespace.values()];
   }
 
-  /** Objects in it. */
   get size(): number {
     return this.#all.reduce((sum, { size }) => sum + size, 0);
   }
 
-  /** Whether it was whole once, in each namespace. */
+  /** Whether the initial list of every namespace has completed. */
   get hasSynced(): boolean {
     return this.unsynced.length === 0;
   }
 
-  /** Names of what was never whole, such as `pods/shop`. */
+  /** The names of the caches whose initial list has not completed, such as `pods/shop`. */
   get unsynced(): readonly string[] {
     return this.#all.flatMap(({ hasSynced, name }) => (hasSynced ? [] : [name]));
   }
 
   /**
-   * Waits until it is whole.
-   * @throws {ApiError} `ABORTED` when it is stopped before.
+   * Waits for the initial lists.
+   * @throws {ApiError} `ABORTED` if the cache is stopped first.
    */
   async synced(): Promise<void> {
     await Promise.all(this.#all.map((cache) => cache.synced()));
@@ -72,19 +69,19 @@ export class ScopedCache<T extends ApiObject> {
     return (await cache?.reload(namespace)) ?? true;
   }
 
-  /** @returns the object of a key (`namespace/name`). Not to be changed. */
+  /** Looks up `namespace/name`. Do not modify the result. */
   get(key: string): T | undefined {
     const { namespace = "" } = splitKey(key);
     return (this.#byNamespace.get("") ?? this.#byNamespace.get(namespace))?.get(key);
   }
 
-  /** @returns every object, in no order. Not to be changed. */
+  /** All objects, in no particular order. Do not modify them. */
   list(): T[] {
     return this.#all.flatMap((cache) => cache.list());
   }
 
   /**
-   * @returns the objects with a value in an index, in no order. Not to be changed.
+   * The objects with a value in an index, in no particular order. Do not modify them.
    * @throws {RangeError} for an index that was not declared.
    */
   byIndex(name: string, value: string): T[] {
@@ -94,17 +91,17 @@ export class ScopedCache<T extends ApiObject> {
     return found;
   }
 
-  /** Adds a handler; it is told of every object that is there already, as if it had just come. */
+  /** Adds a handler, and calls it at once for every object that is already cached. */
   onChange(handler: ChangeHandler<T>): void {
     for (const cache of this.#all) cache.onChange(handler);
   }
 
-  /** Begins to list and watch. Extra calls are harmless. */
+  /** Starts to list and watch. Idempotent. */
   start(): void {
     for (const cache of this.#all) cache.start();
   }
 
-  /** Ends its requests; no handler is called once it was called. Final. */
+  /** Aborts the requests for good. No handler is called after this call. */
   async stop(): Promise<void> {
     await Promise.all(this.#all.map((cache) => cache.stop()));
   }

@@ -1,17 +1,17 @@
 /**
- * Notices that the machine slept. A monotonic clock stands still while a virtual machine is
- * suspended; the clocks of others do not, and by them a lease has run out. The wall clock is right
- * again after the sleep, so it runs ahead by what was slept.
+ * Detects that the host was suspended. The monotonic clock stops while a virtual machine is
+ * suspended, but the clocks of other candidates run on, so a Lease can expire unnoticed. The wall
+ * clock is correct again after the suspension, and so jumps ahead by its length.
  */
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { WallClock } from "../../runtime/clock.ts";
 
-/** Steps of the wall clock up to this are corrections, not sleep, ms. */
+/** A smaller step of the wall clock counts as a correction, not as a suspension. */
 const toleratedMs = 1_000;
 
 /**
- * Compares two clocks. A wall clock that was set forward by hand looks like sleep, which is the
- * safe side; one that was set back looks like nothing.
+ * Compares the two clocks. Setting the wall clock forward looks like a suspension, which errs on
+ * the safe side. Setting it back is ignored.
  */
 export class SleepDetector {
   readonly #clock: Clock;
@@ -24,7 +24,7 @@ export class SleepDetector {
     this.#aheadMs = this.#readMs();
   }
 
-  /** @returns what was slept since it was asked last, ms; 0 = nothing. */
+  /** How long the host was suspended since the last call, or 0. */
   sleptMs(): number {
     const before = this.#aheadMs;
     this.#aheadMs = this.#readMs();

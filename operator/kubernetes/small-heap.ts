@@ -1,25 +1,25 @@
-/** Memory of a process that keeps much and is asked little. */
+/** Garbage collector tuning for a process that holds much data and is mostly idle. */
 import { setFlagsFromString } from "node:v8";
 import { garbageCollector } from "../../runtime/garbage-collector.ts";
 
-/** How far the heap may grow above what was live, before what is dead is looked for, %. */
+/** How far the heap may grow beyond the live data before the next full collection. */
 const growingPercent = 30;
 
-/** How often it is looked at what the process does, ms. */
+/** How often the CPU usage is sampled. */
 const lookEveryMs = 2_000;
-/** Who used less than this between two looks is at rest, ms of a core. */
+/** A process that used less CPU time than this between two samples is idle. */
 const restBusyMs = 100;
-/** Work that leaves so much behind that a collection is worth its time, ms of a core. */
+/** After this much CPU time, there is enough garbage to make a collection worthwhile. */
 const worthBusyMs = 500;
 
-/** Says when a process has come to rest after work. */
+/** Detects when a process becomes idle after a period of work. */
 export class RestWatch {
   #workedMs = 0;
 
   /**
-   * To be told every two seconds.
-   * @param busyMs CPU that the process used since it was told last.
-   * @returns whether it has come to rest just now; once after each work that is worth it.
+   * Call this every two seconds.
+   * @param busyMs the CPU time that the process has used since the last call.
+   * @returns whether it has just become idle. True once after each long enough period of work.
    */
   look(busyMs: number): boolean {
     this.#workedMs += busyMs;
@@ -30,14 +30,15 @@ export class RestWatch {
 }
 
 /**
- * Keeps the heap close to what is live in it, for a main file, at its start. By itself a heap of
- * 30 MB may grow to the fourfold in a storm of writes, and what is dead stays until it is full.
- * - It grows by a third at most between two collections, each of some 20 ms.
- * - What work has left behind is collected when the process has come to rest, and given back: three
- *   times the time of a collection, which by itself keeps the pages for what may come.
+ * Keeps the heap close to the size of its live data. Call it at the start of the main file. By
+ * default, a heap of 30 MB may grow fourfold in a burst of writes, and the garbage stays until the
+ * heap is full.
+ * - The heap grows by at most a third between two collections, which take about 20 ms each.
+ * - When the process becomes idle, the garbage is collected and its pages are returned to the
+ *   system. This takes three times as long as a normal collection, which retains the pages.
  *
  * `v8.setFlagsFromString` after the start of the VM is documented as unsafe for flags that the
- * running VM relies on. This one is read when a collection has ended.
+ * running VM relies on. This one is read at the end of each collection.
  */
 export function keepHeapSmall(): void {
   setFlagsFromString(`--heap-growing-percent=${growingPercent}`);

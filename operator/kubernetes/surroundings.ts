@@ -1,4 +1,3 @@
-/** What the runtime takes from outside its own decisions, so that tests decide what time it is. */
 import {
   realClock,
   realRandom,
@@ -9,36 +8,33 @@ import {
 } from "../../runtime/clock.ts";
 import type { Clock, Random } from "../../runtime/pure/ports.ts";
 
-/** Writes one line: fields first, then a sentence. */
+/** Writes one log line. */
 export type LogLine = (fields: Readonly<Record<string, unknown>>, message: string) => void;
 
-/** Where lines go. The loggers of pino, bunyan and their like fit as they are. */
+/** The loggers of pino, bunyan and similar libraries fit this interface as they are. */
 export interface Log {
   readonly info: LogLine;
   readonly warn: LogLine;
   readonly error: LogLine;
 }
 
-/** Time, chance and the log; a program passes them down from its main file. */
+/** Clocks, randomness and the log. They are injected, so that tests can control time. */
 export interface Surroundings {
   readonly clock: Clock;
   readonly wallClock: WallClock;
   readonly random: Random;
   readonly timers: Timers;
-  /** Calls back when the event loop has looked at its sockets. */
+  /** Calls back after the event loop has polled for I/O. */
   readonly immediate: (callback: () => void) => void;
   readonly log: Log;
 }
 
 const silent: LogLine = () => undefined;
 
-/** Says nothing. */
+/** Discards all lines. */
 export const silentLog: Log = { info: silent, warn: silent, error: silent };
 
-/**
- * The real clocks, chance and timers.
- * @param log where lines go. @default nowhere
- */
+/** The real clocks, random numbers and timers. By default, nothing is logged. */
 export function realSurroundings(log: Log = silentLog): Surroundings {
   return {
     clock: realClock,

@@ -1,9 +1,8 @@
-/** What a watch tells. */
 import type { ApiObject } from "./resource-type.ts";
 
 /** One event of a watch. */
 export type WatchEvent<T extends ApiObject> =
-  /** An object came or changed; the stream does not always know which, so readers do not care. */
+  /** An object was added or modified. The stream does not always distinguish the two. */
   | { readonly type: "upserted"; readonly object: T }
   | { readonly type: "removed"; readonly object: T }
   /** Everything up to this version was sent. */
@@ -13,5 +12,5 @@ export type WatchEvent<T extends ApiObject> =
       /** Whether it ends a streamed list. */
       readonly initialEventsEnd: boolean;
     }
-  /** An object came, changed or went whose line was too long to be kept: which one is not known. */
+  /** An event was skipped because its line was too long. Its object is unknown. */
   | { readonly type: "tooLong" };

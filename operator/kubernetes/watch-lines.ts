@@ -1,25 +1,26 @@
 /**
- * The bytes of a watch as events: one JSON object a line. Source: Kubernetes API concepts,
- * "Efficient detection of changes".
+ * Parses the stream of a watch, which has one JSON object on each line.
+ *
+ * Source: Kubernetes API concepts, "Efficient detection of changes".
  */
 import { ApiError, codeOfStatus, retryAfterMsOf } from "./api-error.ts";
 import { isRecord, type ApiObject, type ResourceType } from "./resource-type.ts";
 import type { WatchEvent } from "./watch-event.ts";
 
 /**
- * Longest line that is read, bytes. No stored object makes a longer one: etcd takes 1.5 MiB, and a
- * byte is at most six in JSON, as `<` is `\u003c`.
+ * No stored object makes a longer line: etcd accepts 1.5 MiB, and one byte becomes at most six in
+ * JSON, as `<` becomes `\u003c`.
  */
 export const maxLineBytes = 16 * 1024 * 1024;
 
 const initialEventsEndAnnotation = "k8s.io/initial-events-end";
 const lineFeed = 10;
 
-/** Cuts a stream into events. */
+/** Splits a stream into events. */
 export class WatchLines<T extends ApiObject> {
   readonly #type: ResourceType<T>;
   readonly #onEvent: (event: WatchEvent<T>) => void;
-  /** Pieces of the line that is not yet whole; none when it is too long. */
+  /** The pieces of the incomplete last line. Empty if that line is too long. */
   #pieces: Uint8Array[] = [];
   #pendingBytes = 0;
 
@@ -29,8 +30,9 @@ export class WatchLines<T extends ApiObject> {
   }
 
   /**
-   * Takes the next bytes. A line that is too long is left out: one object must not hide all others.
-   * @throws {ApiError} `GONE` and others that the stream reports, `MALFORMED_ANSWER`.
+   * Parses the next chunk. A line that is too long is skipped, so that one object cannot hide all
+   * the others.
+   * @throws {ApiError} `MALFORMED_ANSWER`, and errors that the stream reports, such as `GONE`.
    */
   push(chunk: Uint8Array): void {
     let from = 0;
@@ -48,12 +50,11 @@ export class WatchLines<T extends ApiObject> {
       this.#pieces = [];
       return;
     }
-    // Copied: a piece of a reused buffer would change under us. (A Buffer's own slice does not
-    // copy.)
+    // Copy it, because the chunk's buffer may be reused. `Buffer.slice` would not copy.
     this.#pieces.push(new Uint8Array(chunk.subarray(from)));
   }
 
-  /** The line that these bytes end. Most lines come whole and are not copied together first. */
+  /** The line that ends with these bytes. Most lines arrive whole and need no concatenation. */
   #line(last: Uint8Array): string {
     const pieces = this.#pieces;
     this.#pieces = [];
@@ -113,7 +114,7 @@ function textOf({ buffer, byteOffset, byteLength }: Uint8Array): string {
   return Buffer.from(buffer, byteOffset, byteLength).toString("utf8");
 }
 
-/** The Status that an ERROR event carries. */
+/** Translates the Status in an ERROR event. */
 function errorOfStatus(object: unknown, plural: string): ApiError {
   const status = isRecord(object) ? object : {};
   const code = typeof status.code === "number" ? status.code : 500;

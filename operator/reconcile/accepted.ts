@@ -1,4 +1,4 @@
-/** Whether a resource can be worked by: its spec, then its contract. */
+/** The condition `Accepted`: whether a resource has a valid spec and a resolved contract. */
 import {
   type Condition,
   notCarriedOut,
@@ -11,19 +11,19 @@ import type { Judgement, Judgements } from "./conditions.ts";
 import type { ContractState } from "./observed.ts";
 import type { Action } from "./outcome.ts";
 
-/** Fields that a message names at most. */
+/** The maximum number of fields that one message names. */
 const namedFields = 3;
 
-/** The verdict, and what sidecars are told because of it. */
+/** The condition `Accepted`, and the actions that follow from it. */
 export interface Acceptance {
   readonly judgement: Judgement;
-  /** Empty when the sidecars keep what they have. */
+  /** Empty if the resource is refused. The sidecars then continue with the last accepted spec. */
   readonly actions: readonly Action[];
 }
 
 /**
- * Judges a resource. A refused one is looked at again when it changes, or its ConfigMap does.
- * @param contract undefined: it has none.
+ * Validates a resource. A refused one is reconciled again when it or its ConfigMap changes.
+ * @param contract undefined if the resource has no contract.
  */
 export function acceptance(
   read: ReadStored<StoredDemand> | ReadStored<StoredCapability> | ReadStored<StoredSessionTier>,
@@ -61,14 +61,16 @@ function listed(parts: readonly string[]): string {
   return parts.length > namedFields ? `${shown}; and more` : shown;
 }
 
-/** The reason of a refusal, for the conditions that depend on it; undefined when it is accepted. */
+/**
+ * Why the resource is refused, for the conditions that depend on it. Undefined if it is accepted.
+ */
 export function refusalJudgement({ judgement }: Acceptance): Judgement | undefined {
   return judgement.status === "True" ? undefined : judgement;
 }
 
 /**
- * What the annotation `spillway.dev/reconcile: paused` makes of the conditions: those that were
- * judged stand as they are, with the generation that they were judged of.
+ * The conditions of a resource with the annotation `spillway.dev/reconcile: paused`. Existing ones,
+ * except `Progressing`, stay unchanged, including their `observedGeneration`.
  */
 export function pausedConditions(previous: readonly Condition[]): Judgements {
   const paused: Judgement = {

@@ -1,20 +1,20 @@
-/** Applications that take no items, although their sidecars are connected. */
+/** Conditions for applications that accept no items although their sidecars are connected. */
 import type { Judgement } from "./conditions.ts";
 import type { StalledProvider } from "./observed.ts";
 import { namesOf } from "./sidecar-judgement.ts";
 
 /**
- * A new pod's application may start for this long before that counts as a fault. Nothing is to be
- * looked at again for it: reports come every 10 s.
+ * How long the application of a new pod may take to start before that counts as a fault. This needs
+ * no requeue, because reports arrive every 10 s.
  */
 const startingMs = 60_000;
 
-/** Why an object is not ready: every application that could serve it takes no items. */
+/** `Ready: False`, for an object whose providers are all stalled. */
 export function notReadyBy(stalled: readonly StalledProvider[]): Judgement | undefined {
   return judgement("False", stalled);
 }
 
-/** Why an object works less well than it could; undefined: nothing to mend. */
+/** `Degraded: True` if a provider is still stalled after its startup time, otherwise undefined. */
 export function degradedBy(
   stalled: readonly StalledProvider[],
   nowMs: number,

@@ -1,4 +1,4 @@
-/** A Capability: who provides, how much is joined, and the replicas of its target. */
+/** Reconciles a Capability: its providers, their connections, and the replicas of its target. */
 import type {
   CapabilityStatus,
   ReadStored,
@@ -28,22 +28,20 @@ import {
 } from "./sidecar-judgement.ts";
 import { type Survey, survey } from "./survey.ts";
 
-/** What a Capability's reconcile is shown. */
 export interface ObservedCapability extends Observed<PoolReport> {
   readonly scaling: ObservedScaling;
-  /** What the last reconcile left, if everything it asked for was done. */
+  /** The state from the last reconcile whose actions all succeeded. */
   readonly memory?: ScaleMemory;
 }
 
-/** A decision about a Capability. */
 export interface CapabilityOutcome extends Outcome<CapabilityStatus> {
-  /** To be given to the next reconcile once every action is done; else the one of before. */
+  /** Pass it to the next reconcile if every action succeeds. Otherwise pass the previous state. */
   readonly memory: ScaleMemory | undefined;
 }
 
 /**
- * Decides about a Capability.
- * @param read the resource as it stands; its status is the one that was decided last.
+ * Reconciles a Capability.
+ * @param read the resource, with the status that the last reconcile computed.
  * @param nowMs see `observed.ts`.
  */
 export function reconcileCapability(
@@ -99,7 +97,7 @@ export function reconcileCapability(
   };
 }
 
-/** Undefined without `scale`, and while the spec cannot be read. */
+/** Undefined if the spec is invalid or has no `scale`. */
 function scalingOf(
   read: ReadStored<StoredCapability>,
   observed: ObservedCapability,
@@ -120,8 +118,8 @@ function scalingOf(
 }
 
 /**
- * Sums over the fresh sidecars: a stale one's numbers are no longer known. What nobody knows is
- * left out; it is not zero.
+ * Sums the reports of fresh sidecars. The numbers of a stale one are no longer known, and an
+ * unknown count is omitted rather than shown as zero.
  */
 function countsOf({ living, fresh, applied }: Survey<PoolReport>) {
   const parts = fresh.flatMap(({ report }) => report?.part ?? []);
@@ -166,14 +164,14 @@ function judge(surveyed: Survey<PoolReport>, { refusal, scaling, selector, nowMs
   };
 }
 
-/** What `scale` says of a Capability that has no pods; undefined: it has some, or should. */
+/** `Ready` of a scaled Capability without pods. Undefined if it has pods, or should have some. */
 function withoutPods(
   { living }: Survey<PoolReport>,
   scaling: ScalingOutcome | undefined,
 ): Judgement | undefined {
   const scale = scaling?.status;
   if (living.length > 0) return undefined;
-  // Whoever should start them cannot: that is the cause, not the selector.
+  // Scaling is broken, so no pod can start. Report that cause instead of blaming the selector.
   if (scaling?.degraded !== undefined) return { ...scaling.degraded, status: "False" };
   if (scale?.currentReplicas !== 0) return undefined;
   return scale.desiredReplicas === 0 ? scaledToZero : startingPods;

@@ -1,32 +1,31 @@
-/** Conditions from one reconcile to the next, and the events that their changes are worth. */
+/** Updates conditions, and derives events from their transitions. */
 import type { Condition, ConditionReason, ConditionType } from "../../resources/index.ts";
 import type { ReconcileEvent } from "./outcome.ts";
 
-/** What a reconcile says of one condition. */
+/** A condition as a reconcile computes it, without its type, generation and transition time. */
 export interface Judgement {
   readonly status: Condition["status"];
   readonly reason: ConditionReason;
-  /** A sentence. Free of counts that change by the second: a changed message is a write. */
+  /** A sentence. It must not contain fast-changing counts, because each change causes a write. */
   readonly message: string;
 }
 
-/** What is judged, and when. */
 export interface JudgedAt {
-  /** metadata.generation. */
+  /** `metadata.generation`. */
   readonly generation: number;
-  /** Unix time, ms. */
+  /** Unix time. */
   readonly nowMs: number;
 }
 
-/** Longest message of a condition, characters; the schema's bound. */
+/** The schema's limit, in characters. */
 const maxMessageLength = 4_096;
 
-/** What a reconcile says of each condition; `kept`: it stands as it was judged before. */
+/** The new value of each condition. `unchanged` retains the previous one as it is. */
 export type Judgements = Partial<Readonly<Record<ConditionType, Judgement | "kept">>>;
 
 /**
- * Conditions in the order of the judgements. `lastTransitionTime` moves only when the status
- * changes.
+ * Applies the updates, and returns the conditions in a fixed order. `lastTransitionTime` changes
+ * only when the status does.
  */
 export function nextConditions(
   previous: readonly Condition[],
@@ -53,23 +52,24 @@ export function nextConditions(
   });
 }
 
-/** A moment as Kubernetes writes it: RFC 3339 in whole seconds. */
+/** Formats a time as Kubernetes does: RFC 3339 in whole seconds. */
 export function timeText(atMs: number): string {
   return new Date(atMs).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
-/** A moment that is computed anew each time may wander by this much before it is told anew. */
+/** How far a recomputed time may drift before the status shows the new value. */
 const steadyWithinMs = 2_500;
 
-/** The time that stands already when it means the same moment; else the new one. */
+/** Returns the previous timestamp if it is close to `atMs`, so that drift causes no write. */
 export function steadyTime(previous: string | undefined, atMs: number): string {
   const close = previous !== undefined && Math.abs(Date.parse(previous) - atMs) <= steadyWithinMs;
   return close ? previous : timeText(atMs);
 }
 
 /**
- * Reasons that a first start, a rollout, scaling to zero and a deletion pass through. They are no
- * events: nobody has to act, and the conditions show them. An alert tells when items wait too long.
+ * Reasons that occur during a first start, a rollout, scaling to zero or a deletion. They cause no
+ * events, because nobody has to act and the conditions show them. An alert fires if items wait too
+ * long.
  */
 const ordinary: ReadonlySet<ConditionReason> = new Set([
   "NoPods",
@@ -81,9 +81,9 @@ const ordinary: ReadonlySet<ConditionReason> = new Set([
 ]);
 
 /**
- * Events that the change from one status to the next is worth. Warnings are for what somebody
- * should act on: a refused spec, and what keeps an object from working. A first look tells only
- * warnings.
+ * The events for a transition between two sets of conditions. Warnings are for what needs action: a
+ * refused spec, or something that keeps the object from working. The first reconcile of an object
+ * emits only warnings.
  */
 export function eventsOf(
   previous: readonly Condition[] | undefined,
@@ -98,7 +98,7 @@ export function eventsOf(
     if (type === "Accepted" && status === "False") return [{ type: "Warning", ...event }];
     if (type === "Degraded") return status === "True" ? [{ type: "Warning", ...event }] : [];
     if (type === "Ready" && before !== undefined && before.status !== status) {
-      // Degraded tells of an application once it had time to start.
+      // `Degraded` reports a stalled application once it has had time to start.
       if (status === "Unknown" || event.reason === "ApplicationNotAccepting") return [];
       return [{ type: status === "True" ? "Normal" : "Warning", ...event }];
     }

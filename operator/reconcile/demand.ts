@@ -1,4 +1,4 @@
-/** A Demand: who hosts its queues, what is in them, who provides. */
+/** Reconciles a Demand: the pods that host its queues, their items, and their providers. */
 import type { Demand, DemandStatus, Selector } from "../../resources/index.ts";
 import { acceptance } from "./accepted.ts";
 import { degradedBy, notReadyBy } from "./application-judgement.ts";
@@ -17,15 +17,13 @@ import type { Survey } from "./survey.ts";
 
 type Counts = Omit<DemandStatus, "conditions" | "observedGeneration">;
 
-/** What a Demand's reconcile is shown. */
 export interface ObservedDemand extends Observed<QueueReport> {
-  /** Absent: no Capability is of its route. */
+  /** Absent if its route has no Capability. */
   readonly supply?: Supply;
-  /** Queues of pods that were removed lately. @default none */
+  /** Queues of recently removed pods. @default none */
   readonly removed?: readonly QueueStart[];
 }
 
-/** Decides about a Demand. */
 export const reconcileDemand = reconcilerOf<
   "Demand",
   Demand,
@@ -49,8 +47,8 @@ export const reconcileDemand = reconcilerOf<
 });
 
 /**
- * Sums over the fresh sidecars: a stale one's numbers are no longer known. What nobody knows is
- * left out; it is not zero.
+ * Sums the reports of fresh sidecars. The numbers of a stale one are no longer known, and an
+ * unknown count is omitted rather than shown as zero.
  */
 function countsOf(
   { living, fresh, applied }: Survey<QueueReport>,
@@ -133,7 +131,7 @@ function judge(surveyed: Survey<QueueReport>, by: Judged) {
   };
 }
 
-/** Whether each queue has a copy at another pod. */
+/** The condition `Redundant`: whether each queue has a replica on another pod. */
 function redundancy({ living, fresh }: Survey<QueueReport>): Judgement {
   const without = fresh.filter(({ report }) => report?.part?.hasCopy !== true);
   if (without.length === 0 && fresh.length === living.length) return copied;

@@ -1,20 +1,19 @@
-/**
- * A line of those who want something done: some may go now, in the order of their turns, others
- * only from a moment on. Cost: log n for every change.
- */
 import { IndexedHeap } from "../../runtime/pure/indexed-heap.ts";
 
-/** Somebody in a line. Changed only while it is in none. */
+/** A member of a `DelayQueue`. Its fields may be changed only while it is not queued. */
 export interface LineMember {
-  /** May not go before this, Unix time in ms. */
+  /** The Unix time before which it is not returned. */
   readyAtMs: number;
-  /** Of those who may go the one with the lowest is first. */
+  /** Of the ready members, the one with the lowest rank is returned first. */
   turn: number;
-  /** Place in the line, which keeps it; -1: none. */
+  /** Maintained by the queue. -1 if the member is not queued. */
   place: number;
 }
 
-/** A member is in one line at most. */
+/**
+ * A priority queue whose members become ready at a given time. A member may be in only one queue.
+ * Every change takes O(log n).
+ */
 export class DueLine<T extends LineMember> {
   readonly #ready = new IndexedHeap<T>({
     before: (left, right) => left.turn < right.turn,
@@ -26,27 +25,27 @@ export class DueLine<T extends LineMember> {
     indexOf: ({ place }) => place,
     setIndex: setPlace,
   });
-  /** Up to here everybody who may go is in `#ready`. */
+  /** All members that are ready at this time are in `#ready`. */
   #readyUpToMs = Number.NEGATIVE_INFINITY;
 
-  /** Adds a member that is in no line. @param nowMs never goes back. */
+  /** Adds a member that is not queued. `nowMs` must never decrease. */
   add(member: T, nowMs: number): void {
     this.#advance(nowMs);
     this.#heapOf(member).put(member);
   }
 
-  /** Takes a member of this line out of it. */
+  /** The member must be in this queue. */
   remove(member: T): void {
     this.#heapOf(member).remove(member);
   }
 
-  /** Takes out who may go first now; undefined: nobody may. */
+  /** Removes and returns the first ready member, if there is one. */
   take(nowMs: number): T | undefined {
     this.#advance(nowMs);
     return this.#ready.pop();
   }
 
-  /** When somebody may go, Unix time in ms, not before now; Infinity: the line is empty. */
+  /** When the next member is ready, but not before now. Infinity if the queue is empty. */
   nextMs(nowMs: number): number {
     this.#advance(nowMs);
     if (this.#ready.size > 0) return nowMs;

@@ -1,8 +1,9 @@
 /**
- * Decisions about our resources: (resource, observed, nowMs) → actions, status, events,
- * when to look again. Level-triggered: what was seen or done before matters only as far as it still
- * stands, but for the little that scaling remembers (`ScaleMemory`).
- * Invariant: PURE; knows no API server, no stream and no clock. Imported by `operator/controller`.
+ * The reconcile logic of our resources: (resource, observed state, nowMs) → actions, status, events
+ * and requeue time. It is level-triggered: the result depends only on the current state, apart from
+ * the little that scaling remembers (`ScalingState`).
+ *
+ * This module is PURE: it knows no API server, stream or clock. `operator/controller` calls it.
  */
 export {
   type CapabilityOutcome,

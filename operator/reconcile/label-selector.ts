@@ -1,13 +1,13 @@
 /**
- * Label selectors in their text form, as the subresource `scale` has them:
- * `app=web,tier in (a, b)`.
+ * Label selectors as strings, as in the `scale` subresource: `app=web,tier in (a, b)`.
+ *
  * Source: Kubernetes, "Labels and Selectors", and apimachinery's `labels.Parse`.
  */
 import type { Selector } from "../../resources/index.ts";
 
 type Expression = NonNullable<Selector["matchExpressions"]>[number];
 
-/** Characters of a selector; each requirement is held against each pod. */
+/** In characters. It limits the work, because each requirement is matched against each pod. */
 const maxSelectorLength = 4_096;
 
 const key = "[-A-Za-z0-9_./]+";
@@ -15,10 +15,7 @@ const setRequirement = new RegExp(`^(${key})\\s+(in|notin)\\s*\\(([^()]*)\\)$`);
 const equality = new RegExp(`^(${key})\\s*(==|=|!=)\\s*([-A-Za-z0-9_.]*)$`);
 const existence = new RegExp(`^(!?)\\s*(${key})$`);
 
-/**
- * Reads a selector.
- * @returns undefined for a text that is none or too long, and for one that would select everything.
- */
+/** Returns undefined if the selector is invalid, is too long, or would select everything. */
 export function parseLabelSelector(text: string): Selector | undefined {
   if (text.length > maxSelectorLength) return undefined;
   const parts = requirementsIn(text).map((part) => part.trim());
@@ -27,7 +24,7 @@ export function parseLabelSelector(text: string): Selector | undefined {
   return read.length === parts.length ? { matchExpressions: read } : undefined;
 }
 
-/** Commas inside parentheses part values, not requirements. */
+/** Splits at commas, except inside parentheses, where they separate values. */
 function requirementsIn(text: string): string[] {
   const parts: string[] = [];
   let start = 0;
@@ -63,7 +60,7 @@ function requirementOf(text: string): Expression | undefined {
   return { key: name, operator: not === "!" ? "DoesNotExist" : "Exists" };
 }
 
-/** @returns the text form; one of more than 200 characters is cut, which shows. */
+/** Formats a selector for a message. It is truncated with an ellipsis after 200 characters. */
 export function selectorText({ matchLabels = {}, matchExpressions = [] }: Selector): string {
   const text = [
     ...Object.entries(matchLabels).map(([name, value]) => `${name}=${value}`),

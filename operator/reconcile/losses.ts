@@ -1,14 +1,16 @@
 /**
- * Notices lost items and sessions. A process that is gone cannot report its own loss, so the
- * operator does it from the last report. The result is a record in the status, which lasts an hour
- * and outlives the operator. A Warning event goes with each record that the previous status lacked.
+ * Detects lost items and sessions. A process that is gone cannot report its own loss, so the
+ * operator infers it from the last report. The result is a record in the status, which lasts an
+ * hour and outlives the operator. A Warning event goes with each record that the previous status
+ * lacked.
  *
- * **Items.** Each start of a sidecar has its own queue. It reports how many unfinished items would
- * end with its pod, soon after each large change and once more when it ends in order. A hand-over,
- * finished work and a queue on a claim make that number 0. If it is not 0, the items are
+ * **Items.** Each incarnation (start) of a sidecar has its own queue. It reports how many
+ * unfinished items would be lost with its pod, soon after each large change and once more on a
+ * graceful shutdown. A hand-over, finished work and a queue on a PersistentVolumeClaim make that
+ * number 0. If it is not 0, the items are
  *
  * - lost when the sidecar has restarted, unless the queue is on a disk;
- * - lost when the pod has ended or was removed;
+ * - lost when the pod has terminated or was removed;
  * - perhaps lost when the pod is not ready and its sidecar stays disconnected, as on a dead node.
  *   This record is withdrawn if the queue comes back.
  *
@@ -16,12 +18,14 @@
  * waits a little, and believes a sidecar that says it has taken the queue over. A queue with a
  * complete replica on a pod that still runs is not lost either.
  *
- * A new leader knows nothing of sidecars that never reported to it, and says nothing of them.
+ * A new leader knows nothing about sidecars that never reported to it, and records no loss for
+ * them.
  *
- * **Sessions.** The status remembers which processes last had all sessions, and how many these
- * were. While one of these processes is in sync, the others copy from it, and fewer sessions mean
- * that they have expired or were ended. If only new processes are in sync and most sessions are
- * missing, they were lost. New processes that found the sessions on a volume have about as many.
+ * **Sessions.** The status remembers which processes last had all sessions, and how many sessions
+ * there were. While one of these processes is in sync, the others copy from it, and fewer sessions
+ * mean that they have expired or were revoked. If only new processes are in sync and most sessions
+ * are missing, they were lost. New processes that found the sessions on a volume have about as many
+ * as before.
  */
 import {
   type DemandStatus,
@@ -37,38 +41,38 @@ import { timeText } from "./conditions.ts";
 import type { Outcome, ReconcileEvent } from "./outcome.ts";
 import { goneAfterMs } from "./route.ts";
 
-/** The queue of one start of a sidecar, as it was last reported. */
+/** The queue of one incarnation of a sidecar, as it was last reported. */
 export interface QueueStart {
   /** `POD_UID/INCARNATION`. */
   readonly start: string;
   readonly podUid: string;
   readonly podName: string;
-  /** `disconnected` while the pod is ready, else `PodUnreachable`. */
+  /** Without a connection it is `disconnected` while the pod is ready, else `PodUnreachable`. */
   readonly state: "connected" | "disconnected" | ItemLoss["cause"];
-  /** Since when it is disconnected, or has ended. */
+  /** When it disconnected or terminated. */
   readonly sinceMs: number;
-  /** Unfinished items that end with the pod. */
+  /** Unfinished items that would be lost with the pod. */
   readonly unsavedItems: number;
   readonly isOnDisk: boolean;
-  /** Uid of the pod that has a complete replica; undefined: none has. */
+  /** The uid of the pod that has a complete replica, if any has. */
   readonly replicaAt: string | undefined;
-  /** Starts whose queues it took over. */
+  /** The incarnations whose queues it took over. */
   readonly takenOver: readonly string[];
 }
 
-/** The resource, and what was decided last. */
+/** The resource's name, and the status that the last reconcile computed. */
 interface Before<Status> {
   readonly name: string;
   readonly previous: Status | undefined;
   readonly nowMs: number;
 }
 
-/** A successor has reported a hand-over by then. */
+/** A successor reports a hand-over within this time. */
 const successorWaitMs = 10_000;
-/** A sidecar that only lost its connection to the operator is back by then. */
+/** A sidecar that only lost its connection to the operator reconnects within this time. */
 const reconnectWaitMs = 30_000;
 
-/** Adds the lost items of a Demand to what was decided about it. */
+/** Adds the lost items of a Demand to the outcome of its reconcile. */
 export function withItemLosses(
   outcome: Outcome<DemandStatus>,
   queues: readonly QueueStart[],
@@ -105,14 +109,14 @@ export function withItemLosses(
   };
 }
 
-/** By time. Ties need an order too, or a full list would change with each decision. */
+/** Sorts by time. Ties need an order too, or a full list would change with each reconcile. */
 function orderOf({ time, start }: ItemLoss): string {
   return `${time} ${start}`;
 }
 
-/** Where items still exist. Sets keep a decision linear in the number of pods. */
+/** Where items still exist. Sets keep a reconcile linear in the number of pods. */
 interface Survivors {
-  /** Starts whose queues a successor took over. */
+  /** The incarnations whose queues a successor took over. */
   readonly takenOver: ReadonlySet<string>;
   /** The queues of connected sidecars, by the uid of their pod. */
   readonly connected: ReadonlyMap<string, QueueStart>;
@@ -139,7 +143,7 @@ function lossOf(queue: QueueStart, known: ItemLoss | undefined, nowMs: number) {
   if (cause === "connected" || cause === "disconnected") return undefined;
   if (known !== undefined && known.cause !== "PodUnreachable") return undefined;
   if (known?.cause === cause || nowMs < sinceMs + waitMsOf(queue)) return undefined;
-  // Later, the successor that could contradict it may be forgotten.
+  // After this time, the operator may have forgotten a successor that would disprove the loss.
   const isOld = cause !== "PodUnreachable" && nowMs > sinceMs + goneAfterMs;
   if (isOld && known === undefined) return undefined;
   return { pod, start, cause, items, time: timeText(sinceMs) };
@@ -159,15 +163,15 @@ function waitMsOf({ state }: QueueStart): number {
 }
 
 function nextLookMs(queue: QueueStart, nowMs: number): number {
-  // The controller is not woken when a pod stops being ready.
+  // A pod that stops being ready triggers no reconcile, so poll.
   if (queue.state === "disconnected") return successorWaitMs;
   const leftMs = queue.sinceMs + waitMsOf(queue) - nowMs;
   return leftMs > 0 ? leftMs : Infinity;
 }
 
 /**
- * Adds the loss of all sessions of a tier to what was decided about it.
- * @param inSync the relief pods that have all their sessions now; undefined: none has.
+ * Adds the loss of all sessions of a tier to the outcome of its reconcile.
+ * @param inSync the relief pods that have all their sessions now; undefined if none has.
  */
 export function withSessionLoss(
   outcome: Outcome<SessionTierStatus>,

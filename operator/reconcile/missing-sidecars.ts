@@ -1,37 +1,35 @@
 /**
- * Pods that opted in and have no sidecar: what is told of them, and when again. They are looked at
- * as a whole every now and then, a page at a time, so that only what was told is remembered.
+ * Decides when a pod that opted in but has no sidecar gets a warning event. These pods are scanned
+ * periodically, a page at a time, so only the warnings have to be remembered.
  */
 import type { ReconcileEvent } from "./outcome.ts";
 
-/** A pod without its sidecar. */
 export interface MissingPod {
   readonly uid: string;
   readonly namespace: string;
   readonly name: string;
-  /** Whether a controller makes another one in its place. */
+  /** Whether a controller replaces the pod when it is deleted. */
   readonly hasController: boolean;
 }
 
 /** How many pods lack their sidecar, by namespace. */
 export type MissingCounts = ReadonlyMap<string, number>;
 
-/** Bounds of what is remembered and told. */
 export const missingLimits = {
-  /** Pods that are remembered; further ones are counted, not told. */
+  /** Pods that are remembered. Further ones are counted, but get no event. */
   maxPods: 10_000,
-  /** Events of one look; the other pods are told at the next ones. */
+  /** The remaining pods get their events in later scans. */
   maxEventsPerLook: 100,
-  /** Namespaces that are counted by name; the others together, as `other`. */
+  /** Namespaces that are counted by name. The rest are counted together as `other`. */
   maxNamespaces: 200,
   /**
-   * A pod is told again after an hour, as long as the API server keeps an event, then after two,
-   * four and so on: ten times in three weeks.
+   * A warning is repeated after an hour, which is how long the API server retains an event. The
+   * interval then doubles, which makes ten warnings in three weeks.
    */
   againAfterMs: 3_600_000,
 } as const;
 
-/** The count of what is above `maxNamespaces`. */
+/** The key under which namespaces beyond `maxNamespaces` are counted. */
 export const otherNamespaces = "other";
 
 interface Told {
@@ -40,7 +38,7 @@ interface Told {
   readonly look: number;
 }
 
-/** What a leader has told. A new one begins without. */
+/** The warnings that this leader has emitted. A new leader starts with none. */
 export class MissingSidecars {
   readonly #remedy: (pod: MissingPod) => string;
   readonly #told = new Map<string, Told>();
@@ -48,12 +46,16 @@ export class MissingSidecars {
   #look = 0;
   #events = 0;
 
-  /** @param injects whether anything injects; otherwise pods are given to `spillway inject`. */
+  /**
+   * @param injects whether sidecars are injected automatically, rather than by `spillway inject`.
+   */
   constructor(injects: boolean) {
     this.#remedy = injects ? createdAgain : injectedByHand;
   }
 
-  /** A look begins; one that was not ended is forgotten, besides what was told. */
+  /**
+   * Begins a scan. The counts of an unfinished scan are dropped, but its warnings are remembered.
+   */
   begin(): void {
     this.#look += 1;
     this.#events = 0;
@@ -61,8 +63,8 @@ export class MissingSidecars {
   }
 
   /**
-   * A pod is seen in this look; it may be seen twice.
-   * @returns what to tell of it now.
+   * Records a pod in the current scan. Recording it twice is harmless.
+   * @returns the event to emit, if one is due.
    */
   see(pod: MissingPod, nowMs: number): ReconcileEvent | undefined {
     const told = this.#told.get(pod.uid);
@@ -83,7 +85,7 @@ export class MissingSidecars {
     return { type: "Warning", reason: "SidecarMissing", note };
   }
 
-  /** Everything was seen. Pods that were not are forgotten. @returns how many there are. */
+  /** Ends the scan, forgets the pods that it did not find, and returns the counts. */
   end(): MissingCounts {
     for (const [uid, { look }] of this.#told) if (look !== this.#look) this.#told.delete(uid);
     return this.#counts;

@@ -1,8 +1,8 @@
-/** What the sidecars of a Capability found of multicast, as one condition and its counts. */
+/** Summarizes the multicast measurements of a Capability's sidecars as a condition and counts. */
 import type { Judgement } from "./conditions.ts";
 import type { MulticastSeen } from "./observed.ts";
 
-/** Counts over the sidecars that measured; undefined when none did. */
+/** Totals over the sidecars that measured. Undefined if none did. */
 export function multicastCounts(seen: readonly MulticastSeen[]) {
   const measured = measuredOf(seen);
   if (measured.length === 0) return undefined;
@@ -61,7 +61,7 @@ function unheard(
   return { status: "False", reason, message };
 }
 
-/** Each sidecar counts what it knows, so a node may be counted by several. */
+/** Each sidecar counts the nodes that it knows, so a node may be counted several times. */
 function countsOf(measured: readonly MulticastSeen[]): string {
   const { heard, known } = totalsOf(measured);
   const sidecars = measured.length === 1 ? "1 sidecar" : `${String(measured.length)} sidecars`;

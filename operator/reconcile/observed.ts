@@ -1,9 +1,9 @@
 /**
- * What a reconcile is shown of the world: plain values, made by the controller from its caches and
- * from what sidecars report.
+ * The observed state that a reconcile gets: plain values, which the controller builds from its
+ * informer caches and from the reports of sidecars.
  *
- * Every `nowMs` and `…AtMs` here is Unix time in ms of a clock that never goes back (the time of
- * start plus a monotonic clock): the operator's own, so that two of them may be compared.
+ * Every `nowMs` and `…AtMs` here is Unix time on the operator's own clock, so any two can be
+ * compared. That clock never goes back: it is the start time plus a monotonic clock.
  */
 import type { QueueStart } from "./losses.ts";
 
@@ -14,12 +14,12 @@ export interface ObservedPod {
   readonly labels: Readonly<Record<string, string>>;
   /** Its deletion has begun. */
   readonly deleted: boolean;
-  /** It succeeded or failed: nothing in it runs again. */
+  /** Its phase is Succeeded or Failed, so nothing in it runs again. */
   readonly ended: boolean;
-  /** Nothing in it has run yet: it holds no work. */
+  /** Nothing in it has run yet, so it holds no work. */
   readonly pending: boolean;
   readonly createdAtMs: number;
-  /** It carries the operator's mark to be removed first (`markPod`). */
+  /** The operator has annotated it to be removed first (`markPod`). */
   readonly removedFirst: boolean;
 }
 
@@ -34,135 +34,136 @@ export interface ItemCounts {
   readonly expired: number;
 }
 
-/** What a sidecar says of its queue of one Demand. */
+/** A sidecar's report about its queue of one Demand. */
 export interface QueueReport {
   readonly items: ItemCounts;
   /** Ready items that cannot be leased now: the queue is paused, or their ordering key is busy. */
   readonly blockedItems: number;
-  /** How long the oldest ready item is ready; absent when none is. */
+  /** How long the oldest ready item has been ready. Absent if no item is ready. */
   readonly oldestReadyMs?: number;
   /** Node ids of the connected providers. */
   readonly providers: readonly string[];
-  /** Providers missing to desiredProviders. */
+  /** How many providers are missing to reach `desiredProviders`. */
   readonly deficit: number;
-  /** Another pod has a copy of it. */
+  /** Another pod has a replica of the queue. */
   readonly hasCopy: boolean;
 }
 
-/** What a sidecar says of one Capability. */
+/** A sidecar's report about one Capability. */
 export interface PoolReport {
-  /** Queues joined. */
+  /** The number of queues that it has joined. */
   readonly connections: number;
-  /** Items that its application works on. */
+  /** The number of items that its application is working on. */
   readonly running: number;
-  /** Why its application takes no items, a clause; absent: it takes them. */
+  /** Why its application accepts no items, as a clause. Absent if it accepts them. */
   readonly notTaking?: string;
 }
 
-/** A provider whose application takes no items. */
+/** A provider whose application accepts no items. */
 export interface StalledProvider {
   /** Its uid is the provider's node id. */
   readonly pod: ObservedPod;
-  /** A clause. */
+  /** The reason, as a clause. */
   readonly why: string;
 }
 
 /** What the Capabilities of a Demand's route offer. */
 export interface Supply {
   readonly stalled: readonly StalledProvider[];
-  /** The Capability that scales by this route; absent: none does. */
+  /** The Capability that scales for this route, if there is one. */
   readonly scaledBy?: {
     readonly name: string;
-    /** It is Ready, for the reason `ScaledToZero`. */
+    /** It is Ready with the reason `ScaledToZero`. */
     readonly atZero: boolean;
   };
 }
 
-/** What a sidecar says of the table of one SessionTier. */
+/** A sidecar's report about its table of one SessionTier. */
 export interface FrontReport {
-  /** Sessions in it. */
+  /** The number of sessions in the table. */
   readonly entries: number;
-  /** Sessions that it keeps at least. */
+  /** The table holds at least this many sessions. */
   readonly capacity: number;
-  /** Reads that found a session, since the table was made. */
+  /** Reads that found a session since the table was created. */
   readonly hits: number;
   readonly misses: number;
-  /** Sessions that made room for others. */
+  /** Sessions that were evicted to make space for others. */
   readonly evictions: number;
-  /** Of who keeps sessions for others: the epoch in which it lacks nothing. 0: there is none. */
+  /** For a relief pod, the epoch in which it is in sync. 0 if there is none. */
   readonly wholeEpoch: number;
 }
 
-/** What a sidecar took over of an object. */
+/** A sidecar's acknowledgement of a generation of an object. */
 export interface Acknowledged {
-  /** metadata.generation. */
+  /** `metadata.generation`. */
   readonly generation: number;
-  /** Why this generation is not in force, a sentence; absent when it is. */
+  /** Why this generation is not applied, as a sentence. Absent if it is applied. */
   readonly refusal?: string;
-  /** What has to be done so that it can be; absent where no word says it. */
+  /** The cause of the refusal, if it is one that has its own condition reason. */
   readonly obstacle?: "VolumeTooSmall" | "RestartNeeded";
 }
 
-/** What a sidecar found of multicast. */
+/** A sidecar's measurement of multicast. */
 export interface MulticastSeen {
   /**
-   * `off`: not switched on. `noInterface`: it has nothing to multicast on. Of the nodes that it
-   * knows it hears `none`, those of its own machine and no others (`sameNode`), `some` or `all`.
+   * `off`: multicast is disabled. `noInterface`: no network interface supports it. The other values
+   * say which of the known nodes it hears: `none`, only those on its own host (`sameNode`), `some`
+   * or `all`.
    */
   readonly finding: "off" | "noInterface" | "none" | "sameNode" | "some" | "all";
   /** Nodes that it hears by multicast. */
   readonly heard: number;
-  /** Nodes that it knows by any source and that had time to be heard, those heard included. */
+  /** Nodes that it knows from any source and that had time to be heard. Includes `heard`. */
   readonly known: number;
 }
 
-/** What a sidecar reported last, since this leader started. */
+/** The last report of a sidecar to this leader. */
 export interface SidecarReport<Part> {
-  /** When its last message came. */
+  /** When its last message arrived. */
   readonly receivedAtMs: number;
   /** Its control stream is open. */
   readonly connected: boolean;
-  /** It was asked to take nothing more, its credit is 0, and nothing in it is worked on. */
+  /** It was asked to quiesce, its credit is 0, and it has no items in flight. */
   readonly quiesced: boolean;
-  /** What it found of multicast; absent while it can't tell. */
+  /** Absent until it has a measurement. */
   readonly multicast?: MulticastSeen;
-  /** What it took over of the object; absent when nothing yet. */
+  /** Absent until it has acknowledged a generation of the object. */
   readonly acknowledged?: Acknowledged;
-  /** What it says of the object; absent when nothing yet. */
+  /** The part of the report that is about this object. Absent until there is one. */
   readonly part?: Part;
 }
 
-/** A selected pod and what its sidecar says. */
+/** A selected pod and its sidecar's report. */
 export interface SelectedPod<Part> {
   readonly pod: ObservedPod;
-  /** Absent: nothing was heard of it since this leader started. */
+  /** Absent if the sidecar has not reported to this leader. */
   readonly report?: SidecarReport<Part>;
   /**
-   * Nothing was heard of it, and of the authorities that its sidecar was given the operator has
-   * none any more: what replaces the pod, to be typed.
+   * The command that replaces the pod. Present if the sidecar has not reported, and the operator no
+   * longer has any of the CAs that the sidecar trusts.
    */
   readonly restart?: string;
-  /** Of a Demand: its queue in this start of the sidecar and in the one before. @default none */
+  /** For a Demand, its queue in the sidecar's current and previous incarnation. @default none */
   readonly starts?: readonly QueueStart[];
 }
 
-/** What became of a contract. */
+/** The result of resolving a contract. */
 export type ContractState =
   | { readonly ok: true }
   | {
       readonly ok: false;
-      /** What was not found and what to do, a sentence. */
+      /** A sentence that says what was not found and what to do. */
       readonly problem: string;
     };
 
-/** What every reconcile is shown. */
+/** The observed state that all kinds have in common. */
 export interface Observed<Part> {
   /** Every pod of the namespace that the selector matches. */
   readonly pods: readonly SelectedPod<Part>[];
-  /** Undefined: it has none. */
+  /** Undefined if the resource has no contract. */
   readonly contract: ContractState | undefined;
-  /** Since when this process is the leader. */
+  /** When this process became the leader. */
   readonly leaderSinceMs: number;
-  /** The annotation that stops the operator for this object is set. */
+  /** The object has the annotation `spillway.dev/reconcile: paused`. */
   readonly reconcilePaused: boolean;
 }

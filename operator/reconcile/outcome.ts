@@ -1,29 +1,29 @@
-/** What a reconcile decides: the only way out of this room. */
+/** The result of a reconcile, which is the only way in which this module affects anything. */
 
-/** Everything that a reconcile may ask of the outside. Each is harmless when done twice. */
+/** What a reconcile can ask the controller to do. Every action is idempotent. */
 export type Action =
-  /** Tell the selected sidecars this spec. Absent: they keep what they were told last. */
+  /** Send this spec to the selected sidecars. Without this action they retain the last one. */
   | { readonly type: "serve" }
-  /** These pods take nothing more; every other pod of the object works. The whole set. */
+  /** The complete set of pods that must accept no more items. All other pods of the object work. */
   | { readonly type: "quiesce"; readonly podUids: readonly string[] }
-  /** Have a pod removed first (−1000), or take that back. */
+  /** Set a pod's deletion cost to −1000, so that it is removed first, or undo that. */
   | { readonly type: "markPod"; readonly podName: string; readonly removedFirst: boolean }
   /**
-   * Set the target's replicas, only if it is still at `resourceVersion`. Comes after the marks, and
-   * only once they are written.
+   * Set the target's replicas if it is still at `resourceVersion`. This follows the `markPod`
+   * actions, and runs only if they have succeeded.
    */
   | { readonly type: "scale"; readonly replicas: number; readonly resourceVersion: string };
 
-/** Something that a person should see in `kubectl describe`. */
+/** A Kubernetes event, which users see in `kubectl describe`. */
 export interface ReconcileEvent {
   readonly type: "Normal" | "Warning";
-  /** One word, of the reasons of conditions or of `eventReasons`. */
+  /** The reason of a condition, or one of `eventReasons`. */
   readonly reason: string;
   /** A sentence. */
   readonly note: string;
 }
 
-/** Reasons of events that are no reasons of conditions. */
+/** The reasons of events that are not also reasons of conditions. */
 export const eventReasons = {
   ScaledUp: "The target was scaled up.",
   ScaledDown: "The target was scaled down.",
@@ -35,13 +35,13 @@ export const eventReasons = {
   SessionsLost: "All relief pods of a SessionTier came back without their sessions.",
 } as const;
 
-/** A decision. */
+/** The result of a reconcile. */
 export interface Outcome<Status> {
-  /** In the order in which they are to be done. */
+  /** To be carried out in this order. */
   readonly actions: readonly Action[];
-  /** The whole status as it should stand; written when `StatusSchedule` says so. */
+  /** The complete desired status. `StatusSchedule` decides when it is written. */
   readonly status: Status;
   readonly events: readonly ReconcileEvent[];
-  /** When to look again without any change, ms from now; Infinity: only after a change. */
+  /** When to reconcile again if nothing changes. Infinity means only after a change. */
   readonly requeueAfterMs: number;
 }

@@ -1,6 +1,6 @@
 /**
- * Whom a target removes first. A Deployment takes the pods that are marked; a StatefulSet always
- * takes its highest ordinals.
+ * Which pods a target removes first when it is scaled in. A Deployment prefers the pods with the
+ * lowest deletion cost. A StatefulSet always removes its highest ordinals.
  */
 import type { PoolReport, SelectedPod } from "./observed.ts";
 import { staleAfterMs } from "./survey.ts";
@@ -9,27 +9,26 @@ type Pod = SelectedPod<PoolReport>;
 
 /** How one kind of target removes pods. */
 export interface RemovalOrder {
-  /** Whether marks say who goes. */
+  /** Whether the deletion cost decides which pods are removed. */
   readonly byMark: boolean;
-  /** Replicas that have no pod and would go first. What says less of the two is believed. */
-  absent(pods: readonly Pod[], replicas: Replicas): number;
   /**
-   * Pods that may be asked, whom to ask first in front.
-   * @param asked uids of those that are asked already.
-   * @param count how many are wanted; of a StatefulSet nobody beyond is looked at.
+   * The number of replicas that have no pod, and so are removed first. If the target's count and
+   * the observed pods disagree, the lower result is returned.
    */
+  absent(pods: readonly Pod[], replicas: Replicas): number;
+  /** The pods that may be quiesced, best candidate first. */
   ranked(pods: readonly Pod[], wanted: Wanted): readonly Pod[];
-  /** Of those who were asked, in that order, the ones who can go now. */
+  /** Those of the quiescing pods, given in that order, that can be removed now. */
   leaving(asked: readonly Pod[], confirms: (pod: Pod) => boolean): readonly Pod[];
 }
 
-/** What a target asks for, and what it has. */
+/** The target's `spec.replicas` (`current`), and the number of pods that it has (`existing`). */
 export interface Replicas {
   readonly current: number;
   readonly existing: number;
 }
 
-/** Whom to ask. */
+/** How many candidates are needed, and the uids of the pods that are quiescing already. */
 export interface Wanted {
   readonly count: number;
   readonly asked: ReadonlySet<string>;
@@ -51,7 +50,7 @@ const deployment: RemovalOrder = {
 
 const statefulSet: RemovalOrder = {
   byMark: false,
-  // Ordinals above the highest pod; one that is missing below it comes back and is not first.
+  // Only ordinals above the highest pod count. A missing lower one is recreated, not removed first.
   absent(pods, { current, existing }) {
     const ordinals = pods.map(ordinalOf);
     const span = pods.length === 0 ? 0 : Math.max(...ordinals) - Math.min(...ordinals) + 1;
@@ -59,10 +58,10 @@ const statefulSet: RemovalOrder = {
   },
   ranked: (pods, { count, nowMs }) => {
     const highest = pods.toSorted((left, right) => ordinalOf(right) - ordinalOf(left));
-    // The confirmation of a lower pod would remove the silent one above it.
+    // Stop at an unreachable pod: lowering the replicas for a pod below it would remove it instead.
     return untilGap(highest.slice(0, count), (it) => canBeAsked(it, nowMs));
   },
-  // From the highest on without a gap: whoever stands above one that still works can go.
+  // From the highest ordinal down to the first pod that has not confirmed.
   leaving: untilGap,
 };
 
@@ -71,16 +70,15 @@ function untilGap(pods: readonly Pod[], holds: (pod: Pod) => boolean): readonly 
   return gap === -1 ? pods : pods.slice(0, gap);
 }
 
-/** The order of each kind of target. */
 export const removalOrders = { Deployment: deployment, StatefulSet: statefulSet } as const;
 
-/** A pod that never ran holds no work; any other must have a sidecar that hears the question. */
+/** A pod that never ran holds no work. Any other needs a sidecar that can receive the request. */
 function canBeAsked({ pod, report }: Pod, nowMs: number): boolean {
   if (report === undefined) return pod.pending;
   return report.connected || nowMs < report.receivedAtMs + staleAfterMs;
 }
 
-/** Who never ran, then the least busy, then the youngest. */
+/** Pods that never ran come first, then the least busy, then the youngest. */
 function byUse(left: Pod, right: Pod): number {
   return (
     Number(right.pod.pending) - Number(left.pod.pending) ||

@@ -1,62 +1,53 @@
-/**
- * How many replicas the work justifies, and how far down that is followed.
- *
- * Up in one step, but never beyond the replicas that can get work. Down to the highest wish of the
- * last `stabilization`, so that a short gap in the work removes nobody; to `minReplicas` only after
- * `idleAfter` without work. Unknown work counts as work, and as a wish for what stands.
- * Source: Kubernetes, HorizontalPodAutoscaler, "Stabilization window".
- */
+/** Computes the desired replicas of a scale target. `scaling.ts` explains the rules. */
 import { type Capability, durationMs } from "../../resources/index.ts";
 
-/** What a Capability's author wishes of scaling. */
+/** The `spec.scale` of a Capability. */
 export type ScaleSpec = NonNullable<Capability["spec"]["scale"]>;
 
-/** A wish of the past that still counts. */
+/** The replicas that the work justified at some time within the stabilization window. */
 interface Wish {
   readonly atMs: number;
   readonly replicas: number;
 }
 
-/** What is remembered between two looks. A new leader begins without. */
+/** The state between two reconciles. A new leader starts without it. */
 export interface WishMemory {
   /**
-   * Falling in `replicas`, rising in `atMs`: a wish that a later one reaches is dropped, so that
-   * there are at most as many as `maxReplicas`.
+   * Sorted by rising `atMs` and falling `replicas`. A recommendation is dropped when a later one is
+   * at least as high, so `maxReplicas` bounds the length.
    */
   readonly wishes: readonly Wish[];
-  /** When there was work last, or might have been. */
+  /** The last time at which there was work, or might have been. */
   readonly workedAtMs: number;
 }
 
-/** What the wish is made of. */
 export interface WishInput {
-  /** Ready and leased items that are known. */
+  /** The known number of ready and leased items. */
   readonly items: number;
   /** Replicas that can get some of these items. */
   readonly usable: number;
-  /** Some queues are not known. */
+  /** Some queues have not reported. */
   readonly unknown: boolean;
-  /** Replicas that the target asks for now. */
+  /** The target's `spec.replicas`. */
   readonly current: number;
 }
 
-/** A wish, and when time alone may change it. */
 export interface ReplicaWish {
   readonly memory: WishMemory;
-  /** Replicas that the target should ask for. */
+  /** What the target's `spec.replicas` should become. */
   readonly desired: number;
-  /** Fewer would do, but not all queues are known. */
+  /** Fewer replicas would do for the known work, but some queues have not reported. */
   readonly heldByUnknown: boolean;
   /** The items call for more replicas, but those would get no work. */
   readonly isLimited: boolean;
-  /** ms from now; Infinity: only a change of the work does. */
+  /** When time alone may change the result. Infinity if only a change of the work can. */
   readonly changesAfterMs: number;
 }
 
 /**
- * The memory of a leader that sees a Capability for the first time: what stands was wished for just
- * now.
- * @param idleSinceMs since when there is no work, if an earlier leader noted it.
+ * The state of a leader that sees a Capability for the first time. The current replicas count as
+ * recommended just now, so a change of leader never shortens the stabilization window.
+ * @param idleSinceMs since when there has been no work, if an earlier leader recorded it.
  */
 export function firstMemory(current: number, idleSinceMs: number | undefined, nowMs: number) {
   const memory: WishMemory = {
@@ -66,7 +57,6 @@ export function firstMemory(current: number, idleSinceMs: number | undefined, no
   return memory;
 }
 
-/** The next wish. */
 export function nextWish(
   scale: ScaleSpec,
   input: WishInput,
@@ -79,7 +69,7 @@ export function nextWish(
   const idle = nowMs >= idleAtMs;
   const atLeast = idle ? scale.minReplicas : Math.max(scale.minReplicas, 1);
   const asked = Math.min(Math.ceil(items / scale.itemsPerReplica), scale.maxReplicas);
-  // From 0 only work that a replica can get (or minReplicas) raises it.
+  // Scale up from 0 only for work that a replica can get, or for `minReplicas`.
   const floor = current === 0 && usable === 0 ? scale.minReplicas : atLeast;
   const replicas = Math.min(Math.max(Math.min(asked, usable), floor), scale.maxReplicas);
   const wished = unknown ? Math.max(replicas, Math.min(current, scale.maxReplicas)) : replicas;

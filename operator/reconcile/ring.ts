@@ -1,75 +1,79 @@
 /**
- * How many pods keep the sessions of a SessionTier. They are the first ones of a StatefulSet, so
- * numbers say who takes part. Members change in steps: first there are enough pods, then those
- * before and those to come keep what is written, then those to come alone, and last pods end.
+ * Decides how many relief pods are members of a SessionTier's ring. The members are the first pods
+ * of a StatefulSet, so a count identifies them.
+ *
+ * Membership changes in steps. First any new pods are started. Then writes go to both the old and
+ * the new members, and then to the new members alone. Finally, surplus pods are removed.
  */
 import type { FrontReport } from "./observed.ts";
 
-/** Who keeps the sessions. */
+/** The membership of a ring. */
 export interface Ring {
   /** Grows by 1 with each change of the members. */
   readonly epoch: number;
-  /** How many pods keep the sessions. */
+  /** The number of pods that store the sessions. */
   readonly members: number;
-  /** How many do next: they copy what they lack. The same as `members` when nothing changes. */
+  /** The number of members after the change in progress, or `members` if there is none. */
   readonly next: number;
-  /** How many pods there are: those that nobody asks any more end last. */
+  /** The replicas of the StatefulSet. It includes pods that are about to join or have just left. */
   readonly pods: number;
 }
 
-/** What is awaited of a tier whose pods are not made yet. */
+/** The expected ring of a tier whose relief pods have not been created yet. */
 export const unmadeRing: Ring = { epoch: 0, members: 3, next: 3, pods: 3 };
 
-/** What one of these pods says. */
+/** What a relief pod reports about its sessions. */
 export type KeptSessions = Pick<FrontReport, "entries" | "capacity" | "wholeEpoch">;
 
-/** A pod that is to keep the sessions of a tier for others. */
+/** A pod that stores the sessions of a tier, or is about to. */
 export interface Keeper {
   readonly pod: string;
-  /** The kubelet calls it ready: it is in sync, votes, and its partitions have primaries. */
+  /** The pod's `Ready` condition: it is in sync, votes, and its partitions have primaries. */
   readonly isReady: boolean;
-  /** Absent: nobody has deleted it. */
+  /** Present if the pod is being deleted. */
   readonly deletion?: { readonly uid: string; readonly graceEndsAtMs: number } | undefined;
-  /** What it keeps; absent: not known. */
+  /** Absent if it has not reported. */
   readonly kept?: KeptSessions | undefined;
-  /** Which start of its sidecar is connected; absent: none is. */
+  /** The incarnation of its sidecar that is connected. Absent if none is. */
   readonly start?: string | undefined;
-  /** The node that it runs on; absent: none yet. */
+  /** The Kubernetes node that it runs on. Absent until it is scheduled. */
   readonly machine?: string | undefined;
 }
 
-/** What decides. */
 export interface ObservedRing {
   readonly minReplicas: number;
   readonly maxReplicas: number;
-  /** All that there are, in the order of their names. */
+  /** All relief pods of the tier, in the order of their names. */
   readonly keepers: readonly Keeper[];
   readonly nowMs: number;
-  /** When there were to be more of them last, as far as that is known. */
+  /** When the ring was last told to grow, as far as that is known. */
   readonly grownAtMs: number;
 }
 
 /**
- * Before this there are not fewer again, ms, unless their bound is lowered. Who says in turns that
- * it is full and that it is empty would have pods and disks made and taken away without end.
+ * After growing, the ring does not shrink for this long, unless `maxReplicas` is lowered. Otherwise
+ * pods that report full and empty alternately would cause pods and disks to be created and deleted
+ * without end.
  */
 const restMs = 600_000;
 
-/** Parts of the room: beyond them pods are added or taken away, so that `aim` is in use. */
+/**
+ * Fractions of the capacity. Outside `min` … `max`, the ring is resized so that `target` is used.
+ */
 const fill = { least: 0.4, aim: 0.6, most: 0.8 } as const;
 
-/** @param ring as it stands; undefined: there is none. */
+/** Takes the next step of a membership change. @param ring undefined if there is none yet. */
 export function nextRing(ring: Ring | undefined, observed: ObservedRing): Ring {
   if (ring === undefined) {
     const { minReplicas: count, nowMs } = observed;
-    // Later than every epoch that pods of a former one may know.
+    // Higher than any epoch that pods of an earlier ring may know.
     return { epoch: Math.floor(nowMs), members: count, next: count, pods: count };
   }
   const { epoch, members, next, pods } = ring;
   const { keepers } = observed;
   const runs = (count: number): boolean =>
     keepers.length >= count && keepers.slice(members, count).every(({ isReady }) => isReady);
-  // Writes wait for those to come as well. Those before have everything.
+  // Abort the change: writes also wait for the joining pods, and the old members have everything.
   if (!runs(next)) return { ...ring, epoch: epoch + 1, next: members };
   const asked = keepers.slice(0, Math.max(members, next));
   if (!asked.every(({ kept }) => kept?.wholeEpoch === epoch)) return ring;
@@ -78,7 +82,7 @@ export function nextRing(ring: Ring | undefined, observed: ObservedRing): Ring {
   const isResting = observed.nowMs - observed.grownAtMs < restMs;
   const isFewer = wanted <= members && wanted < Math.min(pods, observed.maxReplicas);
   if (isResting && isFewer) return ring;
-  // First there are the pods: the cluster may have no room for them.
+  // Start the pods before they join, because the cluster may have no capacity for them.
   if (wanted > pods || (wanted === members && pods > members)) return { ...ring, pods: wanted };
   if (wanted === members) return ring;
   // One joins at a time, so that two owners of a partition are never both new. At most two leave,
@@ -94,9 +98,9 @@ function wantedCount(
   const shares = keepers
     .slice(0, members)
     .map(({ kept }) => (kept === undefined ? 0 : kept.entries / Math.max(1, kept.capacity)));
-  // The second fullest counts, so that no pod decides alone. Each session is on three of them.
+  // The second fullest pod counts, so that no pod decides alone. Each session is on three pods.
   const [first = 0, used = first] = shares.toSorted((left, right) => right - left);
-  // Once there are pods for it, a few sessions that end do not stop it.
+  // Hysteresis: once pods were started for growth, a few expired sessions do not cancel it.
   const most = pods > members ? fill.aim : fill.most;
   const isRight = used >= fill.least && used <= most;
   const count = isRight ? members : Math.ceil((members * used) / fill.aim);

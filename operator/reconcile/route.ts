@@ -1,4 +1,4 @@
-/** Routes: which Demands are a Capability's work, and which Capability may scale by them. */
+/** Routes: which Demands make up a Capability's work, and which Capability may scale for them. */
 import {
   selects,
   type Selector,
@@ -8,7 +8,7 @@ import {
 import { contractNames } from "../../runtime/pure/contract-names.ts";
 import type { ObservedPod, QueueReport, SelectedPod } from "./observed.ts";
 
-/** Requests and responses of one namespace that meet. */
+/** The route is the namespace and the contract. Demands and Capabilities match if it is equal. */
 export function routeOf({
   metadata: { namespace },
   spec: { contract },
@@ -26,10 +26,10 @@ export function selectedPods<T extends { readonly pod: ObservedPod }>(
 }
 
 /**
- * The Capability that a route's, or a target's, scaling belongs to already: the oldest one; of two
- * of the same second the one with the lower uid. Without this, two would scale against each other.
- * @param others Capabilities of the same namespace; `own` may be among them.
- * @returns its name; undefined when `own` may scale.
+ * Finds the Capability that already scales the same route or target. The oldest one wins. Without
+ * this rule, two Capabilities would scale against each other.
+ * @param others Capabilities of the same namespace. They may include `own`.
+ * @returns its name, or undefined if `own` may scale.
  */
 export function scaledAlreadyBy(
   own: StoredCapability,
@@ -49,7 +49,7 @@ function clashes(own: StoredCapability, other: StoredCapability): boolean {
   return sameTarget || routeOf(own) === routeOf(other);
 }
 
-/** Which of two Capabilities comes first; of the same second the one with the lower uid. */
+/** Of two Capabilities that were created in the same second, the lower uid counts as older. */
 export function isOlder(
   left: Pick<StoredCapability, "metadata">,
   right: Pick<StoredCapability, "metadata">,
@@ -60,13 +60,13 @@ export function isOlder(
   return left.metadata.uid < right.metadata.uid;
 }
 
-/** A queue's pod, which may be gone by now. */
+/** The pod of a queue. It may have been removed by now. */
 export interface QueuePod extends SelectedPod<QueueReport> {
-  /** Since when the pod is gone; absent while it is there. */
+  /** When the pod was removed. Absent while it exists. */
   readonly goneAtMs?: number;
-  /** Items that the Demand lets one queue hold. */
+  /** The Demand's limit of items in one queue. */
   readonly maxItems: number;
-  /** Providers that the Demand lets one queue admit. */
+  /** The Demand's limit of providers for one queue. */
   readonly maxProviders: number;
 }
 
@@ -87,19 +87,19 @@ export interface RouteWork {
   readonly items: number;
   /** Every running queue that has reported, also the empty ones. */
   readonly queues: readonly QueueWork[];
-  /** Pods whose queue is not known, by name: their work may be anything. */
+  /** The names of the pods whose queues have not reported, and so may hold any amount of work. */
   readonly unreported: readonly string[];
-  /** When time alone makes a pod known to be gone, ms from now; Infinity: never. */
+  /** When the next removed pod stops counting as unreported. Infinity if none will. */
   readonly changesAfterMs: number;
 }
 
-/** A pod that never reported and is gone counts as unknown for this long. */
+/** A pod that never reported still counts as unknown for this long after its removal. */
 export const goneAfterMs = 60_000;
 
 /**
- * Sums the work of a route. *Unknown is not zero*: a pod that has not reported since this leader
- * started is unknown, also when it is gone, for a minute; a pod that reported and went silent
- * counts with what it said last. No pod counts for more than its queue may hold.
+ * Sums the work of a route. *Unknown is not zero*: a pod that has not reported to this leader is
+ * unknown, even for a minute after its removal. A pod that has stopped reporting counts with its
+ * last report. No pod counts for more items than its queue may hold.
  */
 export function workOfRoute(pods: readonly QueuePod[], nowMs: number): RouteWork {
   const queues: QueueWork[] = [];

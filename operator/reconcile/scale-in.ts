@@ -1,70 +1,57 @@
-/**
- * Removing replicas without removing work. Each candidate goes through:
- *
- *   asked     it is to take nothing more (QUIESCE). Leaves when it confirms that its credit is 0
- *             and nothing in it is worked on (→ lowered), or when it need not go any longer
- *             (→ works again).
- *   lowered   it is marked to be removed first and the target's replicas are lowered by it. Leaves
- *             when its deletion begins (→ leaving); when the target has no pod too many any more,
- *             since it took another one, as it does with those that are not ready, or asks for more
- *             again (→ works again); or 30 s later (→ works again). The mark is taken back.
- *   leaving   it is being deleted, and stays quiet until it is gone.
- */
+/** Removes replicas without interrupting work. `scaling.ts` explains the states of a candidate. */
 import type { PoolReport, SelectedPod } from "./observed.ts";
 import { removalOrders } from "./removal-order.ts";
 
-/** A pod on its way out. */
+/** A pod that was chosen for removal. */
 export interface Candidate {
   readonly podUid: string;
   readonly askedAtMs: number;
-  /** When the target's replicas were lowered by it; absent: not yet. */
+  /** When the target's replicas were lowered for this pod. Absent while it is quiescing. */
   readonly loweredAtMs?: number;
 }
 
-/** What is remembered between two looks. A new leader begins without. */
+/** The state between two reconciles. A new leader starts without it. */
 export interface ScaleInMemory {
   readonly candidates: readonly Candidate[];
-  /** Nobody is asked anew before this. */
+  /** No new candidate is chosen before this time. */
   readonly restUntilMs: number;
 }
 
-/** Nothing is on its way out. */
+/** The state without candidates. */
 export const noScaleIn: ScaleInMemory = { candidates: [], restUntilMs: 0 };
 
 type Pod = SelectedPod<PoolReport>;
 
-/** What a step is made of. */
 export interface ScaleInInput {
   readonly targetKind: keyof typeof removalOrders;
   /** The target's pods that the Capability selects. */
   readonly pods: readonly Pod[];
-  /** Pods of the target, those included that have no sidecar or are not selected. */
+  /** The number of the target's pods, including those that have no sidecar or are not selected. */
   readonly existing: number;
-  /** Replicas that the target asks for now. */
+  /** The target's `spec.replicas`. */
   readonly current: number;
-  /** Replicas that it should ask for. */
+  /** What `spec.replicas` should become. */
   readonly desired: number;
 }
 
-/** A step. Its memory holds only if what it asks for was done. */
+/** One step of a scale-in. Its state is valid only if its actions succeed. */
 export interface ScaleInStep {
   readonly memory: ScaleInMemory;
-  /** Uids of the pods that take nothing more. */
+  /** The uids of the pods that must accept no more items. */
   readonly quiesced: readonly string[];
   /** Pods that are to be removed first. */
   readonly marked: readonly Pod[];
-  /** Replicas fewer, now. */
+  /** By how many replicas the target is lowered now. */
   readonly lowerBy: number;
-  /** Pods that should have gone and work again. */
+  /** Pods that were not removed in time, and take work again. */
   readonly undone: readonly Pod[];
-  /** ms from now; Infinity: only a change does anything. */
+  /** When time alone changes the result. Infinity if it never does. */
   readonly changesAfterMs: number;
 }
 
-/** A lowered pod that is still there after this takes work again. */
+/** A lowered pod that still exists after this time takes work again. */
 export const undoAfterMs = 30_000;
 
-/** One step. The same input and memory make the same step. */
 export function scaleInStep(
   input: ScaleInInput,
   memory: ScaleInMemory,
@@ -108,8 +95,9 @@ export function scaleInStep(
 }
 
 /**
- * Pods of the target that are not being deleted. Of those that it counts and that are not selected,
- * nobody knows; one that counts as gone too early makes a pod work that is removed all the same.
+ * The number of the target's pods that are not being deleted. Pods that the target counts but the
+ * Capability does not select are assumed to be active. Counting one as gone too early would resume
+ * a candidate that is then removed anyway.
  */
 function livingOf({ pods, existing }: ScaleInInput): number {
   const living = pods.filter(({ pod }) => !pod.deleted && !pod.ended);
@@ -144,7 +132,7 @@ function leftMs({ loweredAtMs }: Candidate, nowMs: number): number {
   return loweredAtMs === undefined ? Number.POSITIVE_INFINITY : loweredAtMs + undoAfterMs - nowMs;
 }
 
-/** A confirmation from before the question is none. */
+/** A confirmation from before the request does not count. */
 function hasConfirmed({ pod, report }: Pod, { askedAtMs }: Candidate): boolean {
   if (report === undefined) return pod.pending;
   return report.connected && report.quiesced && report.receivedAtMs > askedAtMs;

@@ -1,4 +1,45 @@
-/** A Capability's scale target: how many replicas, whom to ask, what to write. */
+/**
+ * Scales the target of a Capability, which is a Deployment or a StatefulSet, by the work in the
+ * queues of its route.
+ *
+ * Scaling out is one write to the `scale` subresource. Scaling in is harder: Kubernetes chooses the
+ * pod that it removes, and does not know which pods are working. So the operator first quiesces a
+ * pod, and lowers the replicas only when that pod is idle.
+ *
+ * **Desired replicas** (`desired-replicas.ts`). The recommendation is the number of ready and
+ * leased items divided by `itemsPerReplica`. It is capped by the replicas that could get work
+ * (`usable-replicas.ts`), and stays within `minReplicas` and `maxReplicas`. The target scales out
+ * to it in one step. It scales in only to the highest recommendation of the `stabilization` window,
+ * so a short gap in the work removes no pod. The last replica goes only after `idleAfter` without
+ * work. Unknown is not zero: nothing is scaled in while a queue has not reported.
+ *
+ * **Scale-in** (`scale-in.ts`). Replicas that have no pod are dropped at once. For the rest of the
+ * surplus, `removal-order.ts` chooses candidates. A candidate is in one of three states:
+ *
+ * - quiescing: its sidecar was asked to accept no more items. It becomes lowered when a later
+ *   report confirms that its credit is 0 and no item is in flight. A pod that never ran needs no
+ *   confirmation. It resumes work if it is no longer surplus.
+ * - lowered: the replicas were lowered by one for it. Before that, a Deployment's pod got a low
+ *   deletion cost. It becomes terminating when its deletion begins. It resumes work, and loses the
+ *   deletion cost, if the target has no surplus pod any more: the target may have removed another
+ *   pod, as it does with those that are not ready, or was scaled out again. It also resumes work
+ *   after 30 s, and then no new candidate is chosen for another 30 s.
+ * - terminating: it is being deleted, and stays quiesced until it is gone.
+ *
+ * **Failures.**
+ *
+ * - The write is conditional on the target's `resourceVersion`, so it never overwrites a change
+ *   that the operator has not seen. If any action fails, the new state is discarded and the
+ *   reconcile is retried.
+ * - A new leader starts without candidates. It removes the deletion costs that it finds, and begins
+ *   a full stabilization window.
+ * - A disconnected sidecar cannot confirm, so the replicas are not lowered for its pod.
+ * - If the target is missing, may not be scaled, or belongs to an older Capability, all candidates
+ *   resume work and the Capability is `Degraded`.
+ *
+ * Source: Kubernetes, "Horizontal Pod Autoscaling" (stabilization window) and "ReplicaSet" (pod
+ * deletion cost).
+ */
 import type { CapabilityStatus, Condition } from "../../resources/index.ts";
 import { type Judgement, steadyTime, timeText } from "./conditions.ts";
 import type { PoolReport, SelectedPod } from "./observed.ts";
@@ -14,56 +55,53 @@ import type { RouteWork } from "./route.ts";
 import { noScaleIn, type ScaleInMemory, type ScaleInStep, scaleInStep } from "./scale-in.ts";
 import { usableReplicas } from "./usable-replicas.ts";
 
-/** The target's subresource `scale`, as it was read last. */
+/** The target's `scale` subresource, as it was last read. */
 export type ScaleTarget =
   | {
       readonly found: true;
-      /** Replicas that it asks for. */
+      /** Its `spec.replicas`. */
       readonly replicas: number;
-      /** Pods that it has, with a sidecar or without. */
+      /** The number of its pods, with or without a sidecar. */
       readonly pods: number;
       readonly resourceVersion: string;
-      /** Uids of the selected pods that are the target's own. */
+      /** The uids of the selected pods that belong to the target. */
       readonly podUids: ReadonlySet<string>;
     }
   | { readonly found: false; readonly why: Missing };
 
-/** Why there is no target; `NotHere`: it is in a namespace where the operator scales nothing. */
+/** Why there is no target. `NotHere` means that the operator never scales in its namespace. */
 type Missing = "NotFound" | "Forbidden" | "NotHere";
 
-/** What scaling is shown. */
 export interface ObservedScaling {
-  /** Absent: it could not be read now. */
+  /** Absent if reading it failed this time. */
   readonly target?: ScaleTarget;
   readonly work: RouteWork;
-  /** Name of the Capability that scales this route or target already. */
+  /** The name of the Capability that already scales this route or target. */
   readonly scaledAlreadyBy?: string;
 }
 
-/** What is remembered between two looks; undefined at first and for a new leader. */
+/** The state between two reconciles. A new leader starts without it. */
 export interface ScaleMemory {
   readonly wish: WishMemory;
   readonly scaleIn: ScaleInMemory;
   readonly lastScaleTime?: string;
 }
 
-/** What scaling comes to. */
 export interface ScalingOutcome {
   readonly actions: readonly Action[];
   readonly events: readonly ReconcileEvent[];
   readonly status?: NonNullable<CapabilityStatus["scale"]>;
-  /** Something is on its way, or held. */
+  /** Present while scaling is in progress, or is held back. */
   readonly progressing?: Judgement;
   readonly degraded?: Judgement;
-  /** To be remembered if every action was done; else the one of before. */
+  /** Replaces the previous state only if every action succeeds. */
   readonly memory: ScaleMemory | undefined;
   readonly requeueAfterMs: number;
 }
 
-/** The whole input of one decision. */
 export interface ScalingInput {
   readonly scale: ScaleSpec;
-  /** Queues that one worker joins at most. */
+  /** The maximum number of queues that one worker joins. */
   readonly maxDemands: number;
   readonly observed: ObservedScaling;
   readonly pods: readonly SelectedPod<PoolReport>[];
@@ -72,13 +110,12 @@ export interface ScalingInput {
   readonly nowMs: number;
 }
 
-/** The target is not watched: whole clusters of Deployments would be. It is read this often. */
+/** The target is polled, because a watch would cover all Deployments of the cluster. */
 export const targetPollMs = 15_000;
 
-/** What is not there, or may not be read, is asked for this often. */
+/** The poll interval for a target that does not exist or may not be read. */
 const missingPollMs = 60_000;
 
-/** Decides about the target. */
 export function decideScaling(input: ScalingInput): ScalingOutcome {
   const { observed, memory, previous, nowMs, scale } = input;
   const { target, scaledAlreadyBy } = observed;
@@ -170,7 +207,7 @@ function outcomeOf(input: ScalingInput, { own, wish, step, target }: Decided): S
   };
 }
 
-/** Marks that are missing, and marks of an earlier time that are to go. */
+/** Sets the deletion costs that are missing, and removes those that are out of date. */
 function marks(own: readonly SelectedPod<PoolReport>[], { marked }: ScaleInStep): Action[] {
   const wanted = new Set(marked.map(({ pod }) => pod.uid));
   return own.flatMap(({ pod }): Action[] => {
@@ -245,7 +282,7 @@ function missingTarget(
   }
 }
 
-/** Nothing is scaled, and nobody waits to be removed. */
+/** The outcome if the target cannot be scaled: all candidates resume work. */
 function standStill(
   input: Pick<ScalingInput, "pods" | "memory">,
   degraded: Omit<Judgement, "status">,
@@ -260,8 +297,8 @@ function standStill(
 }
 
 /**
- * Lets every candidate work again. Only marks that are remembered are taken back: others may be
- * those of a Capability that scales the same pods.
+ * Lets every candidate resume work. Only the deletion costs of remembered candidates are removed,
+ * because others may have been set for another Capability that scales the same pods.
  */
 export function letGo(
   pods: readonly SelectedPod<PoolReport>[],

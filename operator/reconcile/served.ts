@@ -1,6 +1,6 @@
 /**
- * What is decided alike of resources that sidecars serve and that ask for nothing else: told when
- * accepted, judged by what the selected sidecars say.
+ * The reconcile logic that Demands and SessionTiers share. Once accepted, the resource is sent to
+ * the selected sidecars, and its status is computed from their reports.
  */
 import type { Condition, ReadStored, Stored } from "../../resources/index.ts";
 import { type Acceptance, pausedConditions, refusalJudgement } from "./accepted.ts";
@@ -10,18 +10,18 @@ import type { Outcome } from "./outcome.ts";
 import { readyStandsForMs } from "./sidecar-judgement.ts";
 import { type Survey, survey } from "./survey.ts";
 
-/** What every status has beside its counts. */
+/** The fields that every status has besides its counts. */
 interface StatusFrame {
   readonly observedGeneration?: number | undefined;
   readonly conditions: readonly Condition[];
 }
 
-/** A resource of a kind as it stands. */
+/** A stored resource after validation. */
 type Read<Kind, Resource extends { readonly spec: unknown }, Status> = ReadStored<
   Stored<Resource, Status> & { readonly kind: Kind }
 >;
 
-/** What differs from kind to kind. */
+/** The parts of a reconcile that differ between kinds. */
 export interface ServedKind<
   Kind,
   Resource extends { readonly spec: unknown },
@@ -34,12 +34,12 @@ export interface ServedKind<
     read: Read<Kind, Resource, Status>,
     contract: ContractState | undefined,
   ) => Acceptance;
-  /** @param at.previous the status that was decided last. */
+  /** @param at.previous the status that the last reconcile computed. */
   readonly countsOf: (
     surveyed: Survey<Part>,
     at: { readonly previous: Status | undefined; readonly observed: Seen; readonly nowMs: number },
   ) => Counts;
-  /** Every condition but `Accepted`. @param by.refusal why the resource is not accepted. */
+  /** Computes all conditions but `Accepted`. @param by.refusal why the resource is not accepted. */
   readonly judge: (
     surveyed: Survey<Part>,
     by: {
@@ -51,7 +51,7 @@ export interface ServedKind<
     },
   ) => Judgements;
   readonly statusOf: (counts: Counts | undefined, frame: StatusFrame) => Status;
-  /** Adds what was lost to a decision. */
+  /** Adds lost items or sessions to the outcome. */
   readonly withLosses: (
     outcome: Outcome<Status>,
     observed: Seen,
@@ -64,8 +64,8 @@ export interface ServedKind<
 }
 
 /**
- * Makes what decides about a kind. It is given the resource as it stands, with the status that was
- * decided last, what is observed, and the time (see `observed.ts`).
+ * Creates the reconcile function of a kind. That function takes the resource with the status that
+ * was computed last, the observed state, and the time (see `observed.ts`).
  */
 export function reconcilerOf<
   Kind,
@@ -113,7 +113,6 @@ export function reconcilerOf<
   };
 }
 
-/** Whether a status says that its spec was accepted. */
 export function isAccepted({ conditions }: StatusFrame): boolean {
   return conditions.some(({ type, status }) => type === "Accepted" && status === "True");
 }

@@ -1,4 +1,4 @@
-/** A SessionTier: who serves it, and what is in the tables. */
+/** Reconciles a SessionTier: the pods that serve it, and the sessions in their tables. */
 import { maxSum, type SessionTier, type SessionTierStatus } from "../../resources/index.ts";
 import { acceptance } from "./accepted.ts";
 import type { Judgement } from "./conditions.ts";
@@ -10,24 +10,22 @@ import { asExpected, notApplied, rollingOut, sidecarsMissing } from "./sidecar-j
 import { type StuckPods, syncedEpochOf } from "./stuck-relief-pods.ts";
 import type { Survey } from "./survey.ts";
 
-/** What is seen of a SessionTier. */
 export interface ObservedTier extends Observed<FrontReport> {
-  /** Absent: each pod keeps its own sessions. */
+  /** Absent if the tier has no `relief`, so that each pod has its own sessions. */
   readonly keepers?: readonly Keeper[];
-  /** Absent: as `keepers`, or they are not made yet. */
+  /** Absent without `relief`, and until the relief pods are created. */
   readonly ring?: Ring;
-  /** Absent: as `keepers`. */
+  /** Absent without `relief`. */
   readonly stuck?: StuckPods | undefined;
-  /** The keepers are the way to a server that somebody else runs. @default false */
+  /** The relief pods store the sessions in the user's Valkey. @default false */
   readonly isElsewhere?: boolean;
 }
 
-/** Copies of each session. */
+/** The number of replicas of each session. */
 const copies = 3;
 
 type Counts = Omit<SessionTierStatus, "conditions" | "observedGeneration">;
 
-/** Decides about a SessionTier. */
 export const reconcileTier = reconcilerOf<
   "SessionTier",
   SessionTier,
@@ -42,7 +40,7 @@ export const reconcileTier = reconcilerOf<
     const { keepers, ring, stuck, isElsewhere = false } = observed;
     const unapplied = notApplied(surveyed, read.ok ? read.resource.spec.front.selector : {});
     const missing = missingPods(notReady(keepers ?? []), isElsewhere);
-    // New sessions are refused only if two of their pods are full.
+    // New sessions are refused only if two of their owners are full.
     const full = (keepers ?? []).filter(isFull).length >= 2 ? storageFull : undefined;
     const served = keepers === undefined && surveyed.applied.length > 1 ? notShared : serving;
     return {
@@ -58,7 +56,7 @@ export const reconcileTier = reconcilerOf<
     withSessionLoss(outcome, inSyncOf(keepers), before),
 });
 
-/** Sums over the fresh sidecars; what nobody knows is left out, it is not zero. */
+/** Sums the reports of fresh sidecars. An unknown count is omitted rather than shown as zero. */
 function countsOf(
   { living, fresh, applied }: Survey<FrontReport>,
   { observed: { keepers, isElsewhere = false } }: { readonly observed: ObservedTier },
@@ -75,7 +73,7 @@ function countsOf(
       maxSum,
       tables.reduce((total, table) => total + table[of], 0),
     );
-  // Each of those that keep sessions has all of them; the tables have copies.
+  // With relief pods, the tables are only caches, so their entries are not counted.
   return {
     ...pods,
     ...(keepers === undefined
@@ -87,7 +85,7 @@ function countsOf(
   };
 }
 
-/** Each session is on three pods, and the tables have further copies. */
+/** The totals of a tier, from the mean of its relief pods. Each session is on three of them. */
 function keptBy(keepers: readonly Keeper[]): Pick<Counts, "entries" | "capacity"> {
   const known = keepers.flatMap((it) => (isInSync(it) ? (it.kept ?? []) : []));
   if (known.length === 0) return {};
@@ -95,12 +93,12 @@ function keptBy(keepers: readonly Keeper[]): Pick<Counts, "entries" | "capacity"
     const mean = known.reduce((sum, kept) => sum + kept[of], 0) / known.length;
     return Math.min(maxSum, Math.round((mean * keepers.length) / copies));
   };
-  // Room is estimated from the size of the sessions that are there.
+  // The capacity is estimated from the size of the stored sessions, so it is 0 without any.
   const capacity = shareOf("capacity");
   return { entries: shareOf("entries"), ...(capacity > 0 && { capacity }) };
 }
 
-/** The relief pods that say they have all their sessions, and how many sessions that makes. */
+/** The relief pods that report having all their sessions, and how many sessions that makes. */
 function inSyncOf(keepers: readonly Keeper[]): SessionTierStatus["lastInSync"] {
   const reporting = keepers.map((it) => ({ ...it, isReady: syncedEpochOf(it) > 0 }));
   const { entries } = keptBy(reporting);
@@ -108,12 +106,12 @@ function inSyncOf(keepers: readonly Keeper[]): SessionTierStatus["lastInSync"] {
   return entries === undefined ? undefined : { entries, starts };
 }
 
-/** A pod that has all its sessions is not ready while their partitions have no primary. */
+/** A pod can have all its sessions and still not be ready, if their partitions have no primary. */
 function isInSync(keeper: Keeper): boolean {
   return keeper.isReady || syncedEpochOf(keeper) > 0;
 }
 
-/** Whether other pods are to keep the sessions. */
+/** `Progressing` while the membership of the ring changes. */
 function moving(ring: Ring | undefined): Judgement | undefined {
   if (ring === undefined || ring.members === ring.pods) return undefined;
   const { members, next, pods } = ring;
@@ -124,7 +122,6 @@ function moving(ring: Ring | undefined): Judgement | undefined {
   return { status: "True", reason: "SessionsMove", message };
 }
 
-/** Whether there is no room for a further session. */
 function isFull({ kept }: Keeper): boolean {
   return kept !== undefined && kept.entries > 0 && kept.entries >= kept.capacity;
 }
@@ -161,7 +158,7 @@ function missingPods(
   };
 }
 
-/** Whether everything would go on if any one pod, or machine, were lost. */
+/** The condition `Redundant`: whether the tier survives the loss of any one pod or host. */
 function redundancy(keepers: readonly Keeper[]): Judgement {
   const missing = notReady(keepers);
   const machines = new Set(keepers.flatMap(({ machine }) => machine ?? []));
@@ -181,7 +178,7 @@ const redundant: Judgement = {
   message: "Each session has three copies, on three nodes.",
 };
 
-/** A pod that was deleted is about to stop, even if it is still called ready. */
+/** A pod that is being deleted is about to stop, even if it is still ready. */
 function notReady(keepers: readonly Keeper[]): readonly string[] {
   return keepers.filter((it) => !it.isReady || it.deletion !== undefined).map(({ pod }) => pod);
 }
@@ -192,7 +189,7 @@ const serving: Judgement = {
   message: "Selected sidecars use this generation of the spec.",
 };
 
-/** Healthy, and not what somebody expects who knows session stores. */
+/** Healthy, but surprising to a user who expects a session store to be shared. */
 const notShared: Judgement = {
   status: "True",
   reason: "NotShared",

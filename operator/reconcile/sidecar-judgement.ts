@@ -1,18 +1,18 @@
-/** What a survey of the selected sidecars means for the conditions, in words. */
+/** Turns a survey of the selected sidecars into conditions and their messages. */
 import type { Condition, Selector } from "../../resources/index.ts";
 import type { Judgement } from "./conditions.ts";
 import { selectorText } from "./label-selector.ts";
 import type { Acknowledged, SelectedPod } from "./observed.ts";
 import type { Survey } from "./survey.ts";
 
-/** What `Degraded` says while nothing is. */
+/** `Degraded: False`. */
 export const asExpected: Judgement = {
   status: "False",
   reason: "AsExpected",
   message: "Nothing is missing.",
 };
 
-/** Why no selected sidecar works by this generation; undefined when one does. */
+/** Why no selected sidecar has applied this generation. Undefined if one has. */
 export function notApplied(it: Survey<unknown>, selector: Selector): Judgement | undefined {
   if (it.applied.length > 0) return undefined;
   const no = (reason: Judgement["reason"], message: string): Judgement => ({
@@ -36,10 +36,10 @@ export function notApplied(it: Survey<unknown>, selector: Selector): Judgement |
   return { status: "False", ...lossOf(it) };
 }
 
-/** Commands that a message tells at most. */
+/** The maximum number of commands in one message. */
 const maxCommands = 3;
 
-/** Why sidecars are lost. Those that can never come back by themselves are told first. */
+/** Why sidecars are lost. Those that can never reconnect by themselves take precedence. */
 function lossOf({ lost }: Survey<unknown>): Pick<Judgement, "reason" | "message"> {
   const cutOff = lost.filter(({ restart }) => restart !== undefined);
   if (cutOff.length === 0) {
@@ -57,12 +57,12 @@ function lossOf({ lost }: Survey<unknown>): Pick<Judgement, "reason" | "message"
   return { reason: "AuthorityReplaced", message };
 }
 
-/** A new generation is given this long to be acknowledged before its object is not ready. */
+/** How long sidecars have to acknowledge a new generation before the object is not ready. */
 export const rolloutMs = 5_000;
 
 /**
- * How long a Ready that was True still stands while a new generation is on its way, ms; 0: not any
- * more. So that an edit is no outage: the sidecars work on by the generation before.
+ * How much longer `Ready: True` is retained while a new generation rolls out, or 0. An edit is not
+ * an outage, because the sidecars continue with the previous generation.
  */
 export function readyStandsForMs(
   it: Survey<unknown>,
@@ -72,7 +72,7 @@ export function readyStandsForMs(
   const ready = previous.find(({ type }) => type === "Ready");
   const underWay = it.applied.length === 0 && it.behind.length > 0 && refusalOf(it) === undefined;
   if (ready?.status !== "True" || !underWay) return 0;
-  // A new leader has not heard them yet: what stood before holds until they had time to come.
+  // A new leader has no reports yet. The condition holds until the sidecars had time to reconnect.
   if (it.settling) return it.changesAfterMs;
   const progressing = previous.find(({ type }) => type === "Progressing");
   const begun = progressing?.status === "True" && progressing.reason === "ConfigNotApplied";
@@ -80,7 +80,7 @@ export function readyStandsForMs(
   return Math.max(0, Math.min(rolloutMs, sinceMs + rolloutMs - nowMs));
 }
 
-/** Whether selected sidecars still work by an older generation. */
+/** The condition `Progressing`: whether selected sidecars still use an older generation. */
 export function rollingOut(it: Survey<unknown>): Judgement {
   if (it.behind.length === 0) {
     return { status: "False", reason: "Settled", message: "No change is under way." };
@@ -90,7 +90,7 @@ export function rollingOut(it: Survey<unknown>): Judgement {
   return { status: "True", reason: "ConfigNotApplied", message };
 }
 
-/** What the first sidecar says that could not take its configuration over. */
+/** The refusal of the first sidecar, by pod name, that could not apply its configuration. */
 function refusalOf({ behind }: Survey<unknown>): string | undefined {
   const refused = behind.filter(({ report }) => report?.acknowledged?.refusal !== undefined);
   const first = refused.toSorted(byName)[0];
@@ -102,7 +102,7 @@ function byName(left: SelectedPod<unknown>, right: SelectedPod<unknown>): number
   return left.pod.name < right.pod.name ? -1 : 1;
 }
 
-/** What may keep a sidecar from a generation until somebody does something. */
+/** Problems that keep a sidecar from applying a generation until a user acts. */
 const obstacles: readonly {
   readonly reason: NonNullable<Acknowledged["obstacle"]>;
   readonly problem: string;
@@ -120,7 +120,7 @@ const obstacles: readonly {
   },
 ];
 
-/** The first obstacle that there is; undefined: none. */
+/** The condition for the first of these problems that a sidecar reports, if any. */
 function obstacleOf(it: Survey<unknown>): Judgement | undefined {
   for (const { reason, problem, remedy } of obstacles) {
     const pods = it.behind.filter(({ report }) => report?.acknowledged?.obstacle === reason);
@@ -132,17 +132,17 @@ function obstacleOf(it: Survey<unknown>): Judgement | undefined {
   return undefined;
 }
 
-/** What is missing of the selected sidecars; undefined when nothing is. */
+/** `Degraded: True` if selected sidecars are blocked or lost, otherwise undefined. */
 export function sidecarsMissing(it: Survey<unknown>): Judgement | undefined {
   const obstacle = obstacleOf(it);
   if (obstacle !== undefined) return obstacle;
   return it.lost.length === 0 ? undefined : { status: "True", ...lossOf(it) };
 }
 
-/** Pods that a message names at most. */
+/** The maximum number of pods that one message names. */
 const namedPods = 3;
 
-/** `pod a`, `pods a, b`, `pods a, b, c and more`: no counts, which would change by the second. */
+/** `pod a`, `pods a, b` or `pods a, b, c and more`. A count would change too often. */
 export function namesOf(pods: readonly SelectedPod<unknown>[]): string {
   const names = pods.map(({ pod }) => pod.name).sort();
   const shown = names.slice(0, namedPods).join(", ");

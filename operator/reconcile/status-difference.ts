@@ -1,6 +1,6 @@
-/** What makes a status worth a write, and how soon. */
+/** Classifies a change of status, which decides how soon it is written. */
 
-/** How a status looks here: counts and texts, nested, and conditions. */
+/** A status has conditions. Its other fields are counts and strings, possibly nested. */
 export interface WritableStatus {
   readonly conditions: readonly {
     readonly type: string;
@@ -11,12 +11,12 @@ export interface WritableStatus {
 }
 
 /**
- * `urgent`: there was no status, a condition differs, a count left or reached zero, or something
- * that is no count changed. `counts`: other counts differ, or a condition's words.
+ * - `urgent`: there was no status, or a condition, the generation or a list has changed, or a value
+ *   has become or stopped being zero or absent.
+ * - `counts`: only other values differ, or the message of a condition.
  */
 export type StatusDifference = "none" | "counts" | "urgent";
 
-/** How two statuses differ. */
 export function differenceOf(
   written: WritableStatus | undefined,
   wanted: WritableStatus,
@@ -32,8 +32,8 @@ export function differenceOf(
 }
 
 /**
- * Some count, at whatever depth, is zero (or absent) on one side only, or something that is no
- * count changed: the generation, a time, a list.
+ * Whether a value at any depth is zero or absent on one side only, or the generation or a list has
+ * changed.
  */
 function crossesZero(before: unknown, after: unknown): boolean {
   if (isRecord(before) && isRecord(after)) {
@@ -55,14 +55,14 @@ function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Equality of plain values; an absent field is as good as an undefined one. */
+/** Deep equality of plain values. An absent field equals an undefined one. */
 export function sameValue(left: unknown, right: unknown): boolean {
   if (left === right) return true;
   if (Array.isArray(left) && Array.isArray(right)) {
     return left.length === right.length && left.every((each, at) => sameValue(each, right[at]));
   }
   if (!isRecord(left) || !isRecord(right)) return false;
-  // Asked for each status that comes and goes: nothing is made on the way.
+  // This runs for every status that is read or written, so it avoids allocations.
   for (const key in left) if (!sameValue(left[key], right[key])) return false;
   for (const key in right) if (right[key] !== undefined && left[key] === undefined) return false;
   return true;

@@ -1,26 +1,49 @@
 /**
- * When a status is written. The first one is written at once, a changed condition and a count that
- * leaves or reaches zero within half a second; other counts at most every 30 s per object and 20 a
- * second over all, the one that waits longest first; what did not change is not written. So that an
- * API server is not kept busy by queues that are.
+ * Paces the writes of statuses.
+ *
+ * A status has counts that change with every report of a busy queue. Writing each change would turn
+ * the load on the queues into load on the API server and on all its watchers. But users and tools
+ * wait for conditions, so those must be prompt.
+ *
+ * The schedule therefore has two values for each object: the status that is stored in the API
+ * server, and the desired one. A newer desired status replaces an older one that is still waiting.
+ * How the two differ (`status-difference.ts`) decides the object's state:
+ *
+ * - settled: they are equal, and nothing is written. Left when either changes.
+ * - urgent: there is no status yet, a condition has changed, or a count has left or reached zero.
+ *   The write is due at once, but not within 500 ms of the object's last write.
+ * - counts: only other counts differ. The write is due 30 s after the object's last write, and
+ *   needs a token from a bucket that all objects share. Urgent writes go first.
+ * - writing: `takeDue` has returned it. After `done`, the two statuses are compared again. After
+ *   `failed`, the write is retried with a backoff of 1 s, which doubles up to a minute. After
+ *   `refused`, nothing is written until the object is forgotten.
+ *
+ * An object has at most one write in flight. Within each of the two classes, namespaces are served
+ * round robin, and the objects of a namespace in the order in which they changed. So a namespace
+ * with thousands of objects does not delay the others.
+ *
+ * If another client overwrites a status, `observe` notices the difference and the status is written
+ * again. Nothing here has to survive the process: a new leader computes every status again, and
+ * writes those that differ.
+ *
+ * `operator/controller/status-writer.ts` carries out the writes. It limits their concurrency, and
+ * divides the 20 count writes a second among the kinds.
  */
 import { TokenBucket } from "../../runtime/pure/token-bucket.ts";
 import { DueLine, type LineMember } from "./due-line.ts";
 import { differenceOf, type StatusDifference, type WritableStatus } from "./status-difference.ts";
 
-/** Rates of writing. */
 export interface StatusRates {
-  /** Pause after each write of an object, whatever changed, ms. @default 500 */
+  /** The minimum time between two writes of an object. @default 500 */
   readonly intervalMs: number;
-  /** Pause between two writes of one object that change counts only, ms. @default 30,000 */
+  /** The minimum time since an object's last write if only counts have changed. @default 30,000 */
   readonly countsIntervalMs: number;
-  /** Such writes a second, over all objects. @default 20 */
+  /** The rate of writes that only change counts, over all objects. @default 20 */
   readonly countsPerSecond: number;
-  /** Pause after a write that failed, ms; doubled with each one, up to a minute. @default 1,000 */
+  /** The backoff after a failed write. It doubles up to a minute. @default 1,000 */
   readonly retryMs: number;
 }
 
-/** The rates of an operator. */
 export const statusRates: StatusRates = {
   intervalMs: 500,
   countsIntervalMs: 30_000,
@@ -30,35 +53,33 @@ export const statusRates: StatusRates = {
 
 const longestRetryMs = 60_000;
 
-/** An object whose status is kept. */
 interface Entry<Status> extends LineMember {
   readonly key: string;
-  /** What stands in the API server, as far as is known; undefined: nothing. */
+  /** The status in the API server, as far as it is known. Undefined if there is none. */
   written: Status | undefined;
   wanted: Status;
-  /** `wanted` differs from `written`, and how. */
+  /** How `desired` differs from `written`. */
   difference: StatusDifference;
   writtenAtMs: number;
   failures: number;
   notBeforeMs: number;
   writing: boolean;
-  /** Where it waits; undefined: nothing is to be written, or a write is under way. */
+  /** The queue that it waits in. Undefined if it is settled, or a write is in flight. */
   line: DueLine<Entry<Status>> | undefined;
 }
 
-/** A write that is due. */
 export interface DueWrite<Status> {
   readonly key: string;
   readonly status: Status;
 }
 
-/** What stands of an object that is not known yet. */
+/** The initial state of an object that the schedule does not know yet. */
 interface StandsAt<Status> {
   readonly stored?: Status | undefined;
   readonly writtenAtMs?: number | undefined;
 }
 
-/** Decides which status is written when. Cost: log n per object that is told or taken. */
+/** Decides which status is written when. Each operation on an object takes O(log n). */
 export class StatusSchedule<Status extends WritableStatus> {
   readonly #rates: StatusRates;
   readonly #entries = new Map<string, Entry<Status>>();
@@ -66,28 +87,27 @@ export class StatusSchedule<Status extends WritableStatus> {
   readonly #counts = new DueLine<Entry<Status>>();
   readonly #countsRate: TokenBucket;
   #dirtyCount = 0;
-  /** Turn of who went last. */
+  /** The highest rank that was taken so far: the virtual time of the fair queue. */
   #servedTurn = 0;
-  /** Of each namespace: its objects wait behind each other, not behind those of others. */
+  /** The last rank of each namespace, so that its objects queue only behind each other. */
   readonly #lastTurns = new Map<string, number>();
 
-  /** @param rates what is not given is `statusRates`. */
+  /** @param rates overrides of `statusRates`. */
   constructor(rates: Partial<StatusRates> = {}) {
     this.#rates = { ...statusRates, ...rates };
     const { countsPerSecond } = this.#rates;
     this.#countsRate = new TokenBucket({ perSecond: countsPerSecond, burst: countsPerSecond });
   }
 
-  /** Objects whose status waits to be written. */
+  /** The number of objects whose status waits to be written. */
   get dirtyCount(): number {
     return this.#dirtyCount;
   }
 
   /**
-   * What should stand.
-   * @param at.stored what the API server showed last; only looked at the first time and after
-   *   `observe`.
-   * @param at.writtenAtMs what `settle` answered; only looked at the first time.
+   * Sets the desired status of an object.
+   * @param at.stored the status in the API server. Ignored if the object is known: use `observe`.
+   * @param at.writtenAtMs what `settle` returned. Ignored if the object is known.
    */
   want(key: string, wanted: Status, at: StandsAt<Status> & { readonly nowMs: number }) {
     const entry = this.#entries.get(key) ?? newEntry(key, wanted, at);
@@ -96,14 +116,14 @@ export class StatusSchedule<Status extends WritableStatus> {
     this.#judge(entry, at.nowMs);
   }
 
-  /** What was wanted last; undefined when nothing was. */
+  /** The last desired status, if there is one. */
   wanted(key: string): Status | undefined {
     return this.#entries.get(key)?.wanted;
   }
 
   /**
-   * The API server shows something that was not written from here. While a write is under way only
-   * its answer tells which of the two is newer: then this is ignored, and told again after it.
+   * Records a status that another client wrote. It is ignored while a write is in flight, because
+   * only the response shows which of the two is newer. The caller must repeat the call after that.
    */
   observe(key: string, stored: Status | undefined, nowMs: number): void {
     const entry = this.#entries.get(key);
@@ -112,16 +132,16 @@ export class StatusSchedule<Status extends WritableStatus> {
     this.#judge(entry, nowMs);
   }
 
-  /** Whether nothing of an object waits to be written or is being written. */
+  /** Whether the object has no write that is waiting or in flight. */
   isSettled(key: string): boolean {
     const entry = this.#entries.get(key);
     return entry === undefined || (!entry.writing && entry.difference === "none");
   }
 
   /**
-   * Forgets an object that is settled: memory is for those that wait.
-   * @returns when it was written last, to be told when something is wanted again; undefined when it
-   *   is not known, or not settled.
+   * Forgets a settled object to save memory.
+   * @returns the time of its last write, to be passed to the next `setDesired`. Undefined if the
+   *   object is unknown or not settled.
    */
   settle(key: string): number | undefined {
     const entry = this.#entries.get(key);
@@ -130,7 +150,7 @@ export class StatusSchedule<Status extends WritableStatus> {
     return entry.writtenAtMs;
   }
 
-  /** The object is gone. */
+  /** Forgets an object, even if its status has not been written. */
   forget(key: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
@@ -140,9 +160,8 @@ export class StatusSchedule<Status extends WritableStatus> {
   }
 
   /**
-   * Takes the writes that are due: each is reported by `done` or `failed` before its object is due
-   * again. Urgent ones first, then by how long they wait.
-   * @param limit writes at most.
+   * Takes up to `limit` writes that are due, urgent ones first. An object is not due again until
+   * the caller reports the result with `done` or `failed`.
    */
   takeDue(nowMs: number, limit: number): DueWrite<Status>[] {
     const due: DueWrite<Status>[] = [];
@@ -157,7 +176,7 @@ export class StatusSchedule<Status extends WritableStatus> {
     return due;
   }
 
-  /** A write is done. */
+  /** Records a successful write. */
   done(key: string, status: Status, nowMs: number): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
@@ -170,7 +189,7 @@ export class StatusSchedule<Status extends WritableStatus> {
     this.#judge(entry, nowMs);
   }
 
-  /** A write failed; it is tried again. */
+  /** Records a failed write, which will be retried. */
   failed(key: string, nowMs: number): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
@@ -181,7 +200,7 @@ export class StatusSchedule<Status extends WritableStatus> {
     this.#joinLine(entry, nowMs);
   }
 
-  /** A write failed, and would fail again: nothing of the object is due until it is forgotten. */
+  /** Records a permanent failure. The object is never due again until it is forgotten. */
   refused(key: string, nowMs: number): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
@@ -190,7 +209,7 @@ export class StatusSchedule<Status extends WritableStatus> {
     this.#joinLine(entry, nowMs);
   }
 
-  /** When `takeDue` may give something, Unix time in ms; Infinity: not without a change. */
+  /** When `takeDue` may next return a write. Infinity if that needs a change. */
   nextDueMs(nowMs: number): number {
     const countsMs = Math.max(this.#counts.nextMs(nowMs), nowMs + this.#countsRate.waitMs(nowMs));
     return Math.min(this.#urgent.nextMs(nowMs), countsMs);
@@ -209,7 +228,7 @@ export class StatusSchedule<Status extends WritableStatus> {
     this.#joinLine(entry, nowMs);
   }
 
-  /** An object that changed again goes behind the others of its namespace. */
+  /** An object that becomes dirty queues behind the other objects of its namespace. */
   #note(entry: Entry<Status>, difference: StatusDifference): void {
     if (entry.difference === "none" && difference !== "none") {
       this.#dirtyCount += 1;

@@ -16,7 +16,7 @@
 import type { Judgement } from "./conditions.ts";
 import type { Keeper, Ring } from "./ring.ts";
 
-/** A kubelet that works has removed a pod long before this time after its grace period. */
+/** A working kubelet removes a pod long before this time has passed after its grace period. */
 const stuckAfterMs = 60_000;
 
 /** The relief pods of one tier. */
@@ -38,9 +38,9 @@ interface StuckPod {
 export interface StuckPods {
   /** Delete this one by force. */
   readonly replace?: StuckPod;
-  /** A person must act. The message has the command. */
+  /** Present if a user must act. The message contains the command. */
   readonly degraded?: Judgement;
-  /** When time alone changes the decision; Infinity: never. */
+  /** When time alone changes the decision. Infinity if it never does. */
   readonly changesAfterMs: number;
 }
 

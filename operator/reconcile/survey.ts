@@ -1,50 +1,53 @@
 /**
- * What the selected pods' sidecars add up to. Each was not heard since this leader started
- * (*silent*); or it was heard, and its stream is closed for longer than a restart takes (*stale*);
- * or it is *fresh*, and works by the object's generation (*applied*) or not yet (*behind*).
+ * Classifies the sidecars of the selected pods by their reports:
+ *
+ * - *unreported*: it has not reported to this leader.
+ * - *stale*: it has reported, but its stream has been closed for longer than a restart takes.
+ * - *fresh*: all others. A fresh sidecar has *applied* the object's generation, or is *behind*.
  */
 import type { SelectedPod, SidecarReport } from "./observed.ts";
 
-/** A sidecar whose stream is closed counts as there for this long: a restart takes 1 to 6 s. */
+/** A sidecar stays fresh for this long after its stream closes. A restart takes 1 to 6 s. */
 export const staleAfterMs = 10_000;
 
 /**
- * A new leader waits this long for sidecars to come to it before it says that they are gone.
- * They come back within 5 s and a little.
+ * How long a new leader waits for sidecars before it reports them as lost. They reconnect in little
+ * more than 5 s.
  */
 export const settleMs = 15_000;
 
-/** A selected pod whose sidecar works by the object's generation. */
+/** A selected pod whose sidecar has applied the object's generation. */
 export interface AppliedPod<Part> {
   readonly selected: SelectedPod<Part>;
   readonly report: SidecarReport<Part>;
 }
 
-/** The selected pods, sorted by what is known of them. Deleted and ended pods are left out. */
+/** The selected pods by class. Pods that have terminated or are being deleted are left out. */
 export interface Survey<Part> {
   readonly living: readonly SelectedPod<Part>[];
   readonly silent: readonly SelectedPod<Part>[];
   readonly stale: readonly SelectedPod<Part>[];
-  /** Stale ones, and silent ones that had time to come and are older than this leader. */
+  /** Stale pods, and unreported ones that predate this leader and had time to reconnect. */
   readonly lost: readonly SelectedPod<Part>[];
   readonly fresh: readonly SelectedPod<Part>[];
   readonly applied: readonly AppliedPod<Part>[];
-  /** Fresh ones that do not work by the generation yet, silent ones that may still come back. */
+  /**
+   * Fresh pods that have not applied the generation, and unreported ones that may still reconnect.
+   */
   readonly behind: readonly SelectedPod<Part>[];
-  /** Some pods that are older than this leader may still come back to it. */
+  /** Some pods that predate this leader may still reconnect to it. */
   readonly settling: boolean;
-  /** When time alone changes this survey, ms from now; Infinity: never. */
+  /** When time alone changes this survey. Infinity if it never does. */
   readonly changesAfterMs: number;
 }
 
-/** Whose survey, and when. */
 export interface SurveyedAt {
   readonly generation: number;
   readonly leaderSinceMs: number;
   readonly nowMs: number;
 }
 
-/** Sorts the selected pods. Cost: one pass. */
+/** Classifies the selected pods in linear time. */
 export function survey<Part>(
   pods: readonly SelectedPod<Part>[],
   { generation, leaderSinceMs, nowMs }: SurveyedAt,

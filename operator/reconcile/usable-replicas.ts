@@ -17,7 +17,7 @@ import type { QueueWork } from "./route.ts";
 export interface Workers {
   readonly itemsPerReplica: number;
   readonly maxDemands: number;
-  /** Uids of the pods that it selects. */
+  /** The uids of the pods that it selects. */
   readonly podUids: ReadonlySet<string>;
 }
 

@@ -6,14 +6,14 @@ import { LaterError } from "../later-error.ts";
 
 /**
  * Milliseconds of decoding: in a burst, and in each second after it. One descriptor set may take a
- * tenth of a second, in which no other namespace is served.
+ * tenth of a second, during which no other namespace is served.
  */
 const decoding = { burst: 5_000, perSecond: 100 } as const;
 /** One set is charged at most this, because the machine may have been paused meanwhile. */
 const mostDecodingMs = 200;
-/** When a resource whose set was postponed is tried again. */
+/** The requeue delay of a resource whose decoding was postponed. */
 const laterMs = { least: 5_000, spread: 30_000 } as const;
-/** Namespaces whose time is remembered. */
+/** The limit of namespaces that have a bucket. */
 const maxNamespaces = 1_000;
 
 /** A token bucket of decoding time for each namespace. */

@@ -2,19 +2,20 @@
 import type { ApiObject } from "../../kubernetes/index.ts";
 import { Serialized } from "../serialized.ts";
 
-/** Its places in indexes and queues, and what the loops remember of it. */
+/** An object's entries in indexes and queues, and the state that the loops have for it. */
 const objectBytes = 2_560;
-/** A value without its text. */
+/** The overhead of a value besides its characters. */
 const valueBytes = 32;
-/** A label besides its text: V8 makes a new shape of object for each new name. */
+/** The overhead of a label. V8 creates a new hidden class for each new name. */
 const labelBytes = 128;
 
-/** Usual resources and pods stay below this, and take a third of their estimate in the heap. */
+/** Usual resources and pods stay below this, and their estimate is well above their heap size. */
 const usualBytes = 6_144;
 
 /**
- * Measured: 5 KiB for a usual Demand, and 75 KiB with the largest selector. What is more than usual
- * counts twice: the heap holds all of it, and the process takes up to twice as much as its heap.
+ * A usual Demand is estimated at 5 KiB, and one with the largest selector took 75 KiB when
+ * measured. Bytes beyond `usualBytes` count twice: all of them are in the heap, and the process
+ * takes up to twice the size of its heap.
  */
 export function estimatedBytes(object: ApiObject): number {
   const labelCount = Object.keys(object.metadata.labels ?? {}).length;

@@ -35,7 +35,6 @@ import { estimatedBytes } from "./estimated-bytes.ts";
 /** The time between two attempts to load a full namespace. */
 export const reloadMs = 30_000;
 
-/** What the quota works with. */
 export interface NamespaceQuotaComponents extends ResourceCacheComponents {
   /** The memory that one namespace may use. */
   readonly namespaceQuotaBytes: number;
@@ -71,7 +70,9 @@ export class NamespaceQuota {
     this.decodingTime = new DecodingTime(components.surroundings.clock);
   }
 
-  /** Makes a cache that charges each object to its namespace, and leaves out what does not fit. */
+  /**
+   * Creates a cache that charges each object to its namespace, and leaves out what does not fit.
+   */
   cache<T extends ApiObject>(
     options: ScopedCacheOptions<T>,
     sizeOf: (object: T) => number = estimatedBytes,

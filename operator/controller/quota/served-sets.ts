@@ -1,11 +1,11 @@
 /**
- * Descriptor sets that resources of one kind are served with. They are kept for as long as that, so
- * that one namespace must not fill the operator with them.
+ * The descriptor sets that resources of one kind are served with. They stay in memory for as long
+ * as they are served, so each namespace has a limit.
  */
 import type { DescriptorSetBytes } from "../../control/index.ts";
 import type { NamespaceQuota } from "./namespace-quota.ts";
 
-/** Different descriptor sets of the resources of one kind and namespace, together. */
+/** The total size of the distinct descriptor sets of one kind in one namespace. */
 export const maxServedBytes = 16 * 1_024 * 1_024;
 
 interface NamespaceSets {
@@ -37,7 +37,7 @@ export class ServedSets {
     return this.#setsOf(namespace).all.get(hash)?.set;
   }
 
-  /** A resource is served with a set. @returns the copy that all resources of the set share. */
+  /** Adds a reference to a set, and returns the instance that all its resources share. */
   add(namespace: string, set: DescriptorSetBytes): DescriptorSetBytes {
     const sets = this.#setsOf(namespace);
     const known = sets.all.get(set.hash);
@@ -52,7 +52,7 @@ export class ServedSets {
     return set;
   }
 
-  /** A resource is not served with a set any more. */
+  /** Removes a reference to a set. */
   remove(namespace: string, { hash, content }: DescriptorSetBytes): void {
     const sets = this.#setsOf(namespace);
     const known = sets.all.get(hash);

@@ -1,13 +1,14 @@
 /**
- * Events without a flood: the same thing said again within six minutes becomes one event that
- * counts, and one object cannot say more than a few things a minute. Source: k8s.io/client-go
- * `tools/events` (series) and `tools/record` (rate per object).
+ * Deduplicates and rate-limits events. An event that repeats within six minutes becomes a series
+ * with a count, and each object has a rate limit for new events.
+ *
+ * Source: k8s.io/client-go `tools/events` (series) and `tools/record` (rate per object).
  */
 import { TokenBucket } from "./token-bucket.ts";
 
-/** What is said, about what. Equal statements are one series. */
+/** One occurrence of an event. Equal occurrences form a series. */
 export interface Statement {
-  /** uid of the object, or its key where it has none. */
+  /** The uid of the object, or its key if it has none. */
   readonly regarding: string;
   readonly type: "Normal" | "Warning";
   readonly reason: string;
@@ -15,15 +16,15 @@ export interface Statement {
   readonly note: string;
 }
 
-/** What is to be written for a statement. */
+/** What to write for an occurrence. */
 export type EventWrite =
-  /** A new event; tell its name with `named` when it is written. */
+  /** Create an event for a new series. */
   | { readonly type: "create"; readonly series: number }
-  /** One more in its series: count and last time are written. */
+  /** Update the count and the last time of a series. */
   | { readonly type: "count"; readonly series: number; readonly count: number }
-  /** Counted; its series is written later or was written just now. */
+  /** The occurrence was counted, and its series is written later. */
   | { readonly type: "nothing" }
-  /** Above the object's rate, or too many series at once. */
+  /** The object has exceeded its rate limit. */
   | { readonly type: "dropped"; readonly why: "rate" };
 
 interface Series {
@@ -35,16 +36,16 @@ interface Series {
   writtenAtMs: number;
 }
 
-/** A series ends when it was silent for this long. */
+/** A series ends after this long without an occurrence. */
 export const seriesSilenceMs = 6 * 60_000;
 
-/** A series that goes on is written this often at most. */
+/** The minimum time between two updates of a series. */
 export const seriesWriteMs = 60_000;
 
-/** Series and objects remembered at most; the oldest is forgotten first. */
+/** The limit of remembered series, and of objects. The oldest is evicted first. */
 export const maxSeries = 4_096;
 
-/** client-go's rate of one object: 25 at once, then one in five minutes. */
+/** client-go's rate limit for one object: a burst of 25, then one in five minutes. */
 const objectRate = { burst: 25, perSecond: 1 / 300 };
 
 /** Decides which events are written. */
@@ -53,7 +54,6 @@ export class EventSeries {
   readonly #objects = new Map<string, TokenBucket>();
   #lastId = 0;
 
-  /** Takes one statement. */
   say(statement: Statement, nowMs: number): EventWrite {
     const { regarding, type, reason, action, note } = statement;
     const key = [regarding, type, reason, action, note].join("\n");
@@ -77,7 +77,7 @@ export class EventSeries {
     return { type: "create", series: id };
   }
 
-  /** @returns when a count that is not written yet is due, ms; Infinity = never. */
+  /** When the next unwritten count is due. Infinity if there is none. */
   nextDeadlineMs(): number {
     let nextMs = Infinity;
     for (const { count, writtenCount, writtenAtMs } of this.#series.values()) {
@@ -86,7 +86,7 @@ export class EventSeries {
     return nextMs;
   }
 
-  /** Lets time pass. @returns counts that are due; series that ended are forgotten. */
+  /** Returns the counts that are due, and forgets the series that have ended. */
   advance(nowMs: number): EventWrite[] {
     const writes: EventWrite[] = [];
     for (const [key, series] of this.#series) {
@@ -102,7 +102,7 @@ export class EventSeries {
   #again(series: Series, nowMs: number): EventWrite {
     series.count += 1;
     series.lastMs = nowMs;
-    // The second one is written at once: until then nobody sees that it is a series.
+    // The second occurrence is written at once, because it turns the event into a series.
     const second = series.count === 2;
     if (!second && nowMs < series.writtenAtMs + seriesWriteMs) return { type: "nothing" };
     return this.#write(series, nowMs);
@@ -117,7 +117,7 @@ export class EventSeries {
   #bucketOf(regarding: string): TokenBucket {
     const known = this.#objects.get(regarding);
     const bucket = known ?? new TokenBucket(objectRate);
-    // Set anew, so that the first of the Map is the one that was quiet longest.
+    // Reinsert it, so that the Map's first entry is the least recently used.
     this.#objects.delete(regarding);
     this.#objects.set(regarding, bucket);
     forgetOldest(this.#objects);

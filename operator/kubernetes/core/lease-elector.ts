@@ -1,75 +1,75 @@
 /**
- * Who leads. A Lease object is a note on a door: who is inside writes the time on it every 2 s. Who
- * stands outside looks at the note; when it has not changed for 15 s by his own watch, he writes
- * his own name on it, and the version of the note sees to it that only one can. Who is inside and
- * could not write for 10 s leaves, 5 s before anybody else may come in.
+ * Leader election with a Lease object. The leader renews the Lease every 2 s. The other candidates
+ * poll it. When it has not changed for 15 s on a candidate's own clock, that candidate writes its
+ * identity into it. The write is conditional on the `resourceVersion`, so only one succeeds. A
+ * leader that could not renew for 10 s steps down, 5 s before another may take over.
  *
  * States:
  * - idle: before `start`.
- * - following: somebody else leads, or nobody. Left by a write of ours that succeeds (leading).
- * - leading: we do. Left when a renewal is too late or somebody else's name is found (ended).
- * - releasing: the last write, without our name. Left by its answer or after 3 s (ended).
- * - ended: final; the process is to exit. A new leader starts from a fresh view of the world.
+ * - following: another candidate leads, or none. Left when our write succeeds (leading).
+ * - leading: left when a renewal is too late or another holder is found (ended), or by `release`.
+ * - releasing: a last write clears the holder. Left by its response or after 3 s (ended).
+ * - ended: final, and the process should exit. A new leader starts with fresh caches.
  *
- * Times of the note itself are never compared with our clock: only when we saw it change counts.
+ * The timestamps in the Lease are never compared with our clock, so clock skew does not matter.
+ * Only the time at which we saw it change counts.
  *
  * Source: k8s.io/client-go `tools/leaderelection`. Differences: a retry waits for at most 1.2
- * periods instead of 2.2, and never beyond the moment when the lease can be taken.
+ * periods instead of 2.2, and never beyond the time when the Lease can be acquired.
  */
 import type { Random } from "../../../runtime/pure/ports.ts";
 
-/** Times of an election, ms. Relation: retryPeriod · 1.2 < renewDeadline < leaseDuration. */
+/** The timing of an election. It must satisfy retryPeriod · 1.2 < renewDeadline < leaseDuration. */
 export interface ElectionOptions {
-  /** How long others wait after the note changed last, ms. @default 15,000 */
+  /** How long other candidates wait after the last change of the Lease. @default 15,000 */
   readonly leaseDurationMs?: number;
-  /** A leader that could not renew for this long leaves, ms. @default 10,000 */
+  /** A leader that could not renew for this long steps down. @default 10,000 */
   readonly renewDeadlineMs?: number;
-  /** Between looks and between renewals, ms. @default 2,000 */
+  /** The time between polls, and between renewals. @default 2,000 */
   readonly retryPeriodMs?: number;
 }
 
-/** The note: what of a Lease counts here. */
+/** The fields of a Lease that the election uses. */
 export interface LeaseNote {
-  /** Name of the holder; "" = given back. */
+  /** The holder's identity, or "" if the Lease was released. */
   readonly holder: string;
-  /** How long others wait, ms. */
+  /** How long other candidates must wait. */
   readonly durationMs: number;
   /** Changes with each write. */
   readonly resourceVersion: string;
-  /** Its holder may not write any more, for good: nobody has to wait for it. @default false */
+  /** The holder has lost its permission to write for good, so nobody has to wait. @default false */
   readonly isOrphaned?: boolean;
 }
 
-/** Everything an elector may be told. */
 export type ElectionInput =
   | { readonly type: "start" }
-  /** Answers `look`; undefined = there is no note. */
+  /** The response to `look`. The record is undefined if there is no Lease. */
   | { readonly type: "seen"; readonly note: LeaseNote | undefined }
-  /** Answers `write`; what stands there now. */
+  /** The response to `write`, with the Lease as it is now stored. */
   | { readonly type: "written"; readonly note: LeaseNote }
-  /** Answers `look` or `write`. `conflict`: somebody else wrote in between. */
+  /** A `look` or `write` has failed. `conflict` means that another client wrote first. */
   | { readonly type: "failed"; readonly conflict: boolean }
-  /** Time that our clock did not count, but those of others did: a leader holds for less. */
+  /** The host was suspended, so our clock missed this time. It shortens a leader's term. */
   | { readonly type: "slept"; readonly sleptMs: number }
-  /** Gives the lease back. */
+  /** Releases the Lease. */
   | { readonly type: "release" };
 
-/** Everything an elector asks for. One request at a time. */
+/** What the caller must do. At most one request is in flight. */
 export type ElectionEffect =
   | { readonly type: "look" }
   | {
       readonly type: "write";
-      /** Version that must stand there; undefined = there must be no note. */
+      /** The expected version. Undefined if the Lease must not exist. */
       readonly resourceVersion: string | undefined;
-      /** `take` is a new holder, `renew` the same one, `release` none. */
+      /** `take` sets a new holder, `renew` the same one, and `release` none. */
       readonly purpose: "take" | "renew" | "release";
     }
   | { readonly type: "elected" }
-  /** The lease is gone: nothing may be written any more. Once, after `elected`. */
+  /** The leadership is lost, and nothing may be written any more. Emitted once, after `elected`. */
   | { readonly type: "lost"; readonly why: "notRenewed" | "taken" | "released" }
-  /** Somebody else leads now; "" = nobody. */
+  /** The holder has changed. "" means that there is none. */
   | { readonly type: "leaderChanged"; readonly holder: string }
-  /** The election is over. Once. */
+  /** The election is over. Emitted once. */
   | { readonly type: "ended" };
 
 type State =
@@ -80,31 +80,30 @@ type State =
 
 const defaultTimes = { leaseDurationMs: 15_000, renewDeadlineMs: 10_000, retryPeriodMs: 2_000 };
 
-/** Retries of many followers spread over this share of a period. */
+/** Followers spread their retries over this fraction of a period. */
 const jitter = 0.2;
 
-/** A release that is not answered by then is left: the lease runs out by itself. */
+/** A release without a response is abandoned after this time. The Lease then expires by itself. */
 const releaseWithinMs = 3_000;
 
-/** Decides who leads, for one of the candidates. */
+/** The state machine of one candidate. */
 export class LeaseElector {
-  /** Our name. */
   readonly identity: string;
-  /** Times with defaults filled in. */
+  /** The options, with defaults filled in. */
   readonly times: Required<ElectionOptions>;
   readonly #random: Random;
   #state: State = { type: "idle" };
   #note: LeaseNote | undefined;
-  /** Whom the outside was told of last; undefined = nobody yet. */
+  /** The holder in the last `leaderChanged`. Undefined before the first one. */
   #toldHolder: string | undefined;
-  /** When the note was seen to change. */
+  /** When we last saw the Lease change. */
   #changedAtMs = 0;
-  /** What was asked and is not answered. */
+  /** The request in flight. */
   #asked: "look" | "write" | undefined;
   #askedAtMs = 0;
   #nextAskMs = Infinity;
 
-  /** @throws {RangeError} for times that do not fit each other. */
+  /** @throws {RangeError} if the identity is empty or the times are inconsistent. */
   constructor(identity: string, options: ElectionOptions, random: Random) {
     const times = { ...defaultTimes, ...options };
     const { leaseDurationMs, renewDeadlineMs, retryPeriodMs } = times;
@@ -124,20 +123,20 @@ export class LeaseElector {
     this.#random = random;
   }
 
-  /** Who leads, as seen last; "" = nobody. */
+  /** The last observed holder, or "" if there is none. */
   get holder(): string {
     return this.#note?.holder ?? "";
   }
 
-  /** Whether this candidate may write at this moment. Ask before each write. */
+  /** Whether this candidate may write now. Check it before each write. */
   isLeader(nowMs: number): boolean {
     return this.#state.type === "leading" && nowMs < this.#state.heldUntilMs;
   }
 
-  /** Takes one input; an answer to nothing changes nothing. */
+  /** Handles one input. A response that matches no request is ignored. */
   handle(input: ElectionInput, nowMs: number): ElectionEffect[] {
     if (this.#state.type === "ended") return [];
-    // Time first: an answer that comes too late must not make a leader of us.
+    // Advance time first, so that a late response cannot extend the leadership.
     const late = this.advance(nowMs);
     if (this.#hasEnded()) return late;
     switch (input.type) {
@@ -160,7 +159,7 @@ export class LeaseElector {
     }
   }
 
-  /** @returns when it wants to be asked again, ms; Infinity = only when something comes. */
+  /** When to call `advance`. Infinity if only an input can change anything. */
   nextDeadlineMs(): number {
     const askMs = this.#asked === undefined ? this.#nextAskMs : Infinity;
     if (this.#state.type === "leading") return Math.min(askMs, this.#state.heldUntilMs);
@@ -168,7 +167,6 @@ export class LeaseElector {
     return this.#state.type === "following" ? askMs : Infinity;
   }
 
-  /** Lets time pass. */
   advance(nowMs: number): ElectionEffect[] {
     if (nowMs < this.nextDeadlineMs()) return [];
     switch (this.#state.type) {
@@ -202,7 +200,7 @@ export class LeaseElector {
   #seen(note: LeaseNote | undefined, nowMs: number): ElectionEffect[] {
     const effects = this.#remember(note, nowMs);
     if (this.#state.type === "leading") {
-      // After a conflict: is the name on it still ours?
+      // We read the Lease after a conflict. Check that we still hold it.
       if (note?.holder !== this.identity) return [...effects, ...this.#end("taken")];
       return [...effects, this.#write("renew", nowMs)];
     }
@@ -216,10 +214,10 @@ export class LeaseElector {
   #written(note: LeaseNote, nowMs: number): ElectionEffect[] {
     const effects = this.#remember(note, nowMs);
     if (this.#state.type === "releasing") return [...effects, ...this.#giveBack(nowMs)];
-    // Counted from when the write was sent: the server may have taken it that early.
+    // Counted from when the write was sent, because the server may have applied it that early.
     const heldUntilMs = this.#askedAtMs + this.times.renewDeadlineMs;
     if (nowMs >= heldUntilMs) {
-      // The answer came too late to rely on it. A follower looks again; a leader has ended above.
+      // The response is too late to rely on. A follower polls again. A leader has already ended.
       this.#nextAskMs = nowMs;
       return effects;
     }
@@ -242,9 +240,11 @@ export class LeaseElector {
     return [];
   }
 
-  /** A follower waits by its own clock: what it slept makes it wait longer, never shorter. */
+  /**
+   * A follower waits on its own clock, so a suspension only makes it wait longer, which is safe.
+   */
   #slept(sleptMs: number, nowMs: number): ElectionEffect[] {
-    // An answer that is on its way is older than it seems, too.
+    // A request in flight is also older than it seems.
     this.#askedAtMs -= sleptMs;
     if (this.#state.type === "leading") this.#state.heldUntilMs -= sleptMs;
     return this.advance(nowMs);
@@ -255,11 +255,11 @@ export class LeaseElector {
     if (this.#state.type !== "leading") return this.#end(undefined);
     this.#state = { type: "releasing", untilMs: nowMs + releaseWithinMs, sent: false };
     const lost: ElectionEffect = { type: "lost", why: "released" };
-    // A renewal that is on its way changes the version that has to stand there.
+    // Wait for a renewal in flight, because it changes the expected version.
     return this.#asked === undefined ? [lost, ...this.#giveBack(nowMs)] : [lost];
   }
 
-  /** Writes the note without our name, once; then it is over. */
+  /** Clears the holder with a single attempt, and then ends. */
   #giveBack(nowMs: number): ElectionEffect[] {
     if (this.#state.type !== "releasing") return [];
     const ours = this.#note?.holder === this.identity;
@@ -274,7 +274,7 @@ export class LeaseElector {
     return why === undefined ? [ended] : [{ type: "lost", why }, ended];
   }
 
-  /** Remembers the note and when it changed. */
+  /** Stores the record, and the time if it has changed. */
   #remember(note: LeaseNote | undefined, nowMs: number): ElectionEffect[] {
     if (this.#note?.resourceVersion !== note?.resourceVersion) this.#changedAtMs = nowMs;
     this.#note = note;
@@ -284,10 +284,10 @@ export class LeaseElector {
     return [{ type: "leaderChanged", holder }];
   }
 
-  /** From when on the lease may be taken. */
+  /** The time from which the Lease may be acquired. */
   #freeAtMs(): number {
     const note = this.#note;
-    // Our own name: an earlier start of this process wrote it, and it is gone.
+    // If we are the holder, an earlier incarnation of this process wrote that, and it is gone.
     const free = note === undefined || note.holder === "" || note.holder === this.identity;
     if (free || note.isOrphaned === true) return -Infinity;
     return this.#changedAtMs + note.durationMs;

@@ -1,23 +1,24 @@
 /**
- * Keeps a copy of a collection true: lists it, then watches it from there; a watch that ends is
- * taken up where it was, one that is too old begins with a list. It only decides what to ask next;
- * who asks tells it what came.
+ * The state machine of a reflector, which keeps a cache in sync with a collection. It lists the
+ * collection, and then watches from the list's version. A watch that ends is resumed, and one whose
+ * version has expired starts over with a list. The caller sends the requests and reports the
+ * results.
  *
  * States:
  * - idle: before `start`.
- * - listing: pages come. Left when the last has come (watching), or on failure (waiting).
- * - streaming: a watch that sends what exists first (a streamed list). Left by the bookmark that
- *   ends it (watching), by a server that does not know how (listing), or on failure (waiting).
- *   If the server fails it with a 5xx status, ends it early or falls silent, the next attempt reads
- *   pages. An API server with an old etcd responds with 500 every time. A 5xx status can also be a
- *   passing fault, so a later list tries the stream again.
- * - watching: changes come. Left when the stream ends (watching again at once, or waiting if it was
- *   short), by `GONE` (a list), by silence or failure (waiting).
- * - waiting: for the end of a backoff. Left when it comes.
+ * - listing: pages arrive. Left after the last one (watching), or on failure (waiting).
+ * - streaming: a watch sends the existing objects first (a streamed list). Left by the bookmark
+ *   that ends them (watching), if the server does not support this (listing), or on failure
+ *   (waiting). After a 5xx status, an early end or an idle timeout, the next attempt reads pages.
+ *   An API server with an old etcd responds with 500 every time. A 5xx status can also be
+ *   transient, so a later list tries the stream again.
+ * - watching: changes arrive. Left when the stream ends (watching again at once, or waiting if it
+ *   was short), by `GONE` (a list), or by an idle timeout or a failure (waiting).
+ * - waiting: left when the backoff has passed.
  * - stopped: final.
  *
- * Each list and watch has a number. What is told under another number than the last is late and is
- * ignored: an aborted stream may still have had events on their way.
+ * Each list and watch has an attempt number. Input for an earlier attempt is ignored, because an
+ * aborted stream may still have had events in flight.
  *
  * Source: k8s.io/client-go `tools/cache/reflector.go`; KEP-3157 (watch-list).
  */
@@ -28,29 +29,28 @@ import type { WatchEvent } from "../watch-event.ts";
 import { JitteredBackoff, type Backoff } from "../../../runtime/pure/backoff.ts";
 import { isNotNewer } from "./object-store.ts";
 
-/** Bounds of a list-watch. */
 export interface ListWatchOptions {
   /** Objects in a page of a list. @default 500 */
   readonly pageSize?: number;
   /**
-   * A watch that is silent for this long is given up, ms: its connection may be half-open. The API
-   * server sends a bookmark about every minute. @default 100,000
+   * A watch that receives nothing for this long is aborted, because its connection may be
+   * half-open. The API server sends a bookmark about every minute. @default 100,000
    */
   readonly silenceMs?: number;
-  /** Waits after failures. @default 200 ms … 10 s */
+  /** The backoff after failures. @default 200 ms … 10 s */
   readonly backoff?: Backoff;
   /** Whether to try a streamed list first. @default true */
   readonly streamedList?: boolean;
 }
 
-/** Why a list or a watch ended badly. */
+/** Why a list or a watch failed. */
 export interface ListWatchFailure {
   readonly code: ApiErrorCode;
-  /** What the server asked to wait, ms. */
+  /** The server's `Retry-After`. */
   readonly retryAfterMs?: number | undefined;
 }
 
-/** Everything it may be told. `attempt` is the number of the effect that it answers. */
+/** `attempt` is the number of the effect that the input responds to. */
 export type ListWatchInput<T extends ApiObject> =
   | { readonly type: "start" }
   | {
@@ -61,12 +61,12 @@ export type ListWatchInput<T extends ApiObject> =
       readonly continueToken: string | undefined;
     }
   | { readonly type: "event"; readonly attempt: number; readonly event: WatchEvent<T> }
-  /** The server ended the watch in good order. */
+  /** The server closed the watch normally. */
   | { readonly type: "ended"; readonly attempt: number }
   | { readonly type: "failed"; readonly attempt: number; readonly failure: ListWatchFailure }
   | { readonly type: "stop" };
 
-/** Everything it asks for. */
+/** What the caller must do. */
 export type ListWatchEffect<T extends ApiObject> =
   | {
       readonly type: "list";
@@ -80,16 +80,16 @@ export type ListWatchEffect<T extends ApiObject> =
       readonly resourceVersion: string;
       readonly initialEvents: boolean;
     }
-  /** Ends the running list or watch; what it still tells is ignored. */
+  /** Abort the current list or watch. Its further input is ignored. */
   | { readonly type: "abort" }
   /** From here to `endReplace` every object of the collection is upserted. */
   | { readonly type: "beginReplace" }
   | { readonly type: "endReplace" }
   | { readonly type: "upsert"; readonly object: T }
   | { readonly type: "remove"; readonly object: T }
-  /** The copy is whole for the first time. Once. */
+  /** The cache is complete for the first time. Emitted once. */
   | { readonly type: "synced" }
-  /** For the log. */
+  /** For logs and metrics. */
   | {
       readonly type: "trouble";
       readonly what: "failed" | "silent" | "gone" | "notStreamed" | "tooLong";
@@ -97,11 +97,11 @@ export type ListWatchEffect<T extends ApiObject> =
       readonly retryInMs: number;
     };
 
-/** Objects that are asked for next. */
+/** The next page to request. */
 interface Page {
-  /** Undefined: all at once, since the token of a page became too old. */
+  /** Undefined requests everything at once, after a continue token has expired. */
   readonly limit: number | undefined;
-  /** Undefined: from the first on. */
+  /** Undefined for the first page. */
   readonly continueToken: string | undefined;
 }
 
@@ -119,10 +119,12 @@ type State =
 const defaultPolicy = { pageSize: 500, silenceMs: 100_000, streamedList: true } as const;
 const defaultBackoff: Backoff = { initialMs: 200, maxMs: 10_000 };
 
-/** Longest wait that a server may ask for, ms. */
+/** A longer `Retry-After` is capped to this. */
 const longestRetryAfterMs = 60_000;
 
-/** A watch that ends sooner and brought nothing is no watch: asking at once would be a storm. */
+/**
+ * A watch that ends sooner without events counts as failed. Retrying at once would be a hot loop.
+ */
 const shortWatchMs = 1_000;
 
 /** Decides what to list and watch next. */
@@ -133,7 +135,7 @@ export class ListWatch<T extends ApiObject> {
   #streamedList: boolean;
   #state: State = { type: "idle" };
   #attempt = 0;
-  /** Everything up to here was seen; "" before the first list. */
+  /** All changes up to this version were seen. "" before the first list. */
   #resourceVersion = "";
   #lastSignMs = -Infinity;
   #synced = false;
@@ -151,17 +153,17 @@ export class ListWatch<T extends ApiObject> {
     this.#backoff = new JitteredBackoff(options.backoff ?? defaultBackoff, random);
   }
 
-  /** Whether the copy was whole once. It stays true: an old copy is better than none. */
+  /** Whether the cache has been complete once. It stays true: a stale cache is better than none. */
   get synced(): boolean {
     return this.#synced;
   }
 
-  /** Name of the state, for people. */
+  /** For diagnostics. */
   get stateName(): State["type"] {
     return this.#state.type;
   }
 
-  /** Takes one input. Input that does not fit (late, twice, after the end) changes nothing. */
+  /** Handles one input. Input that is late, duplicated or follows `stop` is ignored. */
   handle(input: ListWatchInput<T>, nowMs: number): ListWatchEffect<T>[] {
     if (this.#state.type === "stopped") return [];
     if (input.type === "start") return this.#state.type === "idle" ? this.#list(nowMs) : [];
@@ -184,7 +186,7 @@ export class ListWatch<T extends ApiObject> {
     }
   }
 
-  /** @returns when it wants to be asked again, ms; Infinity = only when something comes. */
+  /** When to call `advance`. Infinity if only an input can change anything. */
   nextDeadlineMs(): number {
     switch (this.#state.type) {
       case "waiting":
@@ -193,12 +195,11 @@ export class ListWatch<T extends ApiObject> {
       case "watching":
         return this.#lastSignMs + this.#silenceMs;
       default:
-        // A list has the bound of its request.
+        // A list is limited by the timeout of its request.
         return Infinity;
     }
   }
 
-  /** Lets time pass. */
   advance(nowMs: number): ListWatchEffect<T>[] {
     if (nowMs < this.nextDeadlineMs()) return [];
     if (this.#state.type === "waiting") {
@@ -252,7 +253,7 @@ export class ListWatch<T extends ApiObject> {
     return [...upserts, ...this.#whole(resourceVersion), ...this.#watch(nowMs)];
   }
 
-  /** The copy is whole as of a version. */
+  /** The cache is complete as of this version. */
   #whole(resourceVersion: string): ListWatchEffect<T>[] {
     this.#resourceVersion = resourceVersion;
     this.#backoff.reset();
@@ -272,13 +273,13 @@ export class ListWatch<T extends ApiObject> {
       return [];
     }
     const version = event.object.metadata.resourceVersion;
-    // Versions rise along a watch: one that does not was sent twice.
+    // Versions increase along a watch, so an event that is not newer is a duplicate.
     if (isNotNewer(version, this.#resourceVersion)) return [];
     this.#resourceVersion = version ?? this.#resourceVersion;
     return [toStore(event)];
   }
 
-  /** Before the bookmark that ends a streamed list, events come in the order of names. */
+  /** Until the bookmark that ends a streamed list, events are ordered by name, not by version. */
   #initialEvent(
     event: Exclude<WatchEvent<T>, { type: "tooLong" }>,
     nowMs: number,
@@ -306,7 +307,7 @@ export class ListWatch<T extends ApiObject> {
     if (state.type === "streaming" && failure.code === "SERVER_ERROR") {
       return this.#wait("notStreamed", { next: "pages", nowMs, failure });
     }
-    // Whoever makes a few objects as large as can be must not keep all others from being listed.
+    // Use smaller pages, so that a few huge objects cannot keep the others from being listed.
     if (state.type === "listing" && failure.code === "ANSWER_TOO_LARGE") {
       const { limit = 1, continueToken } = state;
       if (limit > 1) return [this.#page({ limit: Math.ceil(limit / 8), continueToken })];
@@ -315,13 +316,13 @@ export class ListWatch<T extends ApiObject> {
       const next = state.type === "watching" ? "watch" : "list";
       return this.#wait("failed", { next, nowMs, failure });
     }
-    // The token of a page is too old: the rest comes in one piece.
+    // The continue token has expired. List everything again in one response.
     if (state.type === "listing" && state.limit !== undefined) {
       this.#attempt += 1;
       const all = this.#page({ limit: undefined, continueToken: undefined });
       return [trouble("gone", "GONE", 0), { type: "beginReplace" }, all];
     }
-    // A watch that did work for a while lists at once; one that never did, not in a circle.
+    // Relist at once if the watch worked for a while. Otherwise back off, to avoid a hot loop.
     const worked = state.type === "watching" && nowMs - state.sinceMs >= shortWatchMs;
     if (worked) return [trouble("gone", "GONE", 0), ...this.#list(nowMs)];
     return this.#wait("gone", { next: "list", nowMs, failure });

@@ -1,24 +1,23 @@
 /**
- * The objects of a cache, by key and by index. A list that replaces the whole is taken object by
- * object: what it did not name when it ends is removed, so memory never holds the collection twice.
+ * The objects of a cache, by key and by index. A relist is applied object by object, and the
+ * objects that it did not contain are removed at its end. So the collection is never in memory
+ * twice.
  */
 import { keyOf, type ApiObject } from "../resource-type.ts";
 
-/** Values under which an object is found, for each index. */
+/** For each index, a function that returns the values under which an object is found. */
 export type Indexes<T> = Readonly<Record<string, (object: T) => readonly string[]>>;
 
-/** A change that happened to the store. */
 export type StoreChange<T> =
   | { readonly type: "upserted"; readonly object: T; readonly previous: T | undefined }
   | { readonly type: "removed"; readonly object: T };
 
 interface Stored<T> {
   readonly object: T;
-  /** The last replacement that named it, or came before it. */
+  /** The replacement during or after which it was last upserted. */
   readonly round: number;
 }
 
-/** Objects by key, with indexes. */
 export class ObjectStore<T extends ApiObject> {
   readonly #objects = new Map<string, Stored<T>>();
   readonly #indexes: Indexes<T>;
@@ -30,17 +29,15 @@ export class ObjectStore<T extends ApiObject> {
     for (const name of Object.keys(indexes)) this.#byIndex.set(name, new Map());
   }
 
-  /** Objects in it. */
   get size(): number {
     return this.#objects.size;
   }
 
-  /** @returns the object of a key. */
   get(key: string): T | undefined {
     return this.#objects.get(key)?.object;
   }
 
-  /** @returns every object, in no order. */
+  /** All objects, in no particular order. */
   *values(): IterableIterator<T> {
     for (const { object } of this.#objects.values()) yield object;
   }
@@ -62,12 +59,12 @@ export class ObjectStore<T extends ApiObject> {
     return found;
   }
 
-  /** From here to `endReplace` every object of the collection is named by an upsert. */
+  /** Every object of the collection must be upserted between this call and `endReplace`. */
   beginReplace(): void {
     this.#round += 1;
   }
 
-  /** @returns a removal for each object that was not named since `beginReplace`. */
+  /** Removes the objects that were not upserted since `beginReplace`, and returns these changes. */
   endReplace(): StoreChange<T>[] {
     const changes: StoreChange<T>[] = [];
     for (const [key, { object, round }] of [...this.#objects]) {
@@ -78,12 +75,12 @@ export class ObjectStore<T extends ApiObject> {
     return changes;
   }
 
-  /** @returns the change; undefined when the store has this version or a newer one. */
+  /** Returns the change, or undefined if the store already has this version or a newer one. */
   upsert(object: T): StoreChange<T> | undefined {
     const key = keyOf(object);
     const previous = this.#objects.get(key)?.object;
     const known = previous?.metadata.resourceVersion;
-    // A new uid is another object under the old name, whatever its version.
+    // A new uid means another object under the old name, whatever its version.
     const same = previous !== undefined && previous.metadata.uid === object.metadata.uid;
     if (same && isNotNewer(object.metadata.resourceVersion, known)) {
       this.#objects.set(key, { object: previous, round: this.#round });
@@ -94,12 +91,12 @@ export class ObjectStore<T extends ApiObject> {
     return { type: "upserted", object, previous };
   }
 
-  /** @returns the removal with the last state; undefined when it is not there (any more). */
+  /** Returns the removal with the object's last state, or undefined if nothing was removed. */
   remove(object: T): StoreChange<T> | undefined {
     const key = keyOf(object);
     const known = this.#objects.get(key)?.object;
     if (known === undefined) return undefined;
-    // A late removal of an object whose name was taken again meanwhile.
+    // Ignore a late removal if a new object has taken the name since.
     const other = known.metadata.uid !== object.metadata.uid;
     if (other && isNotNewer(object.metadata.resourceVersion, known.metadata.resourceVersion)) {
       return undefined;
@@ -113,7 +110,7 @@ export class ObjectStore<T extends ApiObject> {
     this.#index(key, object, undefined);
   }
 
-  /** Most changes leave the values as they are. */
+  /** Updates the indexes. Most changes do not affect the indexed values. */
   #index(key: string, before: T | undefined, after: T | undefined): void {
     for (const [name, valuesOf] of Object.entries(this.#indexes)) {
       const old = before === undefined ? [] : valuesOf(before);
@@ -139,12 +136,12 @@ function removeFrom(index: Map<string, Set<string>>, value: string, key: string)
   if (keys?.size === 0) index.delete(value);
 }
 
-/** Digits without a leading zero: a length says more than a digit, and no number is too great. */
+/** Without leading zeros, numbers of any size can be compared by length and then as strings. */
 const number = /^[1-9]\d*$/;
 
 /**
- * @returns whether a version is certainly not newer than another: equal, or a smaller number. False
- *   for versions that are no numbers, and where one is missing.
+ * Whether a version is certainly not newer than another, because it is equal or a smaller number.
+ * False if one is missing, or if they differ and are not numbers.
  */
 export function isNotNewer(version: string | undefined, than: string | undefined): boolean {
   if (version === undefined || than === undefined || version === "" || than === "") return false;

@@ -1,6 +1,7 @@
 /**
- * Whether and when a request is sent again. Source: client-go `rest/with_retry.go` (repeats what
- * the server asks to repeat) and the API conventions on which verbs are idempotent.
+ * Whether and when a request is retried.
+ *
+ * Source: client-go `rest/with_retry.go`, and the API conventions on which verbs are idempotent.
  */
 import type { ApiError } from "../api-error.ts";
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
@@ -8,35 +9,35 @@ import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 /** A request that failed. */
 export interface FailedAttempt {
   readonly error: ApiError;
-  /** Whether sending it twice does what sending it once does: GET, apply. */
+  /** Whether sending it twice has the same effect as sending it once, as with GET and apply. */
   readonly idempotent: boolean;
   /** Attempts made, 1 or more. */
   readonly attempts: number;
-  /** Time since the first attempt began, ms. */
+  /** The time since the first attempt began. */
   readonly elapsedMs: number;
-  /** Time for all attempts, ms. */
+  /** The time limit for all attempts together. */
   readonly timeoutMs: number;
-  /** Longest Retry-After that is kept to, ms; one above it is cut. Absent: each is kept to. */
+  /** A longer `Retry-After` is capped to this. Absent means no cap. */
   readonly longestAskedMs?: number | undefined;
-  /** In [0, 1). */
+  /** A random number in [0, 1). */
   readonly chance: number;
 }
 
-/** Attempts at most; above them stand the queue's retries. */
+/** Further retries are left to the work queue. */
 export const maxAttempts = 5;
 
-/** Longest wait that a server can ask for here, ms; a longer one is the caller's to decide on. */
+/** If the server asks for a longer wait, the request fails and the caller decides. */
 const longestDelayMs = 10_000;
 
 const waits = { initialMs: 100, maxMs: 2_000 };
 
-/** @returns ms to wait before the next attempt; undefined = give up. */
+/** Returns the delay before the next attempt, or undefined to give up. */
 export function retryDelayMs(failed: FailedAttempt): number | undefined {
   const { error, attempts, elapsedMs, timeoutMs, chance, longestAskedMs = Infinity } = failed;
   if (attempts >= maxAttempts || !mayRepeat(failed)) return undefined;
   const wholeMs = backoffCeilingMs(waits, attempts);
   const jitteredMs = wholeMs / 2 + (wholeMs / 2) * chance;
-  // Jitter on top of what the server asked for: it asks everybody for the same.
+  // Add jitter to `Retry-After`, because the server gives all clients the same value.
   const asked =
     error.retryAfterMs === undefined ? undefined : Math.min(error.retryAfterMs, longestAskedMs);
   const delayMs = asked === undefined ? jitteredMs : asked + jitteredMs;
@@ -46,7 +47,7 @@ export function retryDelayMs(failed: FailedAttempt): number | undefined {
 
 function mayRepeat({ error, idempotent }: FailedAttempt): boolean {
   switch (error.code) {
-    // Turned away before it was looked at.
+    // The server rejected it without processing it.
     case "TOO_MANY_REQUESTS":
       return true;
     case "SERVER_ERROR":

@@ -1,70 +1,68 @@
 /**
- * Which key is worked on next. A queue of names, not of events: a key that is added ten times
- * before its turn is worked on once, a key that is added while it is worked on is worked on again
- * afterwards, and never twice at once. Failures come back after a wait that doubles.
+ * Decides which key is reconciled next. The queue holds keys, not events. A key that is added ten
+ * times while it waits runs once. A key that is added while it runs is run again afterwards, and
+ * never twice at the same time. Failures are retried with exponential backoff.
  *
  * States of a key:
  * - absent: nothing to do. Left by `add` (ready) or `addAfter` (delayed).
- * - delayed: waits for a moment. Left when it comes, or by `add` (ready).
- * - ready: waits for a free worker. Namespaces take turns; in each, first come, first served. Left
- *   by `run` (running).
- * - running: a worker has it. Left by `done`: ready if it was added meanwhile, else delayed (a
- *   failure, or asked for later) or absent.
+ * - delayed: waits for a deadline. Left when that passes, or by `add` (ready).
+ * - ready: waits for a free worker. Namespaces are served round robin, and the keys of each in FIFO
+ *   order. Left by `run` (running).
+ * - running: a worker has it. Left by `done`: ready if it was added meanwhile, else delayed (after
+ *   a failure or a requeue) or absent.
  *
  * Source: k8s.io/client-go `util/workqueue` (queue, delaying and rate-limiting queue), with three
- * differences: thousands of objects of one namespace hold up no other; what a run itself asked for
- * ("again in 30 s") is replaced by its next run; and a queue that ends drops what has not begun,
- * since the next leader lists everything again.
+ * differences. Thousands of objects in one namespace do not hold up the others. A requeue that a
+ * run asked for ("again in 30 s") is cancelled by the key's next run. And shutdown drops the keys
+ * that have not started, because the next leader lists everything again.
  */
 import { backoffCeilingMs, type Backoff } from "../../../runtime/pure/backoff.ts";
 import { FairQueue } from "../../../runtime/pure/fair-queue.ts";
 import { DeadlineHeap } from "./deadline-heap.ts";
 import { TokenBucket, type TokenBucketOptions } from "./token-bucket.ts";
 
-/** Bounds of a queue. */
 export interface WorkQueueOptions {
-  /** Keys worked on at once, integer ≥ 1. */
+  /** The number of keys that may run at once, an integer ≥ 1. */
   readonly concurrency: number;
-  /** Waits of a key that fails again and again. @default 5 ms … 1,000 s */
+  /** The backoff of a key that fails repeatedly. @default 5 ms … 1,000 s */
   readonly backoff?: Backoff;
-  /** Failures over all keys that may come back at once. @default 10 a second, burst 100 */
+  /** The rate limit of retries over all keys. @default 10 a second, burst 100 */
   readonly retryRate?: TokenBucketOptions;
 }
 
-/** client-go's bounds of waits. */
+/** client-go's default. */
 export const defaultBackoff: Backoff = { initialMs: 5, maxMs: 1_000_000 };
 
-/** client-go's rate of failures that come back. */
+/** client-go's default. */
 export const defaultRetryRate: TokenBucketOptions = { perSecond: 10, burst: 100 };
 
 /** How a run ended. */
 export type RunOutcome =
   /** Nothing left to do. */
   | { readonly type: "settled" }
-  /** Nothing left to do now; come again after `delayMs`. */
+  /** Nothing left to do now. Requeue after `delayMs`. */
   | { readonly type: "after"; readonly delayMs: number }
-  /** Come again after a wait that doubles with each failure. */
+  /** Retry with exponential backoff. */
   | { readonly type: "failed" }
-  /** Failed, and would fail again: not before it is added again. */
+  /** It failed and would fail again, so it is not retried until it is added again. */
   | { readonly type: "terminal" };
 
-/** Everything a queue may be told. */
 export type QueueInput =
   | { readonly type: "add"; readonly key: string }
-  /** Of several moments the earliest counts. */
+  /** Of several deadlines, the earliest applies. */
   | { readonly type: "addAfter"; readonly key: string; readonly delayMs: number }
   /** Ends a run that a `run` effect began. */
   | { readonly type: "done"; readonly key: string; readonly outcome: RunOutcome }
-  /** Workers may begin: before it keys are collected only. */
+  /** Starts the workers. Until then, keys are only collected. */
   | { readonly type: "open" }
-  /** Nothing new is taken or begun; what runs may end. Final. */
+  /** No key is accepted or started any more, but running ones may finish. Final. */
   | { readonly type: "shutdown" };
 
-/** Everything a queue asks for. */
+/** What the caller must do. */
 export type QueueEffect =
-  /** Begin work on a key; it was ready for `waitedMs`. */
+  /** Reconcile a key, which has been ready for `waitedMs`. */
   | { readonly type: "run"; readonly key: string; readonly waitedMs: number }
-  /** Shut down, and the last run has ended. Once. */
+  /** The queue is shut down and the last run has ended. Emitted once. */
   | { readonly type: "drained" };
 
 interface Entry {
@@ -74,30 +72,30 @@ interface Entry {
   dirty: boolean;
   readySinceMs: number;
   startedAtMs: number;
-  /** Failures in a row. */
+  /** Consecutive failures. */
   failures: number;
-  /** When its last run wants it again; Infinity = not. */
+  /** The deadline that its last run asked for, or Infinity. */
   requeueAtMs: number;
-  /** When somebody else wants it; Infinity = not. */
+  /** The deadline from `addAfter`, or Infinity. */
   addAtMs: number;
 }
 
 /** Rebuilt when more than half of it no longer counts, but not for a handful. */
 const minHeapSize = 64;
 
-/** A rate-limited queue that never gives a key to two workers. Keys are its only memory. */
+/** A rate-limited queue that never gives a key to two workers. It stores nothing but keys. */
 export class WorkQueue {
   readonly #concurrency: number;
   readonly #backoff: Backoff;
   readonly #retries: TokenBucket;
   readonly #entries = new Map<string, Entry>();
   readonly #deadlines = new DeadlineHeap();
-  /** Ready keys, a line for each namespace. */
+  /** Ready keys, in one queue for each namespace. */
   #ready = new FairQueue<Entry>();
   #running = new Set<Entry>();
   #life: "collecting" | "open" | "shutdown" | "drained" = "collecting";
 
-  /** @throws {RangeError} for bounds outside their range. */
+  /** @throws {RangeError} if an option is out of range. */
   constructor(options: WorkQueueOptions) {
     const { concurrency, backoff = defaultBackoff, retryRate = defaultRetryRate } = options;
     if (!Number.isInteger(concurrency) || concurrency < 1) {
@@ -118,24 +116,24 @@ export class WorkQueue {
     return this.#ready.size;
   }
 
-  /** Keys that are worked on. */
+  /** Keys that are running. */
   get runningCount(): number {
     return this.#running.size;
   }
 
-  /** Keys it remembers at all: ready, running, delayed, or failed before. */
+  /** All keys that it tracks: ready, running, delayed, or with earlier failures. */
   get size(): number {
     return this.#entries.size;
   }
 
-  /** @returns for each run how long it has lasted, ms. */
+  /** How long each current run has lasted. */
   runningForMs(nowMs: number): number[] {
     return [...this.#running].map(({ startedAtMs }) => nowMs - startedAtMs);
   }
 
   /**
-   * Takes one input.
-   * @throws {Error} for a `done` of a key that does not run: that is a bug of the caller.
+   * Handles one input.
+   * @throws {Error} for `done` with a key that is not running, which is a bug in the caller.
    */
   handle(input: QueueInput, nowMs: number): QueueEffect[] {
     switch (input.type) {
@@ -162,13 +160,13 @@ export class WorkQueue {
     return this.advance(nowMs);
   }
 
-  /** @returns when a delayed key is due, ms; Infinity = none waits. */
+  /** When the next delayed key is due. Infinity if there is none. */
   nextDeadlineMs(): number {
     this.#dropStale();
     return this.#deadlines.peek()?.atMs ?? Infinity;
   }
 
-  /** Lets time pass: what is due becomes ready, what is ready and has a worker begins. */
+  /** Makes the keys that are due ready, and starts ready keys while workers are free. */
   advance(nowMs: number): QueueEffect[] {
     for (let next = this.#deadlines.peek(); next !== undefined; next = this.#deadlines.peek()) {
       if (next.atMs > nowMs) break;
@@ -245,7 +243,7 @@ export class WorkQueue {
       entry.state = "running";
       entry.dirty = false;
       entry.startedAtMs = nowMs;
-      // This run sees everything anew and says itself when it wants to be called again.
+      // This run sees the current state, and asks for its own requeue if it needs one.
       entry.requeueAtMs = Infinity;
       this.#running.add(entry);
       effects.push({ type: "run", key: entry.key, waitedMs: nowMs - entry.readySinceMs });
@@ -272,7 +270,7 @@ export class WorkQueue {
 
   #requeue(entry: Entry, nowMs: number, delayMs: number): void {
     if (this.#ends()) return;
-    // Not at once even for 0: a run that always asks for 0 would leave others no turn of the loop.
+    // Wait at least 1 ms, or a key that always asks for 0 would starve the event loop.
     entry.requeueAtMs = nowMs + Math.max(1, delayMs);
     this.#wait(entry, entry.requeueAtMs);
   }
@@ -312,7 +310,7 @@ export class WorkQueue {
   }
 }
 
-/** Of `namespace/name`; keys without one are a line of their own. */
+/** The namespace of `namespace/name`. Keys without one share a queue. */
 function namespaceOf(key: string): string {
   return key.slice(0, Math.max(0, key.indexOf("/")));
 }
