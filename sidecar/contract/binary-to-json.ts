@@ -1,4 +1,4 @@
-/** Converts protobuf to JSON as it reads it. The head of contract-payload.ts says why. */
+/** A streaming converter from protobuf to JSON. contract-payload.ts explains why. */
 import { isUtf8 } from "node:buffer";
 import { create, mergeFromBinary, ScalarType, toJson } from "@bufbuild/protobuf";
 import { WireType } from "@bufbuild/protobuf/wire";
@@ -188,7 +188,7 @@ function numberJson(field: WireField, value: number | bigint | boolean): string 
 
 const quotedNames = new WeakMap<object, string>();
 
-/** @returns its JSON, with one character for each byte of UTF-8. */
+/** @returns the name as a JSON string, with one character for each byte of its UTF-8. */
 function quotedName(named: { readonly jsonName: string }, suffix = ""): string {
   let quoted = quotedNames.get(named);
   if (quoted === undefined) {
@@ -244,7 +244,7 @@ class JsonOutput {
     }
   }
 
-  /** Writes a closing character, in the place of a last comma if there is one. */
+  /** Writes a closing character, replacing a trailing comma. */
   close(character: string): void {
     if (this.#bytes[this.#length - 1] === 0x2c) this.#length -= 1;
     this.write(character);

@@ -1,7 +1,7 @@
 /**
- * One encoding for all encodings of a message, so that a retry is recognised. Protobuf leaves the
- * order of fields and of map entries open, and Go and Python change the latter from call to call.
- * Here fields are ordered by number and entries by their keys, and unknown fields come last.
+ * A canonical encoding of a message, so that a retry is recognised. Protobuf does not define the
+ * order of fields or map entries, and Go and Python change the latter from call to call. Here
+ * fields are ordered by number, map entries by key, and unknown fields come last.
  */
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { levelsOf } from "../../runtime/pure/value-count.ts";

@@ -1,17 +1,16 @@
-/** FileDescriptorSet bytes → registry, in any order of files, within the bound. */
+/** Builds a registry from an encoded FileDescriptorSet, whose files may be in any order. */
 import { create, createFileRegistry, type FileRegistry } from "@bufbuild/protobuf";
 import { type FileDescriptorProto, FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { countDeclarations, descriptorExcess } from "../../runtime/pure/descriptor-limits.ts";
 import { readMessage } from "../../runtime/pure/read-message.ts";
 
-/** Bytes of one encoded FileDescriptorSet at most. */
 export const maxDescriptorSetBytes = 256 * 1024;
 
-/** Its values, with absent fields: some 35 for each declaration that a contract may have. */
+/** Counts absent fields too: about 35 values for each declaration that a contract may have. */
 const maxSetValues = 600_000;
 
-/** Why a contract cannot be used. A closed list. */
+/** Why a contract cannot be used. */
 export type ContractFailureCode =
   | "DESCRIPTOR_SET_TOO_LARGE"
   | "DESCRIPTOR_SET_MALFORMED"
@@ -19,7 +18,7 @@ export type ContractFailureCode =
   | "IMPORT_CYCLE"
   | "TYPE_UNKNOWN";
 
-/** What is wrong, in words that name file, type and bound. */
+/** The message names the file, type or limit. */
 export interface ContractFailure {
   readonly code: ContractFailureCode;
   readonly message: string;
@@ -31,8 +30,8 @@ export type RegistryResult =
   | { readonly ok: false; readonly failure: ContractFailure };
 
 /**
- * Reads an encoded `google.protobuf.FileDescriptorSet` that contains its imports.
- * Cost: about 1 ms per 10 KiB; done once per descriptor set.
+ * Reads an encoded `google.protobuf.FileDescriptorSet` that contains its imports. Takes about 1 ms
+ * per 10 KiB.
  */
 export function readDescriptorSet(bytes: Uint8Array): RegistryResult {
   if (bytes.length > maxDescriptorSetBytes) {
@@ -53,7 +52,7 @@ export function readDescriptorSet(bytes: Uint8Array): RegistryResult {
   }
 }
 
-/** Names that a descriptor set declares; it was read before. */
+/** Counts the declarations of a descriptor set that `readDescriptorSet` has accepted. */
 export function declarationsIn(bytes: Uint8Array): number {
   return countDeclarations(readMessage(FileDescriptorSetSchema, bytes, maxSetValues));
 }
@@ -74,7 +73,7 @@ interface Visit {
   nextImport: number;
 }
 
-/** createFileRegistry wants imports before importers; compilers differ in what they write. */
+/** Sorts files topologically. `createFileRegistry` needs imports first, and compilers differ. */
 function importsFirst(files: readonly FileDescriptorProto[]): Ordered {
   const byName = new Map(files.map((file) => [file.name, file]));
   const ordered = new Set<FileDescriptorProto>();
@@ -85,7 +84,7 @@ function importsFirst(files: readonly FileDescriptorProto[]): Ordered {
   return { ok: true, files: [...ordered] };
 }
 
-/** Depth first with a stack of its own: a chain of imports may be longer than the call stack. */
+/** Depth first with an explicit stack, because a chain of imports could overflow the call stack. */
 function visit(
   root: FileDescriptorProto,
   byName: ReadonlyMap<string, FileDescriptorProto>,

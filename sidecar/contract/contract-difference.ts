@@ -1,8 +1,9 @@
 /**
- * Whether two contracts of one route understand each other. Both are judged field by field, so that
- * a team may add a field and roll it out while the other side still has the contract of before. A
- * field that both have under one number must have one type there: messages by their own fields.
- * Names are free, and so are fields that one side lacks, unless they are required.
+ * Checks whether two contracts of one route are compatible. They are compared field by field, so
+ * that a team can roll out a new field while the other side still has the old contract. A field
+ * number that both sides use must have the same type, and message types are compared recursively.
+ * Names may differ, and one side may lack a field unless it is required.
+ *
  * Source: protobuf.dev, "Updating A Message Type".
  */
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
@@ -11,24 +12,23 @@ import type { ContractVerdict, WorkContract } from "./work-contract.ts";
 import { readDescriptorSet } from "./contract-descriptors.ts";
 import { contractHash } from "./contract-hash.ts";
 
-/** Differences that a reason names; further ones are counted. */
+/** How many differences a reason lists. Further ones are only counted. */
 const maxNamed = 3;
 
-/** Characters of a reason: names come from a peer. */
+/** A reason needs a limit, because its names come from a peer. */
 const maxReasonLength = 1_000;
 
-/** Pairs of fields that are compared: two descriptor sets could be made to have millions. */
+/** Two crafted descriptor sets could have millions of field pairs to compare. */
 const maxPairs = 100_000;
 
 /** Names of the messages of a contract, and the encoded FileDescriptorSet that describes them. */
 export type DescribedContract = Pick<WorkContract, "request" | "response" | "descriptorSet">;
 
-/** Whose contracts are compared, as a sentence names them. */
+/** How messages refer to the two sides. */
 type Sides = readonly [left: string, right: string];
 
 /**
- * Compares the contracts of a demand and a capability.
- * Cost: about 1 ms per 10 KiB of both descriptor sets.
+ * Compares the contracts of a demand and a capability. Takes about 1 ms per 10 KiB of descriptors.
  */
 export function judgeContracts(demand: WorkContract, capability: WorkContract): ContractVerdict {
   const ours = messagesOf(demand);
@@ -44,9 +44,9 @@ export function judgeContracts(demand: WorkContract, capability: WorkContract): 
 }
 
 /**
- * Compares the contract that a sidecar has with the generated code of a program that works with it.
- * @returns what differs, one clause; undefined when they understand each other, and when one of the
- *   two cannot be read.
+ * Compares a sidecar's contract with the generated code of a program.
+ * @returns a clause that describes the difference. Undefined if they are compatible, or if either
+ *   cannot be read.
  */
 export function programDifference(
   sidecar: DescribedContract,
@@ -67,7 +67,7 @@ interface Messages {
   readonly response: DescMessage;
 }
 
-/** @returns what is wrong, one clause, when there are no such messages. */
+/** @returns an error clause if the messages cannot be found. */
 function messagesOf({ request, response, descriptorSet }: DescribedContract): Messages | string {
   const read = readDescriptorSet(descriptorSet);
   if (!read.ok) return read.failure.message;
@@ -111,7 +111,7 @@ function differenceOf(left: Messages, right: Messages, sides: Sides): string | u
 
 type FieldPair = readonly [left: DescField | undefined, right: DescField | undefined];
 
-/** Fields by their numbers. */
+/** Pairs the fields of two messages by number. */
 function fieldPairs(left: DescMessage, right: DescMessage): FieldPair[] {
   const theirs = new Map(right.fields.map((field) => [field.number, field]));
   const pairs = left.fields.map((field): FieldPair => [field, theirs.get(field.number)]);
@@ -139,7 +139,7 @@ function isRequired(field: DescField | undefined): boolean {
   return field?.presence === FeatureSet_FieldPresence.LEGACY_REQUIRED;
 }
 
-/** What must be the same on both sides, and how a person calls it. */
+/** `kind` must be equal on both sides. `text` is for error messages. */
 function typeOf(field: DescField): { readonly kind: string; readonly text: string } {
   const kind =
     field.message !== undefined

@@ -1,17 +1,17 @@
 /**
- * The canonical hash of a contract: what a peer must agree on, and nothing else. It covers the
- * messages and enums reachable from request and response; source info, comments, options, file
- * names, the order of declarations and unrelated types do not change it. Both the compiler that
- * made the descriptors and the syntax they were written in are invisible, because resolved
- * properties (presence, JSON name, closedness) are hashed instead of their spelling.
+ * The canonical hash of a contract covers exactly what peers must agree on: the messages and enums
+ * reachable from the request and the response. Source info, comments, options, file names, the
+ * order of declarations and unrelated types do not change it. Neither do the compiler and the
+ * syntax version, because resolved properties (presence, JSON name, closedness) are hashed instead
+ * of their spelling.
  */
 import { createHash } from "node:crypto";
 import { ScalarType, type DescEnum, type DescField, type DescMessage } from "@bufbuild/protobuf";
 
-/** Says how the canonical text is laid out; a new layout is a new hash. */
+/** The version of the canonical form. Changing it changes every hash. */
 const layout = "spillway-contract-v1";
 
-/** The messages and enums that values of some messages can contain, those messages included. */
+/** The messages and enums that are reachable from some roots, including the roots. */
 export interface ReachableTypes {
   /** By full name. */
   readonly messages: ReadonlyMap<string, DescMessage>;
@@ -19,7 +19,7 @@ export interface ReachableTypes {
   readonly enums: ReadonlyMap<string, DescEnum>;
 }
 
-/** Walks fields from the roots. Cost: each type once. */
+/** Visits each type once. */
 export function reachableFrom(roots: readonly DescMessage[]): ReachableTypes {
   const messages = new Map<string, DescMessage>();
   const enums = new Map<string, DescEnum>();
@@ -35,10 +35,7 @@ export function reachableFrom(roots: readonly DescMessage[]): ReachableTypes {
   return { messages, enums };
 }
 
-/**
- * @returns 32 bytes: SHA-256 of the canonical text.
- * Cost: linear in the reachable types; computed once when a contract is resolved.
- */
+/** @returns the SHA-256 of the canonical form, 32 bytes. */
 export function contractHash(request: DescMessage, response: DescMessage): Uint8Array {
   const { messages, enums } = reachableFrom([request, response]);
   const canonical = [
@@ -60,7 +57,7 @@ function hashOf(canonical: unknown): Uint8Array {
   return new Uint8Array(createHash("sha256").update(JSON.stringify(canonical)).digest());
 }
 
-// By code unit, never by locale: two machines must agree.
+// Sort by code unit, not by locale, so that all hosts agree.
 function sortedByName<T>(byName: ReadonlyMap<string, T>): T[] {
   const names = [...byName.keys()].sort();
   return names.flatMap((name) => byName.get(name) ?? []);

@@ -1,17 +1,18 @@
 /**
- * Payloads of one message type: the check that each passes before it is accepted, and the
- * conversion between JSON and protobuf by the protobuf JSON mapping.
+ * The codec for payloads of one message type. It validates each payload before it is accepted, and
+ * converts between JSON and protobuf by the protobuf JSON mapping.
  *
- * A payload is never decoded into objects. What objects take depends on the engine and on the shape
- * of the data: an empty message of a type with 100 fields takes 3,000 times its two bytes, and the
- * map `{"1000": 1}` takes 12 KB. No limit that a user can work out would keep a visitor's payload
- * from ending the sidecar. So the value counter validates the bytes where they are, and both
- * conversions write their output while they read their input. Memory follows the size in bytes, and
- * time follows the number of values. Tests compare both conversions with those of protobuf-es.
+ * A payload is never decoded into objects, because their memory depends on V8 and on the shape of
+ * the data. An empty message of a type with 100 fields takes 3,000 times its two bytes, and the map
+ * `{"1000": 1}` takes 12 KB. No limit that a user can calculate would keep an untrusted payload
+ * from crashing the sidecar. So the value counter validates the bytes in place, and both
+ * conversions stream. Memory is proportional to the size in bytes, and time to the number of
+ * values. Tests compare both conversions with those of protobuf-es.
  *
  * Every valid message within the limits is accepted as protobuf, and is passed on unchanged. Not
- * every one has a JSON form: an `Any` may be of a type that the contract does not declare, and a
- * Timestamp of the year 20,000. Such a payload is refused only where somebody asks for its JSON.
+ * every one has a JSON form: an `Any` may have a type that the contract does not declare, and a
+ * Timestamp may be in the year 20,000. Such a payload is refused only when its JSON is requested.
+ *
  * Source: protobuf.dev/programming-guides/json.
  */
 import { isUtf8 } from "node:buffer";
@@ -28,28 +29,29 @@ import { jsonToBinary } from "./json-to-binary.ts";
 import { type FoundField, PayloadReader, type Spans } from "./payload-reader.ts";
 import { errorAt, PayloadError, payloadLimits } from "./payload-rules.ts";
 
-/** Why a payload is refused: the answer INVALID_PAYLOAD is made of it. */
+/** Why a payload is refused. It becomes an INVALID_PAYLOAD response. */
 export interface PayloadFailure {
   /** Full name of the message the payload should be. */
   readonly typeName: string;
-  /** Path of the field in JSON names, for example `images[2].width`; empty for the whole. */
+  /** The field's path in JSON names, such as `images[2].width`. Empty for the whole payload. */
   readonly fieldPath: string;
   /** The rule that it breaks, one clause without a full stop. */
   readonly rule: string;
 }
 
-/** A converted payload, or why it is none. */
 export type PayloadResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly failure: PayloadFailure };
 
-/** Converts and checks the payloads of one type. "Binary" is the form in which they travel. */
+/**
+ * Converts and validates the payloads of one type. "Binary" is the form that is stored and sent.
+ */
 export interface PayloadCodec {
   /** Full name of the message, or `json:NAME`. */
   readonly typeName: string;
   /** The format of a stored payload: an encoded message, or JSON text in UTF-8. */
   readonly encoding: "protobuf" | "json";
-  /** @param json UTF-8. @returns a checked binary payload. */
+  /** @param json UTF-8. @returns a validated binary payload. */
   encodeJsonText(json: Uint8Array): PayloadResult<Uint8Array>;
   /** @returns the JSON of a binary payload, as UTF-8. */
   decodeToJson(binary: Uint8Array): PayloadResult<Buffer>;

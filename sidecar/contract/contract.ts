@@ -1,7 +1,7 @@
 /**
- * A contract: what is sent and what is wanted back, resolved from a descriptor set or from the name
- * of a JSON contract. The node checks payloads with it, the HTTP edge converts them, links compare
- * its hash.
+ * A contract is the request and response types of a route, resolved from a descriptor set or from
+ * the name of a JSON contract. The node validates payloads with it, the HTTP API converts them, and
+ * the two ends of a channel compare its hash.
  */
 import { type ContractNames, jsonNameOf } from "../../runtime/pure/contract-names.ts";
 import { contractHash, jsonContractHash } from "./contract-hash.ts";
@@ -9,26 +9,22 @@ import { type ContractFailure, readDescriptorSet } from "./contract-descriptors.
 import { createPayloadCodec, type PayloadCodec } from "./contract-payload.ts";
 import { createJsonCodec } from "./json-payload.ts";
 
-/** A usable contract. */
 export interface ResolvedContract {
   readonly request: PayloadCodec;
   readonly response: PayloadCodec;
-  /** Canonical hash, 32 bytes; equal on both sides of a link. */
+  /** The canonical hash, 32 bytes (contract-hash.ts). */
   readonly hash: Uint8Array;
   /** The encoded FileDescriptorSet of both messages. Empty for a JSON contract. */
   readonly descriptorSet: Uint8Array;
 }
 
-/** A usable contract, or why it is none. */
 export type ContractResult =
   | { readonly ok: true; readonly contract: ResolvedContract }
   | { readonly ok: false; readonly failure: ContractFailure };
 
 /**
- * Finds both messages in an encoded FileDescriptorSet (at most 256 KiB, imports included).
- * A JSON contract needs none.
- * Failures: the codes of `ContractFailureCode`, each with a sentence.
- * Cost: about 1 ms per 10 KiB of descriptors; resolve once and keep.
+ * Finds both messages in an encoded FileDescriptorSet (at most 256 KiB, including imports). A JSON
+ * contract needs no set. Takes about 1 ms per 10 KiB, so cache the result.
  */
 export function resolveContract(names: ContractNames, descriptorSet: Uint8Array): ContractResult {
   if (jsonNameOf(names) !== undefined) {

@@ -1,7 +1,7 @@
 /**
- * Protobuf JSON → message, with the path of the field that was wrong. The decoder of protobuf-es
- * names only the innermost field, so on failure the JSON is walked along the descriptor and the
- * smallest part that cannot be decoded is named.
+ * Decodes protobuf JSON to a message, and reports the path of an invalid field. The decoder of
+ * protobuf-es names only the innermost field. So after a failure, this file walks the JSON along
+ * the descriptor to find the smallest part that cannot be decoded.
  */
 import { fromJson, type DescField, type DescMessage, type MessageShape } from "@bufbuild/protobuf";
 import type { JsonObject, JsonValue } from "@bufbuild/protobuf";
@@ -24,10 +24,9 @@ export type JsonDecodeResult<M> =
   | { readonly ok: false; readonly failure: JsonDecodeFailure };
 
 /**
- * Decodes a value by the protobuf JSON mapping; unknown fields are refused.
- * @param json a configuration, not a payload: each level decodes again what is below it.
- * Cost: one decode when the value is right; one per nested part when it is wrong.
- * Source: protobuf.dev/programming-guides/json.
+ * Decodes a value by the protobuf JSON mapping (protobuf.dev/programming-guides/json). Unknown
+ * fields are refused.
+ * @param json a configuration, not a payload: after a failure, each level is decoded again.
  */
 export function decodeJson<Desc extends DescMessage>(
   schema: Desc,
@@ -52,7 +51,7 @@ function tryDecode<Desc extends DescMessage>(
   }
 }
 
-/** The clause behind "from JSON: "; the part before it repeats what the path says. */
+/** The clause after "from JSON: ". The part before it only repeats the path. */
 function ruleOf(error: unknown): string {
   const message = errorMessage(error);
   const mark = message.lastIndexOf("from JSON: ");

@@ -1,6 +1,6 @@
 /**
- * JSON whose whole numbers keep all their digits, for the details of an error. `JSON.parse` rounds
- * those beyond 2^53, which clients outside JavaScript write as numbers.
+ * JSON whose integers retain all their digits, for the details of an error. `JSON.parse` rounds
+ * integers beyond 2^53, which clients in other languages write as plain numbers.
  */
 
 /** Not in TypeScript's library yet. Source: tc39.es/proposal-json-parse-with-source. */
@@ -12,14 +12,13 @@ const sourceJson = JSON as unknown as {
   rawJSON(text: string): unknown;
 };
 
-/** The longest whole number of 64 bits has 20 digits. */
+/** A 64-bit integer has at most 20 digits. */
 const wholeNumber = /^-?[1-9][0-9]{15,19}$/;
 const mayHoldOne = /(?:^|[\s:,[])-?[0-9]{16}/;
 
 /**
- * @returns the value of a JSON text, with a bigint for each whole number of up to 20 digits that a
- *   double cannot tell from its neighbours.
- * @throws {SyntaxError} as `JSON.parse` does.
+ * Parses JSON. An integer of up to 20 digits that is not a safe integer becomes a bigint.
+ * @throws {SyntaxError} like `JSON.parse`.
  */
 export function parseExactJson(text: string): unknown {
   // A reviver makes parsing ten times slower.
@@ -29,7 +28,7 @@ export function parseExactJson(text: string): unknown {
   );
 }
 
-/** The text of a value of `parseExactJson`. */
+/** The inverse of `parseExactJson`. */
 export function exactJsonText(value: unknown): string {
   return JSON.stringify(value, (_key, part: unknown) =>
     typeof part === "bigint" ? sourceJson.rawJSON(String(part)) : part,

@@ -1,7 +1,6 @@
 /**
- * Payloads of a JSON contract: any JSON value, as its text in UTF-8. The text is validated where it
- * is and passed on unchanged, so numbers keep all their digits and objects the order of their keys.
- * Source: RFC 8259.
+ * Payloads of a JSON contract: any JSON value, in UTF-8. It is validated in place and passed on
+ * unchanged, which preserves the digits of numbers and the order of keys. Source: RFC 8259.
  */
 import { isUtf8 } from "node:buffer";
 import { hash } from "node:crypto";
@@ -68,9 +67,9 @@ function comparedForm(json: Uint8Array): Uint8Array | string {
 }
 
 /**
- * One text for all spellings of a value: without white space, with sorted keys, and with one form
- * for each string and number. Of two members with one key the last counts, as in `JSON.parse`.
- * Unlike RFC 8785 it does not round numbers, because two 64-bit ids must stay different.
+ * The canonical form of a value: no white space, sorted keys, and one spelling for each string and
+ * number. If a key is repeated, the last one wins, as in `JSON.parse`. Unlike RFC 8785 it does not
+ * round numbers, because two 64-bit ids must stay different.
  */
 function canonicalValue(reader: JsonReader): string {
   const kind = reader.kind();

@@ -1,4 +1,4 @@
-/** Reads JSON token by token, without making objects of it. Source: RFC 8259. */
+/** A pull parser that reads JSON token by token, without building objects. Source: RFC 8259. */
 import { PayloadError } from "./payload-rules.ts";
 
 /** What the next value is, by its first character. */
@@ -15,7 +15,7 @@ export function byteOrderMarkBytes(bytes: Uint8Array): number {
   return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 3 : 0;
 }
 
-/** Its methods throw a `PayloadError` at what is no JSON. Check the depth first. */
+/** Its methods throw a `PayloadError` on invalid JSON. It recurses, so check the depth first. */
 export class JsonReader {
   /** Offset of the next byte. */
   at = 0;
@@ -66,7 +66,7 @@ export class JsonReader {
     return this.#decoded(start, this.at - 1);
   }
 
-  /** Reads a number, a boolean or null. @returns it as it is written, with all its digits. */
+  /** Reads a number, a boolean or null. @returns its source text, with all digits. */
   literal(): string {
     this.#peek();
     const start = this.at;
@@ -80,7 +80,7 @@ export class JsonReader {
 
   /**
    * Validates a value and steps over it.
-   * @param onMember is called in front of the value of each member in it.
+   * @param onMember called before the value of each member, at any depth.
    */
   skip(onMember?: (name: string, objectAt: number) => void): void {
     const kind = this.kind();
@@ -119,7 +119,7 @@ export class JsonReader {
     this.#expect(0x7d);
   }
 
-  /** @returns whether it has escapes. */
+  /** Steps over the rest of a string. @returns whether it has escapes. */
   #stepOverString(): boolean {
     const bytes = this.#bytes;
     let hasEscapes = false;
@@ -137,7 +137,7 @@ export class JsonReader {
     return hasEscapes;
   }
 
-  /** @param at the byte behind a backslash. */
+  /** @param at the offset of the byte after a backslash. */
   #checkEscape(at: number): void {
     if (escapedCharacters.has(this.#bytes[at] ?? 0)) return;
     if (unicodeEscape.test(this.#decoded(at, at + 5))) return;

@@ -5,7 +5,7 @@ import type { WireField } from "../../runtime/pure/wire-layout.ts";
 import type { JsonReader } from "./json-reader.ts";
 import { PayloadError, shortened } from "./payload-rules.ts";
 
-/** The value of a field that is no message. A string may also be its UTF-8. */
+/** The value of a field that is not a message. A string may also be given as UTF-8 bytes. */
 export type Scalar = number | bigint | boolean | string | Uint8Array;
 
 /** The name of a type in a .proto file, which is also that of its method in reader and writer. */
@@ -37,7 +37,7 @@ export function writeScalar(writer: BinaryWriter, field: WireField, value: Scala
 /** The refusal of the next value, which is of the wrong kind. */
 export function wrongKind(json: JsonReader, expected: string): PayloadError {
   const kind = json.kind();
-  // What is no JSON at all is refused as that.
+  // If the value is not valid JSON, report that instead.
   json.skip();
   return new PayloadError(`expected ${expected}, got ${kind}`);
 }
@@ -86,7 +86,7 @@ export function keyOfJson(name: string, field: WireField): Scalar {
 }
 
 const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?$/;
-/** No longer than a number of 64 bits: `BigInt` takes minutes for millions of digits. */
+/** At most 20 digits, because `BigInt` takes minutes for millions. */
 const integer = /^[+-]?\d{1,20}$/;
 
 /** @returns undefined when the type cannot hold it. */
@@ -126,12 +126,12 @@ function enumOf(source: string, type: DescEnum): number | undefined {
   return typeof value === "number" && (type.open || value in type.value) ? value : undefined;
 }
 
-/** Either alphabet, with or without padding and line breaks. */
+/** Accepts both alphabets, with or without padding and line breaks. */
 function bytesOf(base64: string): Uint8Array {
   const end = base64.search(/[^\w+/\t\n\r -]/);
   const bytes = Buffer.from(base64, "base64");
   if (end < 0 || /^[=\t\n\r ]*$/.test(base64.slice(end))) {
-    // A last group of one character is no byte, and Node would drop it.
+    // A last group of one character is invalid, but Node would silently drop it.
     let length = end < 0 ? base64.length : end;
     if (/\s/.test(base64)) {
       for (let at = length - 1; at >= 0; at--) if (base64.charCodeAt(at) <= 0x20) length -= 1;

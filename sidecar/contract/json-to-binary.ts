@@ -1,4 +1,4 @@
-/** Converts JSON to protobuf as it reads it. The head of contract-payload.ts says why. */
+/** A streaming converter from JSON to protobuf. contract-payload.ts explains why. */
 import { fromJson } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import type { Duration } from "@bufbuild/protobuf/wkt";
@@ -35,7 +35,7 @@ export function jsonToBinary(json: Uint8Array, layout: WireLayout, types: WireLa
   return binary;
 }
 
-/** An empty writer whose buffer is small. To allocate one takes longer than a small payload. */
+/** A small writer for reuse. Allocating one takes longer than encoding a small payload. */
 let spareWriter: BinaryWriter | undefined;
 const maxSpareBytes = 16 * 1024;
 
@@ -171,8 +171,8 @@ class Encoder {
   }
 
   /**
-   * Looks ahead for the `@type` of the next object, which may be its last member. It notes those of
-   * all objects inside on the way, so that no byte is read again for each `Any` around it.
+   * Looks ahead for the `@type` of the next object, which may be its last member. It also records
+   * the offsets for all nested objects, so that no byte is read again for each enclosing `Any`.
    */
   #typeUrl(): string | undefined {
     const json = this.#json;
@@ -189,7 +189,7 @@ class Encoder {
     return typeUrl;
   }
 
-  /** A well-known type stands in the member `value`. */
+  /** A well-known type is wrapped in the member `value`. */
   #valueOfAny(content: WireLayout): void {
     const rule = `is an Any of ${content.schema.typeName}, which needs @type and value, and no more`;
     let count = 0;
@@ -234,7 +234,7 @@ class Encoder {
 
 function isZero(value: Scalar): boolean {
   const hasLength = typeof value === "string" || typeof value === "object";
-  // Minus zero is a value of its own.
+  // Negative zero is not the zero value.
   return hasLength ? value.length === 0 : Object.is(Number(value), 0);
 }
 

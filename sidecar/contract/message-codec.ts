@@ -1,6 +1,6 @@
 /**
- * One message type as bytes, and as the descriptor set that names it. The SDK is generic in
- * its message types; the casts that this needs live here.
+ * Codecs and descriptor sets for the SDK. The SDK is generic in its message types, and the casts
+ * that this needs are confined to this file.
  */
 import { create, createRegistry, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { DescFile, Message, MessageInitShape } from "@bufbuild/protobuf";
@@ -14,15 +14,15 @@ import { payloadLimits } from "./payload-rules.ts";
 /** A message, or a plain object with some of its fields. In a JSON contract, the value itself. */
 export type MessageInput<M> = [M] extends [Message] ? M | MessageInitShape<GenMessage<M>> : M;
 
-/** Turns one type of message into what is carried, and back. */
+/** Encodes and decodes one type of message. */
 export interface MessageCodec<M> {
   /** Full name of the message, for example `thumbnails.ThumbnailRequest`, or `json:NAME`. */
   readonly typeName: string;
-  /** Completes a plain object to a message; a message stays itself. */
+  /** Turns a plain object into a message. A message is returned unchanged. */
   create(input: MessageInput<M>): M;
   /** @throws {Error} naming the field whose value its type cannot hold. */
   toBinary(message: M): Uint8Array;
-  /** @throws {Error} when the bytes are no such message. */
+  /** @throws {Error} if the bytes are not a valid message of this type. */
   fromBinary(bytes: Uint8Array): M;
 }
 
@@ -31,7 +31,8 @@ const recursionLimit = 2 * payloadLimits.maxDepth + 2;
 
 /**
  * The codec of a generated message schema.
- * @param contract request and response: their files declare extensions, and what an `Any` holds.
+ * @param contract the request and response schemas. Their files declare the extensions and `Any`
+ *   types.
  */
 export function messageCodec<M>(
   schema: GenMessage<M & Message>,

@@ -1,5 +1,5 @@
 /**
- * Finds the fields of an encoded payload where they are, by the rules of protobuf for fields that
+ * Locates the fields of an encoded payload in place. It follows protobuf's rules for fields that
  * occur more than once: the last scalar, map key or member of a oneof wins, lists are appended, and
  * messages are merged. So two concatenated messages read as one.
  */
@@ -19,7 +19,7 @@ import { errorAt, PayloadError, payloadLimits } from "./payload-rules.ts";
 /** Ranges of the payload, flat: start, end, start, end. An empty range is a zero value. */
 export type Spans = readonly number[];
 
-/** A field that is there. */
+/** A field that is present. */
 export interface FoundField {
   readonly field: WireField;
   /** Its values without tags and lengths. A single scalar has one span. */
@@ -32,7 +32,7 @@ export interface Unpacked {
   readonly spans: Spans;
   /** Undefined when the contract does not declare the type. */
   readonly layout: WireLayout | undefined;
-  /** Levels around the content. */
+  /** The nesting depth around the content. */
   readonly depth: number;
 }
 
@@ -50,7 +50,7 @@ export function spansOf(found: readonly FoundField[], number: number): Spans {
 export class PayloadReader {
   readonly bytes: Buffer;
   readonly whole: Spans;
-  /** Those of `bytes`, whose getters are slow. */
+  /** Cached from `bytes`, whose getters are slow. */
   readonly #buffer: ArrayBufferLike;
   readonly #offset: number;
   readonly #types: WireLayouts;
@@ -175,7 +175,7 @@ export class PayloadReader {
     const typeUrl = this.bytes.toString("utf8", start, end);
     const spans = spansOf(any, 2);
     const layout = this.#types.ofTypeUrl(typeUrl);
-    // The fields of an ordinary message stand in the object of the Any itself.
+    // In JSON, the fields of an ordinary message are members of the Any's own object.
     const around = layout?.form === "object" ? depth - 1 : depth;
     if (layout !== undefined) this.#count(layout, this.view(spans), around);
     return { typeUrl, spans, layout, depth: around };

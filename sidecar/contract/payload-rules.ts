@@ -1,18 +1,17 @@
 /** The limits of a payload, and the error for one that breaks a rule. */
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/**
- * With the limit in bytes, all that a payload must keep. docs/decisions/work.md has the
- * measurements.
- */
+/** The only limits of a payload besides its size. docs/decisions/work.md has the measurements. */
 export const payloadLimits = { maxDepth: 100, maxValues: 2_000_000 } as const;
 
-/** JSON that is made of a payload. It repeats names, and a control character takes six bytes. */
+/**
+ * The limit on a payload's JSON, which repeats names and takes six bytes for a control character.
+ */
 export const maxJsonBytes = 64 * 1_048_576;
 
 /** The message is the rule that is broken, one clause without a full stop. */
 export class PayloadError extends Error {
-  /** In JSON names, for example `.images[2].width`. It grows while the error passes outward. */
+  /** In JSON names, such as `.images[2].width`. It grows as the error propagates. */
   path = "";
 }
 
@@ -36,7 +35,7 @@ export function unknownTypeError(typeUrl: string): PayloadError {
   );
 }
 
-/** A part of a payload as an error may show it. */
+/** Truncates a part of a payload for an error message. */
 export function shortened(part: string): string {
   return part.length > 200 ? `${part.slice(0, 200).toWellFormed()}…` : part;
 }

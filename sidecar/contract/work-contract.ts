@@ -1,19 +1,19 @@
-/** What is sent and wanted. */
+/** The request and response types of a demand or a capability. */
 export interface WorkContract {
   /** Full name of the request message, or `json:NAME`. */
   readonly request: string;
   /** Full name of the response message, or `json:NAME`. */
   readonly response: string;
-  /** Canonical hash of both, SHA-256, 32 bytes. Sides with the same one understand each other. */
+  /** The canonical SHA-256 of both types. Contracts with equal hashes are compatible. */
   readonly contractHash: Uint8Array;
-  /** Encoded google.protobuf.FileDescriptorSet: what sides with another hash are judged by. */
+  /** An encoded FileDescriptorSet, with which contracts of different hashes are compared. */
   readonly descriptorSet: Uint8Array;
 }
 
-/** Whether a demand and a capability whose contracts have different hashes fit. */
+/** The result of comparing a demand and a capability whose contracts have different hashes. */
 export interface ContractVerdict {
-  /** What differs, one clause; undefined: they understand each other. */
+  /** A clause that describes the difference. Undefined if they are compatible. */
   readonly difference: string | undefined;
-  /** False: the descriptor set is not that of the hash, so nobody else is judged by it. */
+  /** Whether the descriptor set matches its hash. If not, do not cache the result for that hash. */
   readonly isProved: boolean;
 }

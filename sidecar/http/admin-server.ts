@@ -1,4 +1,3 @@
-/** The listener for probes and scrapers; nothing else is on it. */
 import type { FastifyInstance } from "fastify";
 import type { Metrics, Readiness } from "../../runtime/index.ts";
 import { CachedMetrics } from "../../runtime/cached-metrics.ts";
@@ -7,24 +6,23 @@ import { closeServer, createServer, listenOn, type ServerComponents } from "./ht
 import { apiLimits } from "./limits.ts";
 import { refuseWebPages } from "./web-pages.ts";
 
-/** What the admin listener works with. */
 export interface AdminComponents extends ServerComponents {
   readonly readiness: () => Readiness;
-  /** Whether there is a configuration, or has been one since the start. */
+  /** Whether the sidecar has received a configuration since its start. */
   readonly isConfigured: () => boolean;
   /** What `/metrics` exposes. */
   readonly exposition: Pick<Metrics, "expose" | "contentType">;
 }
 
 /**
- * `/readyz?configured` asks for the first configuration alone. The kubelet does: a pod that works
- * stays ready, whatever its sidecar finds to mend later.
+ * `/readyz?configured` checks only that the first configuration has arrived. The kubelet uses it,
+ * so that a working pod stays ready even if its sidecar reports a problem later.
  */
 interface ReadyQuery {
   readonly Querystring: { readonly configured?: string };
 }
 
-/** `/healthz`, `/readyz`, `/metrics`. */
+/** The listener for probes and scrapers: `/healthz`, `/readyz` and `/metrics`. */
 export class AdminServer {
   /** For tests that inject calls. */
   readonly app: FastifyInstance;
@@ -32,17 +30,18 @@ export class AdminServer {
 
   constructor(components: AdminComponents) {
     this.#components = components;
-    // Everybody reaches it: who sends without a pause would leave the kubelet no turn.
+    // Anybody can reach this port, and a client that never stops sending must not starve the
+    // kubelet.
     const bounds = { max: apiLimits.opsConnections, maxInFlight: 1, isPublic: true };
     this.app = createServer(components, bounds);
-    // No route has a body. For its 404, Fastify would buffer each tiny chunk of a stranger.
+    // No route has a body. Fastify would still buffer every tiny chunk of one before its 404.
     this.app.removeAllContentTypeParsers();
     this.app.addHook("onRequest", async (_request, reply) => {
       void reply.header("connection", "close");
     });
-    // In a pod it is on the pod's address, and scrapers may call it by any name.
+    // Only on loopback: scrapers may call the pod's address by any host name.
     refuseWebPages(this.app, ({ socket }) => isLoopback(socket.localAddress));
-    // Alive = this process answers; whether it can do its work is readyz.
+    // Liveness means only that the process responds.
     this.app.get("/healthz", async () => ({ status: "ok" }));
     this.app.get<ReadyQuery>("/readyz", async ({ query }, reply) => {
       const { ready, reasons } = components.readiness();
@@ -67,7 +66,6 @@ export class AdminServer {
     return listenOn(this.app, address);
   }
 
-  /** Stops listening. */
   close(): Promise<void> {
     return closeServer(this.app, this.#components.timers, 0);
   }

@@ -1,4 +1,4 @@
-/** How answers are described: OpenAPI's response entries of the routes. */
+/** Builds the OpenAPI response entries of routes. */
 import { jsonMediaType, protobufMediaType, registeredProtobufMediaType } from "./media-type.ts";
 import { problemMediaType } from "./problem.ts";
 import { problemStatus, type ProblemCode } from "./refusal.ts";
@@ -18,17 +18,16 @@ const problemSchema = {
   },
 } as const;
 
-/** A media type and what it holds, as OpenAPI writes it. */
+/** An OpenAPI `content` object: a schema for each media type. */
 export type ContentSchema = Readonly<Record<string, { readonly schema: object }>>;
 
-/** A payload: a message of the contract in either form. */
+/** A message of the contract, as JSON or protobuf. */
 export const payloadContent: ContentSchema = {
   [jsonMediaType]: { schema: { description: "The message as JSON." } },
   [registeredProtobufMediaType]: { schema: { description: "The encoded message." } },
   [protobufMediaType]: { schema: { description: "The encoded message." } },
 };
 
-/** @returns the response entry of a JSON answer. */
 export function jsonAnswer(
   description: string,
   schema: object,
@@ -38,15 +37,15 @@ export function jsonAnswer(
   return { description, content, ...(headers === undefined ? {} : { headers }) };
 }
 
-/** @returns the response entry of an answer without a body. */
+/** A response without a body. */
 export function emptyAnswer(description: string, headers?: object): object {
   return { description, type: "null", ...(headers === undefined ? {} : { headers }) };
 }
 
-/** Problems that any call of the application interface may be answered with. */
+/** The problems that every route of the application API can return. */
 const everywhere: readonly ProblemCode[] = ["INVALID_ARGUMENT", "INTERNAL", "NOT_CONFIGURED"];
 
-/** @returns the response entries of problems, by status: those given, and those of every call. */
+/** The error responses by status: the given codes and the common ones. */
 export function problemAnswers(...codes: readonly ProblemCode[]): Record<string, object> {
   const answers: Record<string, object> = {};
   for (const code of [...codes, ...everywhere]) {
@@ -60,7 +59,7 @@ export function problemAnswers(...codes: readonly ProblemCode[]): Record<string,
   return answers;
 }
 
-/** An object schema of an answer. */
+/** The schema of a response object whose properties are all required. */
 export function answerObject(properties: Readonly<Record<string, object>>): object {
   return { type: "object", required: Object.keys(properties), properties };
 }

@@ -1,13 +1,15 @@
 import type { Refusal } from "./refusal.ts";
 
-/** `REFUSED`: a body, while it was parsed. `LISTEN_FAILED`: a listener cannot be opened. */
+/**
+ * `REFUSED`: a body was rejected while it was parsed. `LISTEN_FAILED`: a listener cannot be opened.
+ */
 export type ApiErrorCode = "REFUSED" | "LISTEN_FAILED";
 
-/** The error of the api room; match on `code`. */
+/** The error class of the HTTP module. */
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly code: ApiErrorCode;
-  /** What the client is answered, when `REFUSED`. */
+  /** With `REFUSED`: the response for the client. */
   readonly refusal: Refusal | undefined;
 
   constructor(code: ApiErrorCode, message: string, options?: ErrorOptions & { refusal?: Refusal }) {

@@ -1,4 +1,3 @@
-/** The application's listener: HTTP/1.1 and gRPC on a unix socket, or on a port. */
 import type { FastifyInstance } from "fastify";
 import type { Clock } from "../../runtime/pure/ports.ts";
 import { StreamBook } from "./event-stream.ts";
@@ -16,7 +15,6 @@ import { listenOnSocket } from "./unix-socket.ts";
 /** Adds routes to a server. Called twice: the second time for the OpenAPI document. */
 export type AppRoutes = (app: FastifyInstance, streams: StreamBook) => Promise<void>;
 
-/** What the listener works with. */
 export interface AppServerComponents extends ServerComponents, BudgetContext {
   readonly clock: Clock;
   readonly node: { readonly configured: boolean };
@@ -24,13 +22,15 @@ export interface AppServerComponents extends ServerComponents, BudgetContext {
   readonly streamRoutes: readonly StreamRoute[];
 }
 
-/** How callers of one listener prove themselves. */
+/** How the clients of a listener authenticate. */
 export interface AppServerOptions {
-  /** Each call must bear it; absent: whoever may open the socket may call. */
+  /**
+   * The bearer token that each call must present. @default anybody who can open the socket may call
+   */
   readonly token?: string;
 }
 
-/** The application interface of one sidecar, on one listener. */
+/** Serves the application API, HTTP/1.1 and gRPC, on one unix socket or port. */
 export class AppServer {
   /** For tests that inject calls; `listen` serves the same. */
   readonly app: FastifyInstance;
@@ -41,12 +41,12 @@ export class AppServer {
   #closing = false;
 
   private constructor(components: AppServerComponents, { token }: AppServerOptions) {
-    // Strangers reach only the port. On the socket, a program may pipeline any number of requests.
+    // Only the port has untrusted clients. On the socket, a program may pipeline without limit.
     const maxInFlight = token === undefined ? undefined : apiLimits.unanswered;
-    // The socket's connection queue limits its connections, and evicts none.
+    // On the socket, the connection queue enforces the limit and evicts nothing.
     const max = token === undefined ? Infinity : apiLimits.connections;
     this.app = createServer(components, { max, maxInFlight });
-    // A body may wait for the budget. The client's own time is limited where the body is read.
+    // A body may have to wait for the budget. `readRequestBody` limits the client's own time.
     this.app.server.requestTimeout = apiLimits.waitMs;
     this.#components = components;
     this.#streams = new StreamBook(components);
@@ -60,7 +60,7 @@ export class AppServer {
     this.#grpc = new GrpcServer(this.app.server, options, components);
   }
 
-  /** Makes the routes; nothing listens yet. */
+  /** Registers the routes, without listening yet. */
   static async create(
     components: AppServerComponents,
     options: AppServerOptions = {},
@@ -74,8 +74,8 @@ export class AppServer {
   }
 
   /**
-   * Listens on a unix socket, for its owner and group.
-   * @throws {ApiError} `LISTEN_FAILED` naming path and cause.
+   * Listens on a unix socket that its owner and group may open.
+   * @throws {ApiError} `LISTEN_FAILED`, with the path and the cause.
    */
   listen(socketPath: string): Promise<void> {
     return listenOnSocket(this.app, socketPath, 0o660, this.#components.timers);
@@ -93,8 +93,8 @@ export class AppServer {
   }
 
   /**
-   * Ends every stream, refuses new calls with DRAINING, lets answers under way go out.
-   * @param graceMs after it every connection is cut. @default 2,000
+   * Ends every stream, refuses new calls with DRAINING, and waits for responses in flight.
+   * @param graceMs after this time every connection is destroyed. @default 2,000
    */
   async close(graceMs = 2_000): Promise<void> {
     this.#closing = true;
@@ -105,7 +105,7 @@ export class AppServer {
     await closeServer(this.app, timers, graceMs).finally(cancel);
   }
 
-  /** Why a call of either protocol is not served at all. */
+  /** The checks that every HTTP and gRPC call must pass. */
   #refusalOf(authorization: string | undefined): Refusal | undefined {
     if (this.#token !== undefined && !holdsToken(authorization, this.#token)) {
       const detail = "Send the header Authorization: Bearer, with the content of the token file.";

@@ -1,8 +1,7 @@
-/** A bearer token: RFC 6750 §2.1. */
 import { createHash, timingSafeEqual } from "node:crypto";
 
 /**
- * Whether a header bears the token. Takes the same time however much of it is right.
+ * Checks a bearer token (RFC 6750 §2.1) in constant time.
  * @param header the value of `Authorization`.
  */
 export function holdsToken(header: string | undefined, token: string): boolean {

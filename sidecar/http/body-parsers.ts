@@ -1,11 +1,11 @@
-/** How bodies are taken: payloads and sessions as bytes, everything else as bounded JSON. */
+/** Body parsers: payloads and sessions are read as bytes, everything else as JSON with limits. */
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { parseJsonBody } from "./json-body.ts";
 import { jsonMediaType, protobufMediaType, registeredProtobufMediaType } from "./media-type.ts";
 import type { BudgetContext } from "./program-budget.ts";
 import { readRequestBody } from "./read-body.ts";
 
-/** Payload routes: the handler gets the bytes and converts them by the contract. */
+/** For payload routes. The handler gets the bytes and converts them with the contract. */
 export function takePayloads(app: FastifyInstance, context: BudgetContext): void {
   app.removeAllContentTypeParsers();
   app.addContentTypeParser(
@@ -14,7 +14,7 @@ export function takePayloads(app: FastifyInstance, context: BudgetContext): void
   );
 }
 
-/** Routes that take any bytes: their type is not kept, so it is not looked at either. */
+/** For routes that accept any bytes. The content type is not stored, so it is ignored. */
 export function takeBytes(app: FastifyInstance, context: BudgetContext): void {
   app.removeAllContentTypeParsers();
   app.addHook("onRequest", (request, _reply, done) => {
@@ -24,7 +24,7 @@ export function takeBytes(app: FastifyInstance, context: BudgetContext): void {
   app.addContentTypeParser("*", (request: FastifyRequest) => readRequestBody(request, context));
 }
 
-/** Other routes: JSON; an absent body is an empty object. */
+/** For all other routes. An absent body becomes an empty object. */
 export function takeJson(
   app: FastifyInstance,
   context: BudgetContext,

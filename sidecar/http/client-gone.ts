@@ -1,7 +1,7 @@
 import type { FastifyReply } from "fastify";
 import type { Socket } from "node:net";
 
-/** Calls `onGone` once if the client goes away before its response has been sent. */
+/** Calls `onGone` once if the client disconnects before its response has been sent. */
 export function onClientGone({ raw }: FastifyReply, onGone: () => void): void {
   let isSent = false;
   raw.on("finish", () => {
@@ -13,8 +13,8 @@ export function onClientGone({ raw }: FastifyReply, onGone: () => void): void {
 }
 
 /**
- * Creates the controller for the waits of a call. It aborts when the client goes away before its
- * response has been sent. A signal takes microseconds to make, so one serves all waits of a call.
+ * Creates a controller that aborts when the client disconnects before its response has been sent.
+ * Creating a signal takes microseconds, so all waits of a call share one.
  */
 export function untilClientGone(reply: FastifyReply): AbortController {
   const controller = new AbortController();
@@ -23,20 +23,23 @@ export function untilClientGone(reply: FastifyReply): AbortController {
 }
 
 interface LastAnswer {
-  /** Received when the answer was out; more means that a later request came. */
+  /**
+   * The socket's count when the response was sent. A higher one means that another request came.
+   */
   readonly bytesRead: number;
   readonly onUnread: () => void;
 }
 
 /**
- * Finds answers that were sent but not read. The kernel resets a connection when its client closes
- * it with bytes left to read; a client that has read everything ends it without an error.
+ * Detects responses that were sent but not read. The kernel resets a connection if the client
+ * closes it with unread bytes, whereas a client that has read everything closes it without an
+ * error.
  */
 export class UnreadAnswers {
   readonly #last = new WeakMap<Socket, LastAnswer>();
 
   /**
-   * Call it when an answer is out.
+   * Call this when a response has been sent.
    * @param onUnread called if the client resets the connection before its next request.
    */
   watch(socket: Socket, onUnread: () => void): void {

@@ -1,14 +1,14 @@
 /**
- * Lets connections to a unix socket wait when the limit is reached. Only trusted programs can open
- * the socket, so none of their connections is closed in the middle of a call to make room.
+ * Queues the connections of a unix socket when the limit is reached. Only trusted programs can open
+ * the socket, so no connection is evicted in the middle of a call.
  *
- * A waiting connection is accepted but not read, which costs a file descriptor and little memory.
- * While any wait, clients are asked to close their connections after the response, and idle
- * keep-alive connections are closed once a second.
+ * A waiting connection is accepted but not read, which takes a file descriptor and little memory.
+ * While any are waiting, responses ask clients to close their connections, and idle keep-alive
+ * connections are closed once a second.
  *
- * A call that waits for another program must not keep that program out. So in the same rhythm, the
- * connections of such calls are parked: they stay open and give their permits back. Each takes
- * about 27 KB, so their number is limited too. Beyond it, the calls are told to stop waiting.
+ * A long poll waits for another program, and must not lock that program out. So once a second, the
+ * connections of long polls are parked: they stay open and return their permits. Each takes about
+ * 27 KB, so their number is limited too. Beyond that limit, long polls are made to respond.
  */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -18,7 +18,7 @@ import { apiLimits } from "./limits.ts";
 
 const makeRoomEveryMs = 1_000;
 
-/** For each connection, what stops its calls that wait for another program. */
+/** For each connection, the functions that stop its long polls. */
 const longPolls = new WeakMap<Socket, (() => void)[]>();
 
 /**
@@ -40,7 +40,6 @@ export async function longPoll<T>(
   }
 }
 
-/** The limits of a connection queue. */
 export interface ConnectionLimits {
   /** How many connections are served at once. */
   readonly permits: number;
@@ -48,7 +47,7 @@ export interface ConnectionLimits {
   readonly maxParked: number;
 }
 
-/** @param server has all its listeners for connections, and does not listen yet. */
+/** @param server must have all its `connection` listeners, and must not be listening yet. */
 export function queueConnections(
   server: Server,
   { permits, maxParked }: ConnectionLimits,
@@ -58,7 +57,7 @@ export function queueConnections(
   const slots = new Semaphore({ permits, maxWaiting: apiLimits.waitingConnections, deadline });
   const handlers = server.listeners("connection");
   const waiting = new Set<Socket>();
-  /** The connections that have a permit, and what gives it back. */
+  /** The connections that have a permit, each with the function that releases it. */
   const served = new Map<Socket, () => void>();
   const parked = new Set<Socket>();
   const makeRoom = (): void => {

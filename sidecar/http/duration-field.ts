@@ -1,7 +1,7 @@
 import { parseDuration } from "../../runtime/index.ts";
 import type { Result } from "./refusal.ts";
 
-/** An optional duration of a field. Refusal: INVALID_ARGUMENT that names the field. */
+/** Parses an optional duration. The refusal is an INVALID_ARGUMENT that names the field. */
 export function durationOf(
   text: string | undefined,
   fieldPath: string,

@@ -1,4 +1,4 @@
-/** What fastify and Node refuse by themselves, as refusals of the closed list. */
+/** Converts the errors of Fastify and Node to refusals. */
 import type { FastifyError, FastifyRequest } from "fastify";
 import { ApiError } from "./api-error.ts";
 import { unsupportedMediaType } from "./media-type.ts";
@@ -6,7 +6,7 @@ import type { Refusal } from "./refusal.ts";
 
 type Breach = NonNullable<FastifyError["validation"]>[number];
 
-/** Places of a request under the names that field paths use; the body has no prefix. */
+/** The prefix of a field path for each part of a request. The body has none. */
 const placeNames: Readonly<Record<string, string>> = {
   params: "path",
   querystring: "query",
@@ -14,8 +14,8 @@ const placeNames: Readonly<Record<string, string>> = {
 };
 
 /**
- * @param error anything thrown between the socket and the handler's end.
- * @returns the refusal; `INTERNAL` for what no client can cause.
+ * @param error anything that was thrown while the request was read or handled.
+ * @returns `INTERNAL` for errors that a client cannot cause.
  */
 export function refusalOfError(error: unknown, request: FastifyRequest): Refusal {
   if (error instanceof ApiError && error.refusal !== undefined) return error.refusal;
@@ -31,7 +31,7 @@ export function refusalOfError(error: unknown, request: FastifyRequest): Refusal
     case "FST_ERR_CTP_INVALID_MEDIA_TYPE":
     case "FST_ERR_CTP_EMPTY_TYPE":
       return unsupportedMediaType(request.headers["content-type"] ?? "");
-    // A path is not repeated: it may name a session.
+    // The path is not echoed, because it may contain a session id.
     case "FST_ERR_MAX_PARAM_LENGTH": {
       const detail = "A part of the path is longer than any name, ticket or id.";
       return { code: "INVALID_ARGUMENT", detail, fieldPath: "path" };
@@ -50,7 +50,7 @@ export function refusalOfError(error: unknown, request: FastifyRequest): Refusal
 }
 
 /**
- * Checks a part of a body that the route's schema leaves out, so that it can be refused alone.
+ * Validates a part of a body that the route's schema omits, so that only this part is refused.
  * @param schema is compiled once for each route, so pass the same object each time.
  * @param pointer where the part is in the body, for example `/settle/2`.
  */
@@ -75,11 +75,11 @@ function isFastifyError(error: unknown): error is FastifyError {
   return error instanceof Error && "code" in error && typeof error.code === "string";
 }
 
-/** The first rule of the route's schema that was broken. */
+/** The refusal for the first violation of the route's schema. */
 function refusalOfBreach(breach: Breach, place: string, request: FastifyRequest): Refusal {
   const path = fieldPathOf(breach);
   const prefix = placeNames[place];
-  // Node reads header names in lower case; they are written `Spillway-Priority`.
+  // Node lower-cases header names. Show them as documented: `Spillway-Priority`.
   const shownPath =
     place === "headers" ? path.replace(/(^|-)[a-z]/g, (it) => it.toUpperCase()) : path;
   const fieldPath = [prefix, shownPath]
@@ -101,9 +101,9 @@ function refusalOfBreach(breach: Breach, place: string, request: FastifyRequest)
   };
 }
 
-/** A text of a body is told by its length: it may be anything, and is not repeated. */
+/** Reports only the length of a string in a body. Its content may be private. */
 function tooLong({ instancePath, params }: Breach, fieldPath: string, body: unknown): Refusal {
-  // Names of the schema and indexes: nothing of the path is escaped.
+  // The path has only schema names and indexes, so nothing in it is escaped.
   const text = instancePath
     .split("/")
     .slice(1)
@@ -125,7 +125,7 @@ function wordsOf({ keyword, message = "is not allowed" }: Breach): string {
   return keyword === "required" ? "is missing" : message;
 }
 
-/** `/items/2/options/priority` → `items[2].options.priority`, with the field that is too many. */
+/** Turns `/items/2/options` into `items[2].options`, and appends an unknown or missing field. */
 function fieldPathOf(breach: Breach): string {
   const { instancePath, params } = breach;
   const extra = params["additionalProperty"] ?? params["missingProperty"];
@@ -145,7 +145,7 @@ function boundOf({ params }: Breach): number | string | undefined {
   return typeof type === "string" ? type : undefined;
 }
 
-/** The refused value of a header, query or path field; bodies are not repeated. */
+/** The refused value of a header, query or path field. Values in bodies are not echoed. */
 function valueAt(place: string, path: string, request: FastifyRequest): string | undefined {
   if (path === "") return undefined;
   switch (place) {

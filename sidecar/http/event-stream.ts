@@ -1,11 +1,12 @@
 /**
- * Server-sent events. Events wait as references and are rendered when the client takes them. They
- * count against the programs' byte budget, of which one stream takes at most a quarter. Its source
- * then holds back further events until the client has read. A client that reads nothing for 30 s is
- * cut off.
+ * Server-sent events. Events are queued as references, and rendered when the client can read them.
+ * They count against the programs' byte budget, of which one stream may use a quarter. Beyond that,
+ * the source holds back events until the client has read. A client that reads nothing for 30 s is
+ * disconnected.
  *
- * The JSON of an event may be far larger than what was counted for it. If the difference does not
- * fit into the budget, the JSON is dropped, and rendered again when it does.
+ * The JSON of an event may be far larger than what was reserved for it. If the difference does not
+ * fit into the budget, the JSON is dropped, and rendered again when it fits.
+ *
  * Source: html.spec.whatwg.org/multipage/server-sent-events.html.
  */
 import type { ServerResponse } from "node:http";
@@ -17,15 +18,13 @@ import { maxBlockMs } from "../../runtime/batch-pump.ts";
 import { apiLimits } from "./limits.ts";
 import type { ApiMetrics } from "./metrics.ts";
 
-/** One event. */
 export interface ServerEvent {
   readonly event: string;
   readonly id?: string;
-  /** Sent as JSON, in one line. A Buffer is JSON already. */
+  /** Sent as one line of JSON. A Buffer must contain JSON already. */
   readonly data: unknown;
 }
 
-/** What a stream works with. */
 export interface EventStreamComponents {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -33,15 +32,17 @@ export interface EventStreamComponents {
   readonly budget: ByteBudget;
 }
 
-/** An event that the client has not taken. */
+/** An event that has not been written yet. */
 interface PendingEvent {
-  /** Called when the client can take the event, perhaps twice; never after the end. */
+  /**
+   * Called when the event can be written, possibly twice, and never after the stream has closed.
+   */
   readonly render: () => ServerEvent;
-  /** What it keeps in memory while it waits. */
+  /** The memory that the event retains while it is queued. */
   readonly sizeBytes: number;
 }
 
-/** An answer that goes on. */
+/** One `text/event-stream` response. */
 export class EventStream {
   readonly #raw: ServerResponse;
   readonly #components: EventStreamComponents;
@@ -56,26 +57,26 @@ export class EventStream {
   /** The size of the events that were written and are still counted. */
   #writtenBytes = 0;
   #stalled = false;
-  /** What waits is written in another turn. */
+  /** Whether writing has yielded to the event loop and will continue in a later tick. */
   #goesOn = false;
-  /** The JSON of the next event waits for the budget. */
+  /** Whether the JSON of the next event is waiting for the budget. */
   #awaitsBudget = false;
-  /** Time that rendering took since that was so. */
+  /** The time spent rendering since the last yield. */
   #spentMs = 0;
   #closed = false;
 
-  /** Takes the reply over and sends the head. `onClose` comes once, however the stream ends. */
+  /** Hijacks the reply and sends the headers. `onClose` is called once, however the stream ends. */
   constructor(reply: FastifyReply, components: EventStreamComponents, onClose: () => void) {
     reply.hijack();
     this.#raw = reply.raw;
     this.#components = components;
-    // `tryPush` keeps to the quarter. Rendering may exceed it, or a stream would wait for itself.
+    // `tryPush` enforces the quarter. Rendering may exceed it, or a stream would wait for itself.
     this.#holder = components.budget.open(Infinity);
     this.#onClose = onClose;
     this.#raw.once("close", () => {
       this.#close();
     });
-    // A reset by the client is an end like any other.
+    // A reset by the client is handled by the `close` listener.
     this.#raw.on("error", () => undefined);
     this.#raw.on("drain", () => {
       this.#resume();
@@ -106,7 +107,7 @@ export class EventStream {
   }
 
   /**
-   * Queues an event when the client has read all earlier ones and the budget has room. Only one
+   * Queues an event when the client has read all earlier ones and the budget allows it. Only one
    * call may wait at a time.
    * @returns false if the stream has ended.
    */
@@ -116,7 +117,7 @@ export class EventStream {
     return !this.#closed;
   }
 
-  /** Ends the stream at once; its client can resume where it was. */
+  /** Disconnects a slow client, which can resume from its last event. */
   cutOff(): void {
     if (this.#closed) return;
     this.#components.metrics.cutOff.inc({ kind: "stream" });
@@ -124,7 +125,7 @@ export class EventStream {
     this.#close();
   }
 
-  /** Ends the stream in order. Extra calls are harmless. */
+  /** Ends the stream gracefully. Idempotent. */
   end(): void {
     if (this.#closed) return;
     this.#raw.end();
@@ -146,7 +147,7 @@ export class EventStream {
     this.#writtenBytes = 0;
   }
 
-  /** Events that take long to render leave the event loop to others in between. */
+  /** Writes queued events, and yields to the event loop if rendering takes long. */
   #drain(): void {
     if (this.#awaitsBudget) return;
     const { clock } = this.#components;
@@ -169,7 +170,7 @@ export class EventStream {
     if (this.#isIdle) this.#onIdle();
   }
 
-  /** @returns undefined if the event, then the first in the queue, has to wait for the budget. */
+  /** @returns undefined if the event has to wait for the budget. It is then first in the queue. */
   #renderWithinBudget({ render, sizeBytes }: PendingEvent): ServerEvent | undefined {
     const event = render();
     const jsonBytes = Buffer.isBuffer(event.data) ? event.data.length : 0;
@@ -200,11 +201,11 @@ export class EventStream {
     if (!this.#stalled) this.#drain();
   }
 
-  /** @returns whether the client takes more. */
+  /** @returns false if the socket's buffer is full. */
   #write({ event, id, data }: ServerEvent): boolean {
     const head = `${id === undefined ? "" : `id: ${id}\n`}event: ${event}\ndata: `;
     if (!Buffer.isBuffer(data)) return this.#raw.write(`${head}${JSON.stringify(data)}\n\n`);
-    // As it is: many streams may send the same.
+    // Write the buffer without copying it, because many streams may send the same one.
     this.#raw.write(head);
     this.#raw.write(inOneLine(data));
     return this.#raw.write("\n\n");
@@ -245,7 +246,7 @@ export class EventStream {
   }
 }
 
-/** The open streams: counts them, and ends them when the listener closes. */
+/** Tracks the open streams, to count them and to end them when the listener closes. */
 export class StreamBook {
   readonly #components: EventStreamComponents;
   readonly #open = new Set<{ end(): void }>();
@@ -254,7 +255,7 @@ export class StreamBook {
     this.#components = components;
   }
 
-  /** Adds a stream of another kind. @returns what removes it again. */
+  /** Tracks a stream of another kind, such as a gRPC call. @returns a function that untracks it. */
   track(stream: { end(): void }): () => void {
     this.#open.add(stream);
     this.#count();
@@ -274,7 +275,6 @@ export class StreamBook {
     return stream;
   }
 
-  /** Ends every stream. */
   endAll(): void {
     for (const stream of [...this.#open]) stream.end();
   }

@@ -1,4 +1,4 @@
-/** What the listeners share: bounds, time limits, problems for everything that is refused. */
+/** What all HTTP listeners share: connection limits, timeouts, and problem responses for errors. */
 import type { Socket } from "node:net";
 import { fastify, type FastifyInstance } from "fastify";
 import type { Logger, Timers } from "../../runtime/index.ts";
@@ -12,14 +12,13 @@ import type { ApiMetrics } from "./metrics.ts";
 import type { Refusal } from "./refusal.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** What a listener works with. */
 export interface ServerComponents {
   readonly logger: Logger;
   readonly metrics: ApiMetrics;
   readonly timers: Timers;
 }
 
-/** Makes an instance without routes. */
+/** Creates a Fastify instance without routes. */
 export function createServer(
   components: ServerComponents,
   bounds: ListenerOptions,
@@ -57,7 +56,7 @@ function boundConnections(app: FastifyInstance, bounds: ListenerOptions): void {
   const connections = guardListener(app.server, bounds);
   // Without a limit no connection is evicted, so their order does not matter.
   if (bounds.max === Infinity) return;
-  // A request without the token that a listener asks for does not come this far.
+  // A request without the listener's token is refused before this hook.
   app.addHook("preHandler", (request, _reply, done) => {
     connections.markUsed(request.socket);
     done();
@@ -74,7 +73,7 @@ function answerRefusals(app: FastifyInstance, { logger }: ServerComponents): voi
     return sendProblem(reply, refusal);
   });
   app.setNotFoundHandler((request, reply) => {
-    // The path is not repeated: it may hold the id of a session.
+    // The path is not echoed, because it may contain a session id.
     const detail =
       `No route has the method ${request.method} and this path. ` +
       "The application interface lists its own at GET /v1/openapi.json.";
@@ -82,10 +81,12 @@ function answerRefusals(app: FastifyInstance, { logger }: ServerComponents): voi
   });
 }
 
-/** A response must be read in time: until then it holds memory that others may wait for. */
+/**
+ * Disconnects clients that do not read a response in time. It holds memory that others may need.
+ */
 function cutSlowReaders(app: FastifyInstance, { metrics, timers }: ServerComponents): void {
-  // A timer keeps its request in memory. An answer does not hear of the end of its connection if
-  // that came first, or if it waits behind another answer.
+  // A timer retains its request, so it must be cancelled when the socket closes. A response gets no
+  // `close` event if the socket closed earlier, or if it is queued behind another response.
   const unsentOf = new WeakMap<Socket, Set<() => void>>();
   app.server.on("connection", (socket: Socket) => {
     unsentOf.set(socket, new Set());
@@ -113,7 +114,7 @@ function cutSlowReaders(app: FastifyInstance, { metrics, timers }: ServerCompone
   });
 }
 
-/** What Node refuses before there is a request: answered by hand, then the connection ends. */
+/** Responds to an error that Node detects before there is a request, and closes the connection. */
 function answerClientError(refusal: Refusal, socket: Socket): void {
   const body = problemBody(refusal);
   const text = JSON.stringify(body);
@@ -165,8 +166,8 @@ export async function listenOn(
 }
 
 /**
- * Closes a listener: no new connections, idle ones end, answers under way get the grace.
- * @param graceMs after it every connection is cut.
+ * Stops accepting connections, closes idle ones, and waits for responses in flight.
+ * @param graceMs after this time every connection is destroyed.
  */
 export async function closeServer(
   app: FastifyInstance,

@@ -7,7 +7,7 @@ import { payloadLimits } from "../contract/payload-rules.ts";
 import { ApiError } from "./api-error.ts";
 import { apiLimits } from "./limits.ts";
 
-/** Of a body without its payloads. The depth is that of a payload, inside a batch. */
+/** The limits of a body without its payloads. The depth allows for a payload inside a batch. */
 const bodyLimits = { maxDepth: 110, maxValues: 100_000 } as const;
 
 /** @returns undefined for an empty body. @throws {ApiError} INVALID_ARGUMENT. */
@@ -22,12 +22,12 @@ export function parseJsonBody(bytes: Buffer): unknown {
   }
 }
 
-/** As `parseJsonBody`, but each `items[].request` stays the bytes of its JSON. */
+/** Like `parseJsonBody`, but each `items[].request` is left as JSON bytes. */
 export function parseBatchBody(bytes: Buffer): unknown {
   return parseAroundPayloads(bytes, { list: "items", member: "request" });
 }
 
-/** As `parseJsonBody`, but each `settle[].complete` stays the bytes of its JSON. */
+/** Like `parseJsonBody`, but each `settle[].complete` is left as JSON bytes. */
 export function parseSettleBody(bytes: Buffer): unknown {
   return parseAroundPayloads(bytes, { list: "settle", member: "complete" });
 }
@@ -47,7 +47,7 @@ function parseAroundPayloads(bytes: Buffer, path: PayloadPath): unknown {
   const rest: Buffer[] = [];
   let restFrom = 0;
   eachPayload(bytes, path, (start, end) => {
-    // The schema refuses a list that has more.
+    // The route's schema will refuse a longer list.
     if (payloads.length === apiLimits.batchItems) return;
     rest.push(bytes.subarray(restFrom, start), Buffer.from(String(payloads.length)));
     payloads.push(bytes.subarray(start, end));

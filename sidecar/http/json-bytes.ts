@@ -1,9 +1,8 @@
-/** JSON as UTF-8, around payloads that are JSON already. */
+/** Serializes JSON to UTF-8, embedding payloads that are JSON already. */
 
-/** A string that JSON writes as it is. */
 const needsNoEscape = /^[ !#-[\]-~]*$/;
 
-/** @param value plain data, as for `JSON.stringify`. Bytes in it are inserted as they are. */
+/** @param value plain data, as for `JSON.stringify`. A Uint8Array is inserted verbatim. */
 export function jsonBytes(value: unknown): Buffer {
   const pieces: (string | Uint8Array)[] = [];
   pieces.push(write(value, "", pieces));
@@ -21,7 +20,7 @@ export function jsonBytes(value: unknown): Buffer {
   return bytes;
 }
 
-/** @param text what follows the last of `pieces`. @returns the same after `value`. */
+/** @param text the output that follows the last of `pieces`. @returns the same, after `value`. */
 function write(value: unknown, text: string, pieces: (string | Uint8Array)[]): string {
   if (typeof value === "string") return text + quoted(value);
   if (typeof value !== "object" || value === null) return text + JSON.stringify(value);

@@ -1,13 +1,13 @@
 /**
- * The routes' schemas, compiled when a route is first called. Ajv and the compiled functions cost
- * an idle sidecar 5 MB; most of its routes are never called.
+ * Compiles a route's schemas when the route is first called. Ajv and the compiled functions would
+ * take 5 MB in an idle sidecar, and most routes are never called.
  */
 import type { FastifyInstance, FastifySchemaCompiler } from "fastify";
 
 type Compile = FastifySchemaCompiler<unknown>;
 type Validate = ReturnType<Compile>;
 
-/** How values are checked: nothing is taken away silently, the first breach is enough. */
+/** Unknown properties are not silently removed, and validation stops at the first violation. */
 const ajvOptions = {
   customOptions: {
     removeAdditional: false,
@@ -21,7 +21,7 @@ function notUsed(): never {
   throw new Error("the server was made without a compiler of its own");
 }
 
-/** For fastify's `schemaController`: does not load the default compilers, which are replaced. */
+/** For Fastify's `schemaController`. It keeps Fastify from loading its default compilers. */
 export const withoutDefaultCompilers = {
   compilersFactory: { buildValidator: notUsed, buildSerializer: notUsed },
 } as const;
@@ -31,7 +31,9 @@ export class LazyValidators {
   #compile: Compile | undefined;
   #loading: Promise<void> | undefined;
 
-  /** Becomes the server's compiler, and has Ajv loaded before the first request is validated. */
+  /**
+   * Installs the lazy compiler, and a hook that loads Ajv before the first request is validated.
+   */
   attach(app: FastifyInstance): void {
     app.setValidatorCompiler((route) => this.#standIn(route));
     app.addHook("onRequest", (_request, _reply, done) => {
@@ -50,7 +52,7 @@ export class LazyValidators {
     this.#compile = ({ schema }) => compile({ schema });
   }
 
-  /** Stands in for a route's validator until it is needed. */
+  /** A validator that compiles the route's schema on its first call. */
   #standIn(route: Parameters<Compile>[0]): Validate {
     let validate: Validate | undefined;
     const lazy: Validate = (data) => {

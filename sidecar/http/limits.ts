@@ -1,34 +1,32 @@
-/** Every bound of the HTTP interfaces; docs/limits.md names them. */
-
-/** Largest binary payload: a message of 16 MiB holds it beside its other fields. */
+/** The largest binary payload. It fits into a 16 MiB message with the other fields. */
 const payloadBytes = 16 * 1024 * 1024 - 128 * 1024;
 
-/** Bounds; times in ms, sizes in bytes. */
+/** The limits of the HTTP and gRPC APIs. */
 export const apiLimits = {
   payloadBytes,
-  /** A JSON body: bytes fields are a third longer as base64. Also the bound of a whole batch. */
+  /** A JSON body, including a whole batch. Base64 makes bytes fields a third longer. */
   jsonBodyBytes: 24 * 1024 * 1024,
-  /** A body without a payload: an application error has at most 16 KiB of details. */
+  /** A body without a payload. An application error has at most 16 KiB of details. */
   verbBodyBytes: 128 * 1024,
-  /** A session: no entry of a table is larger. */
+  /** A session's value. No table has larger entries. */
   sessionBytes: 1024 * 1024,
-  /** A session's id, or a tag: UTF-8. */
+  /** A session's id or tag, in UTF-8. */
   sessionTextBytes: 255,
   /** Tags of a session. */
   sessionTags: 4,
-  /** Bodies that are arriving, and responses and events that are unread, of all programs. */
+  /** The budget of all programs for incoming bodies and for unread responses and events. */
   programBudgetBytes: 64 * 1024 * 1024,
   /**
    * A body or response up to this size never waits for a budget, so heartbeats and sessions pass a
    * burst of uploads. Node buffers as much for each connection anyway.
    */
   uncountedBytes: 64 * 1024,
-  /** Items that one call adds, and leases that one call settles. */
-  /** Adds of one gRPC stream that have no response yet, and their bytes. */
+  /** The window of one gRPC stream: commands without a response, and their bytes. */
   windowCommands: 1_000,
   windowBytes: 8 * 1024 * 1024,
   /** Characters of a heartbeat's progress. */
   progressLength: 256,
+  /** Items that one call adds, or leases that one call settles. */
   batchItems: 1_000,
   pullItems: 100,
   /** Bytes of JSON after which a pull takes no further item. */
@@ -37,35 +35,34 @@ export const apiLimits = {
   deadItems: 1_000,
   /** `Prefer: wait`, `?wait=`, the wait of a pull, and how long a call waits for capacity. */
   waitMs: 300_000,
-  /** The head of a request must be there. */
+  /** The time for receiving a request's headers. */
   headersTimeoutMs: 10_000,
-  /** A body must be there, from when the sidecar is ready to read it. */
+  /** The time for receiving a body, from when the sidecar is ready to read it. */
   requestTimeoutMs: 30_000,
-  /** How often both are looked at. */
+  /** How often Node checks its request timeouts. */
   timeoutCheckMs: 5_000,
-  /** An idle kept-alive connection is closed. */
+  /** The idle timeout of a keep-alive connection. */
   keepAliveMs: 75_000,
-  /** An answer must have been taken by its client. */
+  /** The time that a client has to read a response. */
   answerTimeoutMs: 60_000,
-  /** An event stream whose client takes nothing is cut off. */
+  /** A stream is disconnected if its client reads nothing for this long. */
   streamStallMs: 30_000,
-  /** A comment on a silent event stream, so that both sides notice a dead one. */
+  /** The interval of keep-alive comments on an event stream, which reveal a dead connection. */
   streamCommentMs: 15_000,
-  /** Requests of one connection that have no answer yet. */
+  /** Requests in flight on one connection. */
   unanswered: 16,
-  /** Open connections of a listener for the application, or for operations. */
+  /** Open connections of the application listener or the operations listener. */
   connections: 4_096,
-  /** Further connections to a unix socket, which wait. */
+  /** Further connections that may wait at a unix socket. */
   waitingConnections: 16_384,
-  /** A unix socket parks one connection for so much of the sidecar's memory limit. */
+  /** A unix socket may park one connection for each such part of the sidecar's memory limit. */
   memoryPerParkedConnectionBytes: 64 * 1024,
   /** Open connections of the listener for probes and scrapers. */
   opsConnections: 256,
   /** Entries of one page. */
   pageItems: 1_000,
-  /** Entries of one page when nothing is asked for. */
   defaultPageItems: 100,
-  /** Results of one page of items; the page ends sooner, after one item at least. */
+  /** The results on one page of items. A page always has at least one item. */
   pageResultBytes: 4 * 1024 * 1024,
   /** JSON of one page of items. The page ends with the item that exceeds it. */
   pageJsonBytes: 16 * 1024 * 1024,

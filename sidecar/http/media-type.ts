@@ -1,15 +1,15 @@
-/** Media types of payloads, and which one a client wants. */
+/** Media types of payloads, and content negotiation. */
 import type { FastifyRequest } from "fastify";
 import type { Refusal } from "./refusal.ts";
 
 /** Media type of a binary payload. */
 export const protobufMediaType = "application/x-protobuf";
-/** The registered name of the same. */
+/** The IANA-registered name for the same format. */
 export const registeredProtobufMediaType = "application/protobuf";
 /** Media type of a payload in the protobuf JSON mapping. */
 export const jsonMediaType = "application/json";
 
-/** Media type of bytes that nobody looks into. */
+/** Media type of opaque bytes. */
 export const bytesMediaType = "application/octet-stream";
 
 /** The media type without its parameters, lower case. */

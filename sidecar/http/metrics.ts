@@ -1,6 +1,5 @@
 import { declareMetrics, type Handles } from "../../runtime/index.ts";
 
-/** What the HTTP interfaces count. */
 export const apiMetrics = declareMetrics("sidecar/http", {
   requests: {
     kind: "counter",
@@ -34,5 +33,4 @@ export const apiMetrics = declareMetrics("sidecar/http", {
   },
 });
 
-/** The same, registered. */
 export type ApiMetrics = Handles<(typeof apiMetrics)["declarations"]>;

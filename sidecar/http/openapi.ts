@@ -1,13 +1,12 @@
-/**
- * The OpenAPI 3.1 document of the application interface, from the schemas that its routes check
- * with. Made at the first request by a second instance of the same routes that is never served, so
- * that the generator costs an idle sidecar nothing.
- */
 import { fastify } from "fastify";
 import type { AppRoutes } from "./app-server.ts";
 import type { StreamBook } from "./event-stream.ts";
 
-/** @returns the document as JSON text. Cost: some 50 ms and 5 MB, once. */
+/**
+ * Generates the OpenAPI 3.1 document from the schemas of the routes, which takes about 50 ms and 5
+ * MB. It registers the routes on a second instance that never listens, so that an idle sidecar need
+ * not load the generator.
+ */
 export async function renderOpenApi(routes: AppRoutes, streams: StreamBook): Promise<string> {
   const { fastifySwagger } = await import("@fastify/swagger");
   const app = fastify({ exposeHeadRoutes: false });

@@ -1,21 +1,21 @@
 import { apiLimits } from "./limits.ts";
 
-/** `?limit=&cursor=` after the schema. */
+/** The validated `?limit=&cursor=`. */
 export interface PageQuery {
   readonly limit?: number;
-  /** Key of the last entry of the page before. */
+  /** The key of the last entry of the previous page. */
   readonly cursor?: string;
 }
 
-/** A part of a list; `next` is there when more follows. */
+/** One page of a list. `next` is present if more entries follow. */
 export interface Page<T> {
   readonly entries: readonly T[];
   readonly next?: string;
 }
 
 /**
- * Cuts a page out of a list, ordered by key, so that entries that come and go between two pages
- * neither hide nor repeat others.
+ * Keyset pagination. Entries that are added or removed between two pages do not cause others to be
+ * skipped or repeated.
  */
 export function pageOf<T>(
   all: readonly T[],

@@ -1,4 +1,4 @@
-/** Request bodies ↔ binary payloads, by content type. */
+/** Converts request bodies to binary payloads, by content type. */
 import { setImmediate as turnOver } from "node:timers/promises";
 import type { FastifyRequest } from "fastify";
 import type { PayloadCodec, PayloadFailure } from "../contract/contract.ts";
@@ -26,12 +26,13 @@ export function invalidPayload(failure: PayloadFailure, at = ""): Refusal {
   return { code: "INVALID_PAYLOAD", detail, ...(fieldPath === "" ? {} : { fieldPath }) };
 }
 
-/** From there on a detail may quote the payload. */
+/** Matches the rest of a detail from where it may quote the payload. */
 const quotation = /(expected [^,:]*)[^]*|["'][^]*/;
 
-/** A refused payload in words for people who may not see it: type, field and rule. */
+/** The detail of a refused payload without its values, for readers who may not see them. */
 export function withoutQuotation({ detail }: Refusal): string {
-  // Begins only where such a row does: else a long one in the name of a field would take hours.
+  // The lookbehind matches only at the start of a run. Without it, a long run in a field name would
+  // take hours.
   const told = detail.replace(quotation, "$1").replace(/(?<![:. ])[:. ]+$/, "");
   return `${told}.`;
 }
@@ -48,7 +49,7 @@ function withinBound(payload: Uint8Array, at: string): Result<Uint8Array> {
   return { ok: false, refusal };
 }
 
-/** JSON as a checked binary payload. `at` as in `invalidPayload`. */
+/** Converts JSON to a validated binary payload. For `at`, see `invalidPayload`. */
 export function payloadOfJson(
   codec: PayloadCodec,
   json: Uint8Array,
@@ -60,7 +61,7 @@ export function payloadOfJson(
     : { ok: false, refusal: invalidPayload(encoded.failure, at) };
 }
 
-/** A payload as it is stored, if it is valid. Refusals: INVALID_PAYLOAD, PAYLOAD_TOO_LARGE. */
+/** Validates a binary payload. Refusals: INVALID_PAYLOAD, PAYLOAD_TOO_LARGE. */
 export function checkedPayload(codec: PayloadCodec, bytes: Uint8Array): Result<Uint8Array> {
   const bounded = withinBound(bytes, "");
   if (!bounded.ok) return bounded;
@@ -69,8 +70,8 @@ export function checkedPayload(codec: PayloadCodec, bytes: Uint8Array): Result<U
 }
 
 /**
- * Bytes of a known media type as a checked binary payload.
- * Refusals: INVALID_PAYLOAD, PAYLOAD_TOO_LARGE, UNSUPPORTED_MEDIA_TYPE.
+ * Converts bytes of the given media type to a validated binary payload. Refusals: INVALID_PAYLOAD,
+ * PAYLOAD_TOO_LARGE, UNSUPPORTED_MEDIA_TYPE.
  */
 export function payloadOfBytes(
   codec: PayloadCodec,
@@ -90,7 +91,7 @@ export function payloadOfBytes(
   }
 }
 
-/** The body of a payload route (a Buffer by its parsers) as a checked binary payload. */
+/** Converts the body of a payload route to a validated binary payload. */
 export function payloadOfBody(codec: PayloadCodec, request: FastifyRequest): Result<Uint8Array> {
   const { body } = request;
   const contentType = request.headers["content-type"] ?? "";
@@ -99,12 +100,12 @@ export function payloadOfBody(codec: PayloadCodec, request: FastifyRequest): Res
     : { ok: false, refusal: unsupportedMediaType(contentType) };
 }
 
-/** JSON of shorter payloads takes next to no time. */
+/** Smaller payloads convert to JSON in negligible time. */
 const shortBytes = 4_096;
 
 /**
- * Ends the turn in which a payload was made into JSON. That can take half a second: for many in one
- * turn the sessions with all peers would end.
+ * Yields to the event loop after a large payload was converted to JSON. One conversion can take
+ * half a second, and many in one tick would make all peer connections time out.
  */
 export async function turnAfter(payload: Uint8Array): Promise<void> {
   if (payload.length > shortBytes) await turnOver();

@@ -1,17 +1,17 @@
-/** What each problem means and what to do about it: titles in answers, rows in docs/errors.md. */
+/**
+ * The meaning and remedy of each problem code: titles for responses, and rows for docs/errors.md.
+ */
 import type { ProblemCode } from "./refusal.ts";
 
-/** A problem in words. */
 export interface ProblemDescription {
   /** A short phrase that does not vary. */
   readonly title: string;
-  /** When it is answered, one sentence. */
+  /** When the problem occurs, in one sentence. */
   readonly meaning: string;
   /** What the caller can do, one sentence. */
   readonly remedy: string;
 }
 
-/** One entry for each code of the closed list. */
 export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescription>> = {
   INVALID_ARGUMENT: {
     title: "Invalid argument",

@@ -3,16 +3,14 @@ import type { FastifyReply, FastifyInstance } from "fastify";
 import { problemDescriptions } from "./problem-description.ts";
 import { notConfigured, problemStatus, type Refusal } from "./refusal.ts";
 
-/** Media type of a problem. */
 export const problemMediaType = "application/problem+json";
 
-/** The body of a problem. */
 export interface ProblemBody {
   /** `urn:spillway:problem:CODE`. */
   readonly type: string;
   readonly title: string;
   readonly status: number;
-  /** One of the closed list of docs/errors.md. */
+  /** One of the codes in docs/errors.md. */
   readonly code: string;
   readonly detail: string;
   readonly fieldPath?: string;
@@ -20,10 +18,9 @@ export interface ProblemBody {
   readonly value?: number | string;
 }
 
-/** Longest value that is repeated to the client. */
+/** A longer value is truncated before it is echoed to the client. */
 const maxValueLength = 200;
 
-/** @returns the body that tells of a refusal. */
 export function problemBody(refusal: Refusal): ProblemBody {
   const { code, detail, fieldPath, bound, value } = refusal;
   return {
@@ -40,7 +37,7 @@ export function problemBody(refusal: Refusal): ProblemBody {
   };
 }
 
-/** When to try again, where a later try can succeed by itself. */
+/** The default `Retry-After` of problems that can go away by themselves. */
 const defaultRetryAfterMs: Partial<Record<Refusal["code"], number>> = {
   NOT_CONFIGURED: 1_000,
   QUEUE_FULL: 1_000,
@@ -49,7 +46,7 @@ const defaultRetryAfterMs: Partial<Record<Refusal["code"], number>> = {
   REVOCATIONS_FULL: 60_000,
 };
 
-/** Answers with a problem, and `Retry-After` (whole seconds, rounded up) where it helps. */
+/** Sends a problem response, with `Retry-After` (rounded up to seconds) if a retry can succeed. */
 export function sendProblem(reply: FastifyReply, refusal: Refusal): FastifyReply {
   const retryAfterMs = refusal.retryAfterMs ?? defaultRetryAfterMs[refusal.code];
   if (retryAfterMs !== undefined) {
@@ -61,7 +58,7 @@ export function sendProblem(reply: FastifyReply, refusal: Refusal): FastifyReply
     .send(JSON.stringify(problemBody(refusal)));
 }
 
-/** Until the first configuration every route answers NOT_CONFIGURED, never that it is unknown. */
+/** Makes every route respond NOT_CONFIGURED until the first configuration, instead of "unknown". */
 export function refuseUnconfigured(
   app: FastifyInstance,
   node: { readonly configured: boolean },

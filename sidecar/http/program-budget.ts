@@ -9,7 +9,7 @@ import { memoryLimitBytes } from "../../runtime/memory-limit.ts";
 import { untilClientGone } from "./client-gone.ts";
 import { apiLimits } from "./limits.ts";
 
-/** What routes with large bodies or responses work with. */
+/** The dependencies of routes with large bodies or responses. */
 export interface BudgetContext {
   readonly budget: ByteBudget;
   readonly timers: Timers;
@@ -23,7 +23,7 @@ export function createProgramBudget(): ByteBudget {
 /** Opens a holder that is closed when the response has been sent, or its connection has ended. */
 export function holderUntilSent(reply: FastifyReply, budget: ByteBudget): ByteHolder {
   const holder = budget.open();
-  // A response that is queued behind another one does not hear of the end of its connection.
+  // A response that is queued behind another one gets no event when its connection closes.
   const { socket } = reply.request.raw;
   const close = (): void => {
     socket.off("close", close);
@@ -36,19 +36,20 @@ export function holderUntilSent(reply: FastifyReply, budget: ByteBudget): ByteHo
 }
 
 /**
- * Makes the body of a response. Once it has more than `maxBytes` it may stop, and return undefined
- * or what it has. It is then called again without a limit, and must not keep more until then.
+ * Renders the body of a response. Beyond `maxBytes` it may stop, and return undefined or a partial
+ * body. It is then called again without a limit, and must not retain more memory in between.
  */
 export type RenderBody = (maxBytes: number) => Uint8Array | Promise<Uint8Array | undefined>;
 
 /**
  * Sends a response that may be large. A request of fifty bytes can ask for twenty megabytes, so the
- * body is made only when the budget has room for it.
+ * body is rendered only when it fits into the budget.
  *
  * JSON can be hundreds of times larger than its payload, so only rendering shows whether a response
- * is small. One that may be is rendered at once. If it turns out large, it is dropped and waits.
+ * is small. A response that may be small is rendered at once. If it turns out large, it is dropped
+ * and waits for the budget.
  * @param expectedBytes the size of the binary payloads. The real size counts once it is known.
- * @param render is not called if the client goes away while it waits.
+ * @param render is not called if the client disconnects while the response waits.
  */
 export async function sendWithinBudget(
   reply: FastifyReply,
@@ -70,7 +71,7 @@ export async function sendWithinBudget(
   return reply.send(await holder.withEstimate(estimatedBytes, make, signal));
 }
 
-/** Drops a large body before any `await`, because thousands may be rendered in one turn. */
+/** Drops a large body before any `await`, because thousands may be rendered in one tick. */
 function renderIfSmall(render: RenderBody): ReturnType<RenderBody> | undefined {
   const body = render(apiLimits.uncountedBytes);
   return body instanceof Promise || body.length <= apiLimits.uncountedBytes ? body : undefined;

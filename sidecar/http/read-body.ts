@@ -15,13 +15,12 @@ import { apiLimits } from "./limits.ts";
 import type { BudgetContext } from "./program-budget.ts";
 import type { Refusal } from "./refusal.ts";
 
-/** How a body is read. */
 export interface ReadOptions {
-  /** Counts its bytes. The caller closes it. Undefined where the limit is small. */
+  /** Counts the body's bytes. The caller closes it. Undefined if the limit is small. */
   readonly holder: ByteHolder | undefined;
   /** The largest body that is accepted. */
   readonly limitBytes: number;
-  /** Called when reading stops for the budget, and when it goes on. */
+  /** Called when reading pauses for the budget, and when it resumes. */
   readonly onPaused?: (isPaused: boolean) => void;
 }
 
@@ -70,7 +69,7 @@ export function readBody(source: Readable, options: ReadOptions): Promise<Buffer
   return promise;
 }
 
-/** An error after the end of reading concerns nobody, and must not end the process. */
+/** A stream error after reading has finished is irrelevant, and must not crash the process. */
 function ignore(): void {}
 
 /**
@@ -93,7 +92,7 @@ export async function readRequestBody(
   const late = Promise.withResolvers<never>();
   const startTimer = () => timers.after(apiLimits.requestTimeoutMs, () => late.reject(tooLate()));
   let cancelTimer = startTimer();
-  // The time that a client waits for the budget is not its fault.
+  // Time spent waiting for the budget does not count against the client.
   const onPaused = (isPaused: boolean): void => {
     cancelTimer();
     if (!isPaused) cancelTimer = startTimer();

@@ -3,7 +3,6 @@ export type Result<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly refusal: Refusal };
 
-/** A refusal as a result. */
 export function refusal(
   code: ProblemCode,
   detail: string,
@@ -11,10 +10,7 @@ export function refusal(
   return { ok: false, refusal: { code, detail } };
 }
 
-/**
- * Every code an application can be answered with, and its HTTP status. Closed: docs/errors.md lists
- * it.
- */
+/** Every problem code that an application can get, with its HTTP status. See docs/errors.md. */
 export const problemStatus = {
   INVALID_ARGUMENT: 400,
   UNAUTHENTICATED: 401,
@@ -56,28 +52,27 @@ export const problemStatus = {
   STORAGE_FULL: 507,
 } as const satisfies Record<string, number>;
 
-/** One of the closed list. */
 export type ProblemCode = keyof typeof problemStatus;
 
-/** A refusal: what was refused, the value, the bound, and what to do. */
+/** Why a request was refused: the value, the limit, and what to do. */
 export interface Refusal {
   readonly code: ProblemCode;
   /** One or two sentences for a person, the last of them saying what to do. */
   readonly detail: string;
   /** Path of the field in the body that was refused, for example `items[2].request.width`. */
   readonly fieldPath?: string;
-  /** The bound that was exceeded. */
+  /** The limit that was exceeded. */
   readonly bound?: number | string;
   /** The value that exceeded it. */
   readonly value?: number | string;
-  /** When to try again, ms. */
+  /** How long to wait before a retry. */
   readonly retryAfterMs?: number;
 }
 
-/** For every call once the listener closes. */
+/** The response to every call once the listener is closing. */
 export const shuttingDown: Refusal = { code: "DRAINING", detail: "The sidecar is ending." };
 
-/** For every call before the first configuration. */
+/** The response to every call before the first configuration. */
 export const notConfigured: Refusal = {
   code: "NOT_CONFIGURED",
   detail: "The sidecar has no configuration yet. Try again shortly.",

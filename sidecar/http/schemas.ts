@@ -1,4 +1,4 @@
-/** JSON schemas that several routes share; the routes check with them, OpenAPI shows them. */
+/** JSON schemas that several routes share, for validation and for OpenAPI. */
 import { apiLimits } from "./limits.ts";
 
 /** A name in a path. */

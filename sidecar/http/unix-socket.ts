@@ -1,4 +1,3 @@
-/** Listening on a unix socket: its file, and who may open it. */
 import { chmodSync, lstatSync, unlinkSync } from "node:fs";
 import { connect } from "node:net";
 import type { FastifyInstance } from "fastify";
@@ -9,13 +8,13 @@ import type { Timers } from "../../runtime/index.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { memoryLimitBytes } from "../../runtime/memory-limit.ts";
 
-/** `sun_path` of Linux holds 108 bytes with its end. */
+/** Linux's `sun_path` holds 108 bytes, including the terminating zero. */
 const maxSocketPathBytes = 107;
 
 /**
- * Listens on a unix socket. A socket file that nobody answers on is replaced.
- * @param mode of the file: who may write to it may call.
- * @throws {ApiError} `LISTEN_FAILED` naming path and cause.
+ * Listens on a unix socket. A stale socket file is replaced.
+ * @param mode the file's permissions. Write permission allows a process to connect.
+ * @throws {ApiError} `LISTEN_FAILED`, with the path and the cause.
  */
 export async function listenOnSocket(
   app: FastifyInstance,
@@ -34,7 +33,7 @@ export async function listenOnSocket(
   try {
     // On a unix socket, a client that finds the backlog full gets EAGAIN instead of waiting.
     await app.listen({ path: socketPath, backlog: apiLimits.waitingConnections });
-    // Until here the umask lets nobody but the owner connect.
+    // Until now, the umask allowed only the owner to connect.
     chmodSync(socketPath, mode);
   } catch (cause) {
     const reason = errorMessage(cause);
@@ -42,7 +41,7 @@ export async function listenOnSocket(
   }
 }
 
-/** Removes a socket file whose process is gone. @throws {ApiError} when one answers on it. */
+/** Removes a stale socket file. @throws {ApiError} if another process is listening on it. */
 async function removeLeftover(socketPath: string): Promise<void> {
   const stat = lstatSync(socketPath, { throwIfNoEntry: false });
   if (stat === undefined) return;

@@ -3,8 +3,9 @@ import { mayBeWebPage } from "../../runtime/web-pages.ts";
 import { sendProblem } from "./problem.ts";
 
 /**
- * Answers `FORBIDDEN` to pages in a browser of this machine.
- * @param isReached whether web pages can reach the listener in the way that the request came.
+ * Responds `FORBIDDEN` to requests from web pages in a local browser.
+ * @param isReachable whether a web page could have reached the address on which the request
+ *   arrived.
  */
 export function refuseWebPages(
   app: FastifyInstance,

@@ -1,14 +1,13 @@
-/** Counts what is under way and tells when nothing is. */
+/** Counts operations in flight, like Go's `sync.WaitGroup`. */
 export class Activity {
   #count = 0;
   #waiters: (() => void)[] = [];
 
-  /** Something begins; one `end` follows. */
+  /** Each call must be matched by one `end`. */
   begin(): void {
     this.#count += 1;
   }
 
-  /** Something ended. */
   end(): void {
     this.#count -= 1;
     if (this.#count === 0) {
@@ -18,7 +17,7 @@ export class Activity {
     }
   }
 
-  /** Resolves when nothing is under way, or after `graceMs`: true or false. */
+  /** Resolves with true when nothing is in flight, or with false after `graceMs`. */
   async whenIdle(graceMs: number): Promise<boolean> {
     if (this.#count === 0) {
       return true;

@@ -1,4 +1,3 @@
-/** Options of a Capability, their defaults and bounds, and what its function is given. */
 import type { CapabilitySettings } from "../../resources/settings/index.ts";
 import type { MessageInput } from "../contract/message-codec.ts";
 import type { ContractOptions } from "./contract-options.ts";

@@ -1,4 +1,6 @@
-/** The provider's side: items are pulled when a slot is free, and worked on. */
+/**
+ * The provider's API. It takes an item whenever a slot is free, and runs the program's function.
+ */
 import type { ApplicationError } from "../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { MessageCodec } from "../contract/message-codec.ts";
 import { apiLimits } from "../http/limits.ts";
@@ -110,7 +112,7 @@ export class Capability<Req = unknown, Res = unknown> {
     }
   }
 
-  /** It was checked when it was added: it is this program that does not fit. Others may read it. */
+  /** The item was validated when it was added, so this program is at fault. Others may read it. */
   #unreadable(cause: unknown): RetryableError {
     const message =
       `A worker of the Capability ${this.name} cannot read an item as ` +

@@ -1,4 +1,4 @@
-/** Imported first: on an older Node a package would fail, with an error that does not say why. */
+/** Imported first. On an older Node, a dependency would otherwise fail with an obscure error. */
 import { nodeVersionProblem } from "../../runtime/node-version.ts";
 
 const problem = nodeVersionProblem(process.versions.node);

@@ -12,7 +12,7 @@ export interface ClientStream<Command> {
   send(command: Command, payloadBytes?: number): void;
   /** Resolves when the queued commands have left this process, or the stream has ended. */
   flushed(): Promise<void>;
-  /** Says that no command follows those that are queued. */
+  /** Signals that no command follows those that are queued. */
   halfClose(): void;
   /** Ends the stream now. */
   cancel(): void;
@@ -23,20 +23,19 @@ export type ClientStreamEnd =
   | StreamEnd
   | { readonly kind: "failed"; readonly code: string; readonly message: string };
 
-/** Hears of one stream. Nothing is called before `open` has returned, or after `onEnd`. */
+/** Receives the events of one stream. Nothing is called before `open` returns, or after `onEnd`. */
 export interface StreamListener<Event> {
   onEvent(event: Event): void;
   onEnd(end: ClientStreamEnd): void;
 }
 
-/** Where the streams of one Demand, Capability or tier lead. */
+/** Opens the streams of one Demand, Capability or tier. */
 export interface Endpoint<Command, Event> {
   open(listener: StreamListener<Event>): ClientStream<Command>;
-  /** Call it after the last stream. */
+  /** Call this after the last stream has ended. */
   close(): Promise<void>;
 }
 
-/** Options of a `Reconnector`. */
 export interface ReconnectorOptions<Command, Event> extends StreamListener<Event> {
   readonly endpoint: Endpoint<Command, Event>;
   /** The subject of warnings, such as `Demand thumbnails`. */
@@ -46,10 +45,13 @@ export interface ReconnectorOptions<Command, Event> extends StreamListener<Event
   readonly warn: WarningListener;
 }
 
-/** A sidecar in the same pod starts sooner than this, so the path of its socket may be wrong. */
+/** A sidecar in the same pod starts within this time. After it, the socket path may be wrong. */
 const firstContactMs = 3_000;
 
-/** Keeps one stream open, with backoff, and warns once of each reason why it is not. */
+/**
+ * Keeps one stream open, reconnecting with backoff. It warns once for each reason of failure.
+ * producer.ts explains what happens to the items of a lost stream.
+ */
 export class Reconnector<Command, Event> {
   /** Resolves when the last stream has ended. */
   readonly stopped: Promise<void>;
@@ -73,7 +75,7 @@ export class Reconnector<Command, Event> {
     return this.#isOpen ? this.#stream : undefined;
   }
 
-  /** Opens no further stream. One that is open continues. */
+  /** Opens no further stream. An open stream continues. */
   stopReconnecting(): void {
     this.#stopping.abort();
     if (!this.#isOpen) this.#stream?.cancel();

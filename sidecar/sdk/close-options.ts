@@ -6,7 +6,7 @@ export interface CloseOptions {
   readonly graceMs?: number;
 }
 
-/** The grace of a close. @throws {SdkError} `INVALID_OPTION`. */
+/** Validates `graceMs` and applies its default. @throws {SdkError} `INVALID_OPTION`. */
 export function resolveGraceMs(options: CloseOptions): number {
   const graceMs = options.graceMs ?? 25_000;
   if (!(graceMs >= 0 && graceMs <= 3_600_000)) {

@@ -40,24 +40,24 @@ export interface MulticastOptions {
   readonly interfaces?: readonly string[];
 }
 
-/** Group, port and interfaces of the discovery. */
+/** The multicast group, port and interfaces for discovery. */
 export interface MulticastSettings {
   readonly group?: string;
   readonly port?: number;
   readonly interfaces?: readonly string[];
 }
 
-/** What was configured, complete. */
+/** The validated configuration. */
 export type ResolvedConfig =
   | { readonly mode: "sidecar"; readonly socketPath: string }
   | {
       readonly mode: "embedded";
-      /** Absent: the development mode. */
+      /** Absent in the development mode. */
       readonly credentials?: Credentials;
       readonly multicast: MulticastSettings;
     };
 
-/** Longest path of a unix socket, bytes. Source: sockaddr_un(7), less the closing zero. */
+/** Source: sockaddr_un(7), minus the terminating zero. */
 const socketPathLimitBytes = 107;
 
 /** The configuration of one program. */
@@ -90,7 +90,7 @@ export class Config {
    */
   setNoCAMode(options: { readonly development: true }): void {
     this.#checkUnused("setNoCAMode");
-    // Callers without types pass nothing: the word must be spelled out.
+    // Untyped callers may pass nothing, but the opt-in must be explicit.
     const given: { readonly development?: unknown } | undefined = options;
     if (given?.development !== true) {
       throw new SdkError(
@@ -154,7 +154,7 @@ export class Config {
     this.#warn = listener;
   }
 
-  /** Tells a warning. @internal */
+  /** Passes a warning to the listener. @internal */
   readonly warn: WarningListener = (warning) => {
     try {
       this.#warn(warning);
@@ -165,7 +165,7 @@ export class Config {
   };
 
   /**
-   * What was configured; no change is taken until `release`. @internal
+   * Returns the configuration, and freezes it until `release`. @internal
    * @throws {SdkError} `NOT_CONFIGURED`.
    */
   use(): ResolvedConfig {
@@ -174,7 +174,7 @@ export class Config {
     return resolved;
   }
 
-  /** Nothing uses the configuration any more. @internal */
+  /** Allows changes again. @internal */
   release(): void {
     this.#inUse = false;
   }

@@ -1,4 +1,4 @@
-/** The contract in the options of a Demand or a Capability, and what the SDK makes of it. */
+/** The contract options of a Demand or a Capability, and the codecs that are built from them. */
 import type { Message } from "@bufbuild/protobuf";
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { contractNames, isJsonName, jsonNameForm } from "../../runtime/pure/contract-names.ts";
@@ -39,9 +39,9 @@ export interface ProtobufContractOptions<Req, Res> {
 /** Either `json`, or `request` and `response`. */
 export type ContractOptions<Req, Res> = JsonContractOptions | ProtobufContractOptions<Req, Res>;
 
-/** What a Demand or a Capability works with. */
+/** The resolved contract of a Demand or a Capability. */
 export interface ProgramContract<Req, Res> {
-  /** Of the Demand or Capability. */
+  /** The name of the Demand or Capability. */
   readonly name: string;
   readonly request: MessageCodec<Req>;
   readonly response: MessageCodec<Res>;

@@ -4,8 +4,8 @@ const namePattern = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/;
 const nameLimit = 63;
 
 /**
- * Name of a Demand or Capability that was given none: its request message's name without the
- * package, in kebab-case, at most 63 characters. `acme.v1.MyHTTPMessage` gives `my-http-message`.
+ * The default name of a Demand or Capability: the request message's name without its package, in
+ * kebab-case, at most 63 characters. `acme.v1.MyHTTPMessage` becomes `my-http-message`.
  */
 export function defaultName(requestTypeName: string): string {
   const simple = requestTypeName.slice(requestTypeName.lastIndexOf(".") + 1);
@@ -18,7 +18,7 @@ export function defaultName(requestTypeName: string): string {
     .replace(/^-+|-+$/g, "");
 }
 
-/** @throws {SdkError} `INVALID_OPTION` when the name is not one that a manifest can have. */
+/** @throws {SdkError} `INVALID_OPTION` if the name would not be valid in a manifest. */
 export function checkName(name: string): string {
   if (!namePattern.test(name) || name.length > nameLimit) {
     throw new SdkError(

@@ -1,4 +1,3 @@
-/** Options of a Demand. */
 import {
   type DemandSettings,
   demandSettings,
@@ -19,7 +18,7 @@ export type Optional<T> = {
  */
 export type DemandOptions<Req, Res> = ContractOptions<Req, Res> & Optional<DemandSettings>;
 
-/** The complete settings. @throws {SdkError} `INVALID_OPTION` naming field, value and bound. */
+/** Extracts and completes the settings. @throws {SdkError} `INVALID_OPTION`. */
 export function resolveDemandSettings<Req, Res>({
   json: _json,
   request: _request,
@@ -30,7 +29,7 @@ export function resolveDemandSettings<Req, Res>({
   return resolveSettings(demandSettings, written);
 }
 
-/** Checks what is written and fills in the rest. @throws {SdkError} `INVALID_OPTION`. */
+/** Validates settings and applies their defaults. @throws {SdkError} `INVALID_OPTION`. */
 export function resolveSettings<T>(settings: Settings<T>, written: Optional<T>): T {
   const read = readSettings(settings, written, "options");
   if (!read.ok) throw new SdkError("INVALID_OPTION", `${read.problem}.`);

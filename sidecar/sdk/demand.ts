@@ -1,4 +1,4 @@
-/** The producer's side: items go out, outcomes come back. */
+/** The producer's API. It adds items and delivers their outcomes. */
 import { RecentMap } from "../../runtime/pure/recent-map.ts";
 import type { MessageCodec, MessageInput } from "../contract/message-codec.ts";
 import { Activity } from "./activity.ts";
@@ -29,13 +29,13 @@ export type OutcomeHandler<Req, Res> = (
   context: HandlerContext,
 ) => void | Promise<void>;
 
-/** A program that adds items before it announces does so sooner, ms. */
+/** Warn if a program has added items but not called `announce` within this time. */
 const announceReminderMs = 2_000;
 
-/** After the grace of `close`, handlers of tickets that end by it get this long, ms. */
+/** The extra time for the handlers of items that `close` ends after its grace period. */
 const handlerGraceMs = 1_000;
 
-/** For so many items with an idempotency key, it is remembered that the handler has run. */
+/** For how many items with an idempotency key the handled run is remembered. */
 const maxHandledKeyed = 10_000;
 
 const closedError: SystemError = {
@@ -68,8 +68,8 @@ export class Demand<Req = unknown, Res = unknown> {
   #reminder: NodeJS.Timeout | undefined;
 
   /**
-   * @param host the program it belongs to; tests pass their own.
-   * @throws {SdkError} `INVALID_OPTION` naming the option, its value and its bound.
+   * @param host the program that the Demand belongs to. Tests pass their own.
+   * @throws {SdkError} `INVALID_OPTION`, with the option, its value and its limit.
    */
   constructor(options: DemandOptions<Req, Res>, host: Host = thisProgram) {
     const contract = resolveProgramContract(options);
@@ -139,7 +139,7 @@ export class Demand<Req = unknown, Res = unknown> {
     const traced = span === undefined ? options : { ...options, traceparent: span.traceparent };
     const added: number | SystemError = this.#add(entry, traced);
     if (typeof added !== "number") {
-      // Not at once: its handler would run before the caller has the ticket.
+      // Deferred, or the handler would run before the caller has the ticket.
       queueMicrotask(() => this.#settle(entry, refusedOutcome(added), undefined));
     }
     return entry.ticket;
@@ -162,7 +162,7 @@ export class Demand<Req = unknown, Res = unknown> {
     return this.close();
   }
 
-  /** Keeps a program alive until then that would end without a word, as nothing else runs in it. */
+  /** The timer also keeps an otherwise idle program alive, so that it does not exit silently. */
   #remindOfAnnounce(): void {
     if (!this.#accepting) return;
     this.#reminder ??= setTimeout(() => {
@@ -176,7 +176,7 @@ export class Demand<Req = unknown, Res = unknown> {
     if (this.#hold !== undefined) await this.#activity.whenIdle(graceMs);
     this.#announced.reject(new SdkError("CLOSED", closedError.message));
     await this.#producer.close(closedError);
-    // The handlers of what was settled just now.
+    // Wait for the handlers of the items that were just settled.
     await this.#activity.whenIdle(handlerGraceMs);
     await this.#hold?.release();
   }

@@ -1,4 +1,3 @@
-/** How an item ended, as the producer sees it. */
 import type { Outcome as OutcomeMessage } from "../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { MessageCodec } from "../contract/message-codec.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
@@ -38,12 +37,12 @@ export type Outcome<Res> = {
   | { readonly kind: "system"; readonly system: SystemError }
 );
 
-/** The outcome of an item that never came into a queue, or that the SDK no longer follows. */
+/** The outcome of an item that never entered a queue, or that the SDK no longer watches. */
 export function refusedOutcome(system: SystemError): Outcome<never> {
   return { run: 0, kind: "system", system };
 }
 
-/** The typed outcome. A result that this program's contract cannot read is `INVALID_RESULT`. */
+/** Decodes an outcome. A result that this program's contract cannot read is `INVALID_RESULT`. */
 export function decodeOutcome<Res>(codec: MessageCodec<Res>, sent: OutcomeMessage): Outcome<Res> {
   const { run, kind } = sent;
   const provider = sent.provider || undefined;

@@ -1,10 +1,28 @@
 /**
- * A program's side of the stream `Produce` (work.proto).
+ * A program's side of the `Produce` stream (work.proto), and how the SDK reconnects.
  *
- * An add waits in the *backlog* until the window has room, is *pending* until the sidecar responds,
- * and is then *accepted* until its outcome arrives. When a stream ends, all of them return to the
- * backlog: an accepted add is watched on the next stream, and a pending one is sent again as a
- * repeat. Adds are sent in the order of their numbers, so ordering keys need nothing more.
+ * **The problem.** A stream can end at any time. For an add without a response, the SDK cannot know
+ * whether the queue has it. Dropping the add could lose the item, and simply sending it again could
+ * create a duplicate.
+ *
+ * **States.** An add waits in the *backlog* until the window has space, is *pending* until the
+ * sidecar responds, and is then *accepted* until its outcome arrives. When a stream ends,
+ * `Reconnector` opens another, and all adds return to the backlog. An accepted add is then watched
+ * by its ticket. A pending add is sent again, marked as a repeat.
+ *
+ * **Deduplication.** A producer has one random id for all its streams, and numbers its adds. The
+ * queue stores a receipt for each (id, number), and responds to a repeat with the first ticket
+ * (work/engine/receipts.ts). `confirmedThrough` tells it which receipts it may drop. Adds are sent
+ * in the order of their numbers, which also preserves the order within an ordering key.
+ *
+ * **Failures.**
+ * - No stream for 60 s: adds without a ticket fail with `SIDECAR_UNREACHABLE`. If one was sent, the
+ *   message says that it may have been added. Accepted adds wait without a limit.
+ * - The sidecar refuses the stream: new and unsent adds fail at once. Pending adds wait for the 60
+ *   s.
+ * - The queue has lost an accepted item: the watch reports that, and the SDK does not add it again.
+ * - A worker loses its stream: its leases end, its attempts are aborted, and the queue delivers the
+ *   items again (worker.ts). So an item is added at most once, but may be attempted more than once.
  */
 import { randomUUID } from "node:crypto";
 import type {
@@ -23,7 +41,7 @@ import { contractMessage, type DemandSpec, sizeFault } from "./work-backend.ts";
 /** Options of an item. All durations are in ms from now. */
 export type WorkItemOptions = Omit<AddOptions, "submitter" | "origin">;
 
-/** Hears what becomes of each add. `Item` is what the caller keeps for it. */
+/** Receives the progress of each add. `Item` is the caller's own state for it. */
 export interface ProducerListener<Item> {
   onOpened(): void;
   onAccepted(item: Item, ticket: string): void;
@@ -46,7 +64,7 @@ interface Add<Item> {
   isCancelled: boolean;
 }
 
-/** An add is given up after this long without a stream. The queue knows it for 10 minutes. */
+/** An add fails after this long without a stream. The queue retains its receipt for 10 minutes. */
 const unreachableLimitMs = 60_000;
 
 const maxUint32 = 2 ** 32 - 1;
@@ -76,7 +94,7 @@ export class Producer<Item> {
     this.#listener = listener;
   }
 
-  /** Begins to send. Call it once. */
+  /** Starts sending. Call it once. */
   connect(endpoint: Endpoint<ProduceCommand, ProduceEvent>, warn: WarningListener): void {
     const value = {
       $typeName: "spillway.app.v1.OpenProducer",
@@ -119,7 +137,7 @@ export class Producer<Item> {
     return add.number;
   }
 
-  /** Cancels an add here if it was never sent, and else asks its queue to. */
+  /** Cancels an add locally if it was never sent, and otherwise asks its queue to cancel it. */
   cancel(number: number): void {
     const add = this.#adds.get(number);
     if (add === undefined || add.isCancelled) return;
@@ -131,10 +149,10 @@ export class Producer<Item> {
     }
   }
 
-  /** Ends every add with this refusal, and the stream. */
+  /** Fails every add with this refusal, and closes the stream. */
   async close(refusal: SystemError): Promise<void> {
     this.#refusal = refusal;
-    // A cancel of this tick must still go out.
+    // Cancellations from this tick must still be sent.
     const hasCancels = [...this.#adds.values()].some(({ isCancelled }) => isCancelled);
     for (const add of this.#adds.values()) this.#refuse(add, refusal);
     if (hasCancels) await this.#reconnector?.stream?.flushed();
@@ -274,7 +292,7 @@ export class Producer<Item> {
     };
     for (const add of this.#adds.values()) {
       const isLate = nowMs - Math.max(add.addedAtMs, this.#lostAtMs) >= unreachableLimitMs;
-      // Only the queue can say whether it has an add that was sent, so that one waits.
+      // A sent add waits, because only the queue knows whether it was added.
       const refusal = add.wasSent && !isLate ? undefined : this.#refusal;
       if (add.ticket !== undefined || (refusal === undefined && !isLate)) continue;
       const doubt = add.wasSent ? " The item was sent, and may have been added." : "";
@@ -294,7 +312,7 @@ function wholeMs(valueMs: number | undefined): number | undefined {
   return valueMs === undefined ? undefined : Math.ceil(valueMs);
 }
 
-/** Refuses what a message cannot carry. The queue checks the rest. */
+/** Refuses what the protobuf message cannot represent. The queue validates the rest. */
 function refusalOf(request: Uint8Array, options: WorkItemOptions): SystemError | undefined {
   const tooLarge = sizeFault(request);
   if (tooLarge !== undefined) return { code: "PAYLOAD_TOO_LARGE", message: tooLarge };

@@ -6,10 +6,10 @@ import { sidecarBackend } from "./sidecar-backend/index.ts";
 import type { WarningListener } from "./warning.ts";
 import type { WorkBackend } from "./work-backend.ts";
 
-/** A hold on the backend. */
+/** A counted reference to the backend. */
 export interface BackendHold {
   readonly backend: WorkBackend;
-  /** Lets go; the last one out closes the backend. Extra calls are harmless. */
+  /** Releases the reference. The last one closes the backend. Idempotent. */
   release(): Promise<void>;
 }
 
@@ -54,5 +54,5 @@ export class Program implements Host {
   }
 }
 
-/** The program that this process is. The seed's `CML.Config` is global, so this one is too. */
+/** The program of this process. It is global because `CML.Config` is. */
 export const thisProgram = new Program();

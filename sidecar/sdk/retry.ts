@@ -1,10 +1,9 @@
-/** Waiting between tries: exponential, full jitter, capped; cut short by a signal. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { backoffCeilingMs } from "../../runtime/pure/backoff.ts";
 
 const backoff = { initialMs: 50, maxMs: 2_000 } as const;
 
-/** Delays of one series of tries. */
+/** Waits between attempts, with exponential backoff and full jitter. */
 export class Retry {
   readonly #signal: AbortSignal;
   #failures = 0;
@@ -14,19 +13,18 @@ export class Retry {
     this.#signal = signal;
   }
 
-  /** The series went well: the next delay is short again. */
+  /** Call this after a success. */
   reset(): void {
     this.#failures = 0;
   }
 
   /**
-   * Waits before the next try: a random part of 50 ms, doubled with each failure up to 2 s, at
-   * least `atLeastMs`.
-   * Never rejects; returns at once when the signal has aborted.
+   * Waits for a random part of a ceiling that doubles from 50 ms to 2 s, but at least `atLeastMs`.
+   * Never rejects, and returns at once if the signal has aborted.
    */
   async wait(atLeastMs = 0): Promise<void> {
     this.#failures += 1;
-    // Many programs lose one sidecar at once: without jitter they come back at once too.
+    // Many programs lose one sidecar together. Jitter keeps them from reconnecting together.
     const delayMs = Math.max(atLeastMs, Math.random() * backoffCeilingMs(backoff, this.#failures));
     await pause(delayMs, this.#signal);
   }
@@ -37,6 +35,6 @@ export async function pause(delayMs: number, signal: AbortSignal): Promise<void>
   try {
     await sleep(delayMs, undefined, { signal });
   } catch {
-    // Aborted: the caller looks at its signal.
+    // Aborted. The caller checks its signal.
   }
 }

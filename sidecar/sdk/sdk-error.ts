@@ -1,5 +1,3 @@
-/** Errors that the SDK throws or rejects with. Match on `code`. */
-
 /** Why the SDK refused. A closed list. */
 export type SdkErrorCode =
   /** An option is missing or out of range. The message names it. */
@@ -20,9 +18,11 @@ export type SdkErrorCode =
    * Another process is paused with a lock, or resizes the table. The session may exist: try again.
    */
   | "TABLE_BUSY"
-  /** The pods that keep the shared sessions do not answer. A write may have been saved. */
+  /**
+   * The relief pods, which store the shared sessions, do not respond. A write may have been saved.
+   */
   | "SESSIONS_AWAY"
-  /** The pods that keep the shared sessions have no room for a new one. */
+  /** The relief pods, which store the shared sessions, have no space for a new one. */
   | "STORAGE_FULL"
   /** The table was opened for reading only. */
   | "READ_ONLY"
@@ -38,7 +38,7 @@ export type SdkErrorCode =
    * one.
    */
   | "SESSION_CONFLICT"
-  /** The table has no room for another revocation. */
+  /** The table has no space for another revocation. */
   | "TABLE_FULL";
 
 /** A refusal of an item, as the handler sees it in its system outcome. */
@@ -47,11 +47,11 @@ export interface ItemRefusal {
   readonly message: string;
 }
 
-/** The error class of this room. */
+/** The error that the SDK throws or rejects with. Match on `code`. */
 export class SdkError extends Error {
   override readonly name = "SdkError";
   readonly code: SdkErrorCode;
-  /** With `ITEM_REFUSED`: why. */
+  /** With `ITEM_REFUSED`: why the item was refused. */
   readonly refusal: ItemRefusal | undefined;
 
   constructor(

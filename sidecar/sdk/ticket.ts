@@ -1,4 +1,3 @@
-/** What `addWorkItem` returns at once. */
 import type { Outcome } from "./outcome.ts";
 import { SdkError } from "./sdk-error.ts";
 
@@ -19,11 +18,11 @@ export interface Ticket<Res> {
   cancel(): void;
 }
 
-/** The other side of a Ticket: what the Demand does with it. */
+/** The Demand's side of a Ticket, which settles its promises. */
 export class TicketEntry<Req, Res> {
   readonly request: Req;
   readonly ticket: Ticket<Res>;
-  /** It has an idempotency key, so other entries may have the same id. */
+  /** Whether the item has an idempotency key, so that other entries may have the same id. */
   readonly isKeyed: boolean;
   readonly #id = Promise.withResolvers<string>();
   readonly #outcome = Promise.withResolvers<Outcome<Res>>();
@@ -40,7 +39,7 @@ export class TicketEntry<Req, Res> {
     });
   }
 
-  /** The item was taken. */
+  /** The queue has accepted the item. */
   taken(id: string): void {
     this.#id.resolve(id);
   }

@@ -61,7 +61,7 @@ export function startSpan(
   const registry = globals[registryKey];
   if (registry?.trace === undefined) return undefined;
   const manager = registry.context;
-  // What is active when an item arrives belongs to whoever opened the connection.
+  // The context that is active when an item arrives is that of the code that opened the connection.
   const base = (operation === "send" ? manager?.active() : undefined) ?? contextOf(new Map());
   const remote = parseTraceparent(traceparent);
   const parent = remote === undefined ? base : base.setValue(spanKey, remoteSpan(remote));

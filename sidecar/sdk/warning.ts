@@ -1,4 +1,4 @@
-/** What a program should know though no call of its own failed. */
+/** Warnings: problems that a program should know of, although none of its calls has failed. */
 
 /** Kinds of warning. A closed list. */
 export type WarningCode =
@@ -6,7 +6,7 @@ export type WarningCode =
   | "NO_CA_MODE"
   /** A Demand has items, but `announce` was not called, so nobody gets them. */
   | "NOT_ANNOUNCED"
-  /** The sidecar does not answer. The SDK keeps trying. */
+  /** The sidecar does not respond. The SDK keeps trying. */
   | "SIDECAR_UNREACHABLE"
   /** The sidecar has no such Demand or Capability for this program. The SDK keeps trying. */
   | "REFUSED"
@@ -21,11 +21,11 @@ export type WarningCode =
   | "ATTEMPT_FAILED"
   /** The result of an attempt could not be sent, because its lease had ended. */
   | "RESULT_LOST"
-  /** There is no room for a session table of the requested size. The existing one is used. */
+  /** There is no space for a session table of the requested size. The existing one is used. */
   | "VOLUME_TOO_SMALL"
-  /** A session should last longer than its table allows. */
+  /** A session was written with a longer lifetime than its table allows. */
   | "SESSION_ENDS_EARLY"
-  /** A message of the SDK's engine, without a sidecar. */
+  /** An error of the node that runs inside this program, when there is no sidecar. */
   | "NODE";
 
 /** A warning. It never contains requests or responses. */
@@ -38,7 +38,7 @@ export interface SdkWarning {
 /** Gets warnings. It must not throw. */
 export type WarningListener = (warning: SdkWarning) => void;
 
-/** Without a listener of its own a program sees warnings where Node prints its own. */
+/** The default listener. It prints through `process.emitWarning`. */
 export const emitNodeWarning: WarningListener = (warning) => {
   const cause = warning.cause instanceof Error ? warning.cause : undefined;
   process.emitWarning(warning.message, {

@@ -1,7 +1,7 @@
 /**
- * The port between the SDK's objects and what carries their work: a sidecar (`sidecar-backend/`) or
- * a node in this process (`embedded-backend/`). Both serve the streams of work.proto with the same
- * handlers, so a Demand or Capability cannot tell which it runs on.
+ * The interface between Demands and Capabilities and their backend: a sidecar (`sidecar-backend/`)
+ * or a node in this process (`embedded-backend/`). Both serve the streams of work.proto with the
+ * same handlers, so they behave alike.
  */
 import type {
   Contract,
@@ -15,7 +15,7 @@ import { jsonNameOf } from "../../runtime/pure/contract-names.ts";
 import { apiLimits } from "../http/limits.ts";
 import type { Endpoint } from "./client-stream.ts";
 
-/** What both kinds of object tell about their contract. */
+/** The contract of a Demand or Capability, as its backend sees it. */
 export interface ContractSpec {
   /** Full names of the messages. */
   readonly request: string;
@@ -28,7 +28,7 @@ export interface ContractSpec {
 export interface DemandSpec {
   readonly name: string;
   readonly contract: ContractSpec;
-  /** A sidecar takes them from its manifests, and leaves the program's aside. */
+  /** A sidecar ignores these and uses its manifests. */
   readonly settings: DemandSettings;
 }
 
@@ -39,11 +39,11 @@ export interface CapabilitySpec {
   readonly settings: CapabilitySettings;
 }
 
-/** Carries the work of every object of this program. */
+/** Opens the streams of all Demands and Capabilities of this program. */
 export interface WorkBackend {
   openDemand(spec: DemandSpec): Endpoint<ProduceCommand, ProduceEvent>;
   openCapability(spec: CapabilitySpec): Endpoint<WorkCommand, WorkEvent>;
-  /** After the last endpoint is closed. */
+  /** Call this after the last endpoint has been closed. */
   close(): Promise<void>;
 }
 
@@ -60,8 +60,8 @@ export function contractMessage(spec: ContractSpec): Contract {
 }
 
 /**
- * A payload that fits no message would end its stream, and all other items on it.
- * @returns the sentences of the refusal, or undefined.
+ * Checks a payload's size. An oversized message would end the stream for all its items.
+ * @returns an error message, or undefined.
  */
 export function sizeFault({ length }: Uint8Array): string | undefined {
   if (length <= apiLimits.payloadBytes) return undefined;

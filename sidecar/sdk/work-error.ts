@@ -58,12 +58,12 @@ export class RetryableError extends Error {
   }
 }
 
-/** Longest code, message and details (JSON text) that are carried. Source: work.proto. */
+/** The limits on an error's code, message and JSON details. Source: work.proto. */
 const bounds = { code: 64, message: 4_096, detailsBytes: 16_384, detailsDepth: 100 } as const;
 
 /**
- * A thrown value as the error that travels to the producer, within its bounds. Stack traces stay
- * here. Never throws, whatever the fields of what was thrown hold.
+ * Converts a thrown value to the error that is sent to the producer, truncated to the limits and
+ * without a stack trace. Never throws, whatever the value's fields contain.
  */
 export function failureOf(thrown: unknown): ApplicationErrorView {
   const known = thrown instanceof RejectError || thrown instanceof RetryableError;
@@ -79,8 +79,8 @@ export function failureOf(thrown: unknown): ApplicationErrorView {
 }
 
 /**
- * The text of a value. None is trusted to be text: programs without types throw what they like.
- * Half a character, as a cut leaves it, is replaced here as protobuf would do it later.
+ * Converts any value to a string and truncates it, because untyped programs can throw anything. A
+ * split surrogate pair is replaced here, as protobuf would do later.
  */
 export function cut(value: unknown, maxLength: number): string {
   try {
@@ -98,7 +98,7 @@ function codeOf(thrown: unknown): string {
   return "code" in thrown && typeof thrown.code === "string" ? thrown.code : thrown.name;
 }
 
-/** Details as JSON text; when they cannot be carried, a note for the message. */
+/** Serializes details as JSON. If they cannot be sent, `note` says why, for the message. */
 function encodeDetails(details: unknown): { readonly text: string; readonly note: string } {
   const leftOut = (why: string) => ({ text: "", note: ` (The details were left out: ${why}.)` });
   if (details === undefined) {
@@ -120,7 +120,7 @@ function encodeDetails(details: unknown): { readonly text: string; readonly note
       ? leftOut(`they have more than ${bounds.detailsDepth} levels`)
       : { text, note: "" };
   } catch {
-    // Details that are no JSON (a cycle, a bigint) must not hide the error they belong to.
+    // Details that cannot be serialized (a cycle, a bigint) must not hide their error.
     return leftOut("they are not valid JSON");
   }
 }

@@ -15,10 +15,10 @@ import { type ClientStream, type Endpoint, Reconnector } from "./client-stream.t
 import type { WarningListener } from "./warning.ts";
 import { type CapabilitySpec, contractMessage } from "./work-backend.ts";
 
-/** What came of an attempt. */
+/** The result of an attempt. */
 export type Settlement = Settle["kind"];
 
-/** After the grace, the sidecar has this long to confirm what was settled. */
+/** After the grace period, the sidecar has this long to confirm the settlements. */
 const confirmMs = 30_000;
 
 const shuttingDown = "The worker is shutting down.";
@@ -28,7 +28,7 @@ export class Attempt {
   readonly item: Item;
   /** Undefined once the attempt is settled, or its stream has ended. */
   #stream: ClientStream<WorkCommand> | undefined;
-  /** Made when it is first needed, because most functions never ask for their signal. */
+  /** Created lazily, because most functions never read their signal. */
   #abort: AbortController | undefined;
 
   constructor(item: Item, stream: ClientStream<WorkCommand> | undefined) {
@@ -71,7 +71,6 @@ export class Attempt {
   }
 }
 
-/** What a `Worker` works with. */
 export interface WorkerComponents {
   readonly endpoint: Endpoint<WorkCommand, WorkEvent>;
   /** Does one attempt. It must not reject. */
@@ -84,7 +83,7 @@ export class Worker {
   readonly #spec: CapabilitySpec;
   readonly #components: WorkerComponents;
   readonly #reconnector: Reconnector<WorkCommand, WorkEvent>;
-  /** The attempts of the current stream whose functions run. */
+  /** The running attempts of the current stream. */
   readonly #attempts = new Map<bigint, Attempt>();
   /** Counts the functions that run, and a `drain` that has no response. */
   readonly #activity = new Activity();
@@ -197,7 +196,7 @@ export class Worker {
     // Scheduled before the stream schedules its own flush, so that both travel in one message.
     if (!this.#isCreditDue) setImmediate(() => this.#grantCredit());
     this.#isCreditDue = true;
-    // A queue may still take a late result. An error may only be the echo of the abort.
+    // The queue may still accept a late result. But an error may have been caused by the abort.
     const isEcho = attempt.isAborted && settlement.case !== "complete";
     attempt.settle(isEcho ? { case: "release", value: "The work was stopped." } : settlement);
     this.#activity.end();

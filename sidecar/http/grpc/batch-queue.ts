@@ -1,4 +1,4 @@
-/** What one side of a stream has to send, until the tick ends or the other side reads. */
+/** The send buffer of one side of a stream. Entries wait until the tick ends or the peer reads. */
 
 /** A batch ends before it exceeds these. One entry alone may be larger. */
 const maxBatch = { entries: 1_000, bytes: 1_048_576 } as const;

@@ -1,10 +1,12 @@
-/** Counts the pending commands of a stream, which limits what a program can make it hold. */
+/**
+ * Flow control: limits the pending commands of a stream, and so the memory that a program can pin.
+ */
 import { apiLimits } from "../limits.ts";
 import type { Refusal } from "../refusal.ts";
 
 const { windowCommands, windowBytes } = apiLimits;
 
-/** The sidecar's account of the window that it has announced in `opened`. */
+/** Tracks the use of the window that the sidecar has announced in `opened`. */
 export class CommandWindow {
   readonly size = { windowCommands, windowBytes };
   #commands = 0;

@@ -20,17 +20,19 @@ import { maxSessionMemory, trailersOf } from "./wire.ts";
 
 const preface = Buffer.from("PRI ");
 
-/** With HTTP/2's default window of 64 KiB, a large payload would wait for each piece. */
+/** With HTTP/2's default window of 64 KiB, a large payload would need many round trips. */
 const windowBytes = 4 * 1_048_576;
 
 const sessionOptions = { settings: { initialWindowSize: windowBytes }, maxSessionMemory };
 
-/** What a server serves, and to whom. */
 export interface GrpcServerOptions {
   readonly routes: readonly StreamRoute[];
   /** Counts the calls, and ends them when the listener closes. */
   readonly streams: StreamBook;
-  /** Strangers can connect, so a connection counts as one of theirs until a call is authorized. */
+  /**
+   * Whether untrusted clients can connect. Their connections are limited until a call is
+   * authorized.
+   */
   readonly isPublic: boolean;
   /** @returns why the call is refused, or undefined. */
   readonly guard: (authorization: string | undefined) => Refusal | undefined;
@@ -40,12 +42,14 @@ export interface GrpcServerOptions {
 export class GrpcServer {
   readonly #options: GrpcServerOptions;
   readonly #components: CallComponents;
-  /** Limits the connections whose protocol is not known yet, and those of strangers. */
+  /** Limits the connections that are unauthenticated, or whose protocol is not known yet. */
   readonly #admission: ConnectionAdmission;
   readonly #undecided = new Set<Socket>();
   readonly #sessions = new Map<Socket, ServerHttp2Session>();
 
-  /** @param server has all its listeners for HTTP/1.1 connections, and does not listen yet. */
+  /**
+   * @param server must have all its HTTP/1.1 `connection` listeners, and must not be listening yet.
+   */
   constructor(server: Server, options: GrpcServerOptions, components: CallComponents) {
     this.#options = options;
     this.#components = components;
@@ -64,7 +68,7 @@ export class GrpcServer {
     });
   }
 
-  /** Takes no more calls. A connection closes when its calls have ended. */
+  /** Stops accepting calls. A connection closes when its calls have ended. */
   close(): void {
     for (const session of this.#sessions.values()) session.close();
   }

@@ -53,7 +53,7 @@ export function openingHandler<Command, Event>(
   };
 }
 
-/** A refusal as an event carries it. */
+/** Converts a refusal to its protobuf message. */
 export function refusalMessage({ code, detail, retryAfterMs = 0 }: Refusal): RefusalMessage {
   return create(RefusalSchema, { code, message: detail, retryAfterMs: Math.ceil(retryAfterMs) });
 }

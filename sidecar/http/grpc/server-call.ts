@@ -1,15 +1,15 @@
 /**
  * One bidirectional gRPC call, between an HTTP/2 stream and its handler.
  *
- * Commands are read as they come, whether or not the program reads its events. Only a large message
- * waits, until the programs' byte budget has room for it.
+ * Commands are read as they arrive, whether or not the program reads its events. Only a large
+ * message waits, until it fits into the programs' byte budget.
  *
  * Events are queued as objects that refer to their payloads, and are encoded when HTTP/2's flow
- * control lets them go. What a program has not read counts in the budget, up to a quarter of it.
- * The stream is then full, and its handler stops making events.
+ * control allows. Unread events count against the budget, up to a quarter of it. The stream is then
+ * full, and its handler stops producing events.
  *
  * A program that neither reads its events nor finishes a large message holds a part of the budget
- * that others may need. Its stream is ended after 30 s, unless that would cost it its leases.
+ * that others may need. Its stream is closed after 30 s, unless the program would lose its leases.
  */
 import type { ServerHttp2Stream } from "node:http2";
 import type { ByteHolder } from "../../../runtime/byte-budget.ts";
@@ -22,10 +22,9 @@ import { BatchQueue } from "./batch-queue.ts";
 import type { ServerStream, StreamHandler, StreamMethod } from "./stream.ts";
 import { MessageReader, trailersOf, writeMessage } from "./wire.ts";
 
-/** What a call works with. */
 export type CallComponents = ServerComponents & BudgetContext;
 
-/** A method, and what serves it. */
+/** A method and its handler. */
 export interface ServedMethod<Command, Event> extends StreamMethod<Command, Event> {
   readonly createHandler: (stream: ServerStream<Event>) => StreamHandler<Command, Event>;
   /** The stream stays open however long the program is stalled. @default false */
@@ -35,11 +34,10 @@ export interface ServedMethod<Command, Event> extends StreamMethod<Command, Even
 /** A served method without its types, so that a list can hold different ones. */
 export interface StreamRoute {
   readonly path: string;
-  /** Serves an accepted call. @returns what ends it. */
+  /** Serves an accepted call. @returns a function that ends it. */
   serve(stream: ServerHttp2Stream, components: CallComponents): (refusal: Refusal) => void;
 }
 
-/** Makes the route of a method. */
 export function streamRoute<Command, Event>(method: ServedMethod<Command, Event>): StreamRoute {
   return {
     path: method.path,
@@ -115,7 +113,7 @@ class ServerCall<Command, Event> implements ServerStream<Event> {
     }
     this.#close(last);
     this.#stopTimer();
-    // A client closes its half when it has the status. One that does not read never gets it.
+    // A client closes its half when it has read the status. A stalled client never does.
     if (!stream.destroyed) this.#startTimer(() => stream.destroy());
   }
 
@@ -189,7 +187,7 @@ class ServerCall<Command, Event> implements ServerStream<Event> {
 
   #cutOff(): void {
     this.#components.metrics.cutOff.inc({ kind: "stream" });
-    // The status could only follow what the program does not read.
+    // A status would be queued behind the events that the program is not reading.
     this.#stream.destroy();
   }
 
@@ -202,7 +200,7 @@ class ServerCall<Command, Event> implements ServerStream<Event> {
     this.#cancelTimer = undefined;
   }
 
-  /** A bug ends the stream in which it is met, and nothing else. */
+  /** Confines an exception to this stream. */
   #guarded(task: () => void): void {
     if (this.#isEnded) return;
     try {

@@ -1,9 +1,9 @@
 /**
- * Stands between HTTP/2 and a connection to the loopback port, which a stranger can open.
+ * Throttles an HTTP/2 connection to the loopback port until its client has authenticated.
  *
- * One read of 64 KiB holds 4,000 requests, and Node makes a stream of each before any can be
- * refused. A few hundred such connections took a gigabyte. So until a call has shown the token,
- * HTTP/2 gets a few bytes in each tick of the event loop, and a few calls end the connection.
+ * One read of 64 KiB can hold 4,000 requests, and Node creates a stream for each before any can be
+ * refused. A few hundred such connections took a gigabyte. So until a call has presented the token,
+ * HTTP/2 gets only a few bytes in each tick, and a few unauthorized calls close the connection.
  */
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
@@ -12,7 +12,7 @@ import { maxRequests } from "../../../runtime/listener/index.ts";
 /** At most 28 frames. */
 const sliceBytes = 256;
 
-/** A socket as a plain stream, which ends with it. */
+/** Wraps a socket in a plain stream that closes with it. */
 export class StrangerGate extends Duplex {
   readonly #socket: Socket;
   #isAuthorized = false;
@@ -24,7 +24,7 @@ export class StrangerGate extends Duplex {
     socket.on("close", () => this.destroy()).on("data", (chunk: Buffer) => this.#passOn(chunk));
   }
 
-  /** Counts a call, also one that its client has reset already. */
+  /** Counts a call, even one that its client has already reset. */
   countCall(hasToken: boolean): void {
     if (hasToken) this.#isAuthorized = true;
     else this.#unauthorizedCalls += 1;

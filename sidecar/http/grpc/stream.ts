@@ -15,7 +15,7 @@ import type { Refusal } from "../refusal.ts";
 
 /** The sidecar's end of a stream. */
 export interface ServerStream<Event> {
-  /** The program has so much unread that the handler should make no events that can wait. */
+  /** Backpressure: the program is behind, so the handler should hold back events that can wait. */
   readonly isFull: boolean;
   /**
    * Queues an event. Those of one tick of the event loop are sent in one message.
@@ -41,11 +41,13 @@ export interface StreamHandler<Command, Event> {
 /** Converts between the entries of a batch and the bytes of its message. */
 export interface BatchCodec<Entry> {
   encode(entries: Entry[]): Uint8Array;
-  /** @throws {Error} if the bytes are no such message. Payloads are views of `bytes`. */
+  /** @throws {Error} if the bytes are malformed. Payloads are views of `bytes`. */
   decode(bytes: Uint8Array): readonly Entry[];
 }
 
-/** A gRPC method whose requests are batches of commands, and whose responses are of events. */
+/**
+ * A gRPC method whose requests are batches of commands, and whose responses are batches of events.
+ */
 export interface StreamMethod<Command, Event> {
   /** `/package.Service/Method`. */
   readonly path: string;

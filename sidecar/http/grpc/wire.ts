@@ -14,7 +14,7 @@ export const maxMessageBytes = 16 * 1_048_576;
 /** In MB. Node resets new streams above it, and its default is less than one message. */
 export const maxSessionMemory = 1_024;
 
-/** A flag for compression, and the length. */
+/** A message's prefix: a compression flag and a 32-bit length. */
 const prefixBytes = 5;
 
 /** Writes a message with its prefix. */
@@ -28,7 +28,7 @@ export function writeMessage(stream: Writable, message: Uint8Array): void {
   if (!isSmall) stream.write(message);
 }
 
-/** Divides the chunks of a stream into messages. */
+/** Splits the chunks of a stream into messages. */
 export class MessageReader {
   readonly #prefix = Buffer.alloc(prefixBytes);
   /** The prefix, or a message that spans chunks. */
@@ -117,7 +117,7 @@ export interface StreamEnd {
   readonly message: string;
 }
 
-/** Reads what `trailersOf` wrote. @returns undefined if the headers have no status. */
+/** Parses what `encodeTrailers` wrote. @returns undefined if the headers have no status. */
 export function endOf(trailers: IncomingHttpHeaders): StreamEnd | undefined {
   if (trailers["grpc-status"] === undefined) return undefined;
   const status = Number(trailers["grpc-status"]);

@@ -7,7 +7,7 @@ import type { CapabilitySpec, DemandSpec } from "../work-backend.ts";
 /** `CML.Config` in embedded mode. */
 export type EmbeddedConfig = Extract<ResolvedConfig, { readonly mode: "embedded" }>;
 
-/** What the program's objects ask of the node, all of it. */
+/** All Demands and Capabilities of the program. */
 export interface EmbeddedSpecs {
   readonly demands: readonly DemandSpec[];
   readonly capabilities: readonly CapabilitySpec[];
@@ -16,9 +16,9 @@ export interface EmbeddedSpecs {
 /** A running node. */
 export interface EmbeddedNode {
   readonly service: NodeService;
-  /** Takes over a changed set of Demands and Capabilities. */
+  /** Applies a changed set of Demands and Capabilities. */
   configure(specs: EmbeddedSpecs): Promise<void>;
-  /** Says goodbye to its peers and ends. */
+  /** Notifies its peers and stops. */
   close(): Promise<void>;
 }
 

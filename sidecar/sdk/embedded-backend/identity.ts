@@ -1,26 +1,27 @@
-/** Who the node of this process is. */
 import { createHash, X509Certificate } from "node:crypto";
 import { nameInSubjectAltName, type CertificateName } from "../../../runtime/certificate-name.ts";
 import type { Credentials } from "../config.ts";
 import { SdkError } from "../sdk-error.ts";
 
-/** A name, and with credentials what they prove it with. */
+/** The name of the embedded node and, with credentials, its CA and cluster key. */
 export interface EmbeddedIdentity {
   readonly name: CertificateName;
   /** PEM; absent in the development mode. */
   readonly authority?: string;
-  /** Marks announcements, 32 bytes; absent in the development mode. */
+  /** The MAC key for announcements, 32 bytes. Absent in the development mode. */
   readonly clusterKey?: Uint8Array;
 }
 
 const clusterKeyBytes = 32;
 
 /**
- * The name in the certificate; in the development mode a random node of cluster `development`.
- * Without a `clusterKey` announcements are marked with a key made from the first authority: it
- * keeps clusters apart, but whoever has the authority's certificate can announce. Who is then
- * dialled must still prove itself.
- * @param randomId 16 hex digits, new at each call.
+ * Takes the node's name from its certificate. In the development mode it is a random name in the
+ * cluster `development`.
+ *
+ * Without a `clusterKey`, the key for announcements is derived from the first CA certificate. That
+ * separates clusters, but anybody who has that certificate can announce. An announced node must
+ * still authenticate when it is dialled.
+ * @param randomId returns 16 new hex digits at each call.
  * @throws {SdkError} `INVALID_OPTION`.
  */
 export function identityOf(
@@ -53,7 +54,7 @@ export function identityOf(
   };
 }
 
-/** Both must say the same: peers compare the certificate's. */
+/** `clusterId` must match the certificate, because peers check the certificate. */
 function clusterIdOf(credentials: Credentials, name: CertificateName): string {
   const { clusterId = name.clusterId } = credentials;
   if (clusterId !== name.clusterId) {

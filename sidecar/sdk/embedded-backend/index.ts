@@ -1,6 +1,6 @@
 /**
- * The backend that works on a node in this process: no sidecar, no socket. The node is loaded when
- * the first Demand or Capability starts, so a program that uses a sidecar never loads it.
+ * The backend that runs a node in this process, without a sidecar or a socket. The node is loaded
+ * when the first Demand or Capability starts, so a program that uses a sidecar never loads it.
  * Tests: test/conformance/work-backend.test.ts.
  */
 import { realTimers as timers } from "../../../runtime/clock.ts";
@@ -11,7 +11,6 @@ import type { CapabilitySpec, DemandSpec, WorkBackend } from "../work-backend.ts
 import type { EmbeddedConfig, EmbeddedNode, EmbeddedSpecs, OpenNode } from "./embedded-node.ts";
 import { LocalStream } from "./local-stream.ts";
 
-/** How a program's own node is made. */
 export interface EmbeddedBackendOptions {
   readonly config: EmbeddedConfig;
   readonly warn: WarningListener;
@@ -24,7 +23,7 @@ export class EmbeddedBackend implements WorkBackend {
   readonly #demands = new Map<string, DemandSpec>();
   readonly #capabilities = new Map<string, CapabilitySpec>();
   #node: Promise<EmbeddedNode> | undefined;
-  /** Configurations are handed over one after the other. */
+  /** Serializes the calls of `configure`. */
   #configuring: Promise<unknown> = Promise.resolve();
 
   constructor(options: EmbeddedBackendOptions) {
@@ -61,11 +60,11 @@ export class EmbeddedBackend implements WorkBackend {
     try {
       await (await this.#node)?.close();
     } catch {
-      // A node that never started was reported by the object that needed it.
+      // The Demand or Capability that needed the node has already reported its failure to start.
     }
   }
 
-  /** The node, once it knows every object opened so far. */
+  /** Starts the node if necessary, and applies the current Demands and Capabilities. */
   async #configured(): Promise<WorkService> {
     const { config, warn, openNode } = this.#options;
     this.#node ??= openNode(config, warn);

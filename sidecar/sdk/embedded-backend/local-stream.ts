@@ -16,8 +16,8 @@ export class LocalStream<Command, Event> implements ClientStream<Command> {
   readonly #listener: StreamListener<Event>;
   readonly #commands = new BatchQueue<Command>(() => this.#passCommands());
   /**
-   * Events wait for the next tick. By then the queue has heard that an attempt began, so it counts
-   * even if the program crashes at once.
+   * Events wait for the next tick. By then the queue knows that an attempt has begun, so the
+   * attempt counts even if the program crashes at once.
    */
   readonly #events = new BatchQueue<Event>(() => this.#passEvents());
   #handler: StreamHandler<Command, Event> | undefined;

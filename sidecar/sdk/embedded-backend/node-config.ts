@@ -1,4 +1,4 @@
-/** The program's objects as what its node is told. */
+/** Builds the configuration of the embedded node. */
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import {
@@ -12,7 +12,7 @@ import type { ContractSpec } from "../work-backend.ts";
 import type { EmbeddedSpecs } from "./embedded-node.ts";
 import type { EmbeddedIdentity } from "./identity.ts";
 
-/** Who the node is, and how it finds others. */
+/** The node's identity, listener and discovery settings. */
 export function nodeConfigOf(identity: EmbeddedIdentity, multicast: MulticastSettings): NodeConfig {
   return create(NodeConfigSchema, {
     ...identity.name,
@@ -28,7 +28,7 @@ export function nodeConfigOf(identity: EmbeddedIdentity, multicast: MulticastSet
   });
 }
 
-/** What the node is to do. */
+/** The node's Demands, Capabilities and descriptor sets. */
 export function nodeResourcesOf({ demands, capabilities }: EmbeddedSpecs): NodeResources {
   const contracts = [...demands, ...capabilities].map(({ contract }) => contract);
   const sets = new Map(contracts.map((contract) => hashed(contract.descriptorSet())));

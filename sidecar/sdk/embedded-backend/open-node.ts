@@ -1,4 +1,4 @@
-/** Starts the node of this process. Its rooms are loaded only here, and only when it is needed. */
+/** Starts the embedded node. Its modules are loaded only here, on demand. */
 import { randomBytes } from "node:crypto";
 import type { Incompatible, StartNodeComponents } from "../../node/index.ts";
 import { SdkError } from "../sdk-error.ts";
@@ -74,7 +74,7 @@ function incompatibleWarning(it: Incompatible): SdkWarning {
   return { code: "CONTRACT_MISMATCH", message };
 }
 
-/** Errors that the node logs become warnings of the program: it has no log of its own. */
+/** Turns the node's error logs into warnings, because the SDK has no log. */
 function errorLine(warn: WarningListener): (line: string) => void {
   return (line) => {
     const entry: unknown = JSON.parse(line);

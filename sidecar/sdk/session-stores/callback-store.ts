@@ -1,4 +1,3 @@
-/** A session store as express-session and @fastify/session call one, on a SessionCacheManager. */
 import { setImmediate } from "node:timers/promises";
 import { SdkError, type SessionCacheManager, type SetOptions } from "../index.ts";
 import { markAsRead, type Origin, originOf } from "./origin.ts";
@@ -13,13 +12,14 @@ import {
   sessionOf,
 } from "./session-data.ts";
 
-/** How a store keeps sessions. */
+/** Options of a `SpillwayStore`. */
 export interface SpillwayStoreOptions<Data> {
-  /** Where they are. Whoever made it closes it. */
+  /** Where the sessions are stored. The store does not close it. */
   readonly sessions: SessionCacheManager;
   /**
-   * What a session may be revoked by, such as its user: 0 … 4 texts. Asked for with each write.
-   * @default none
+   * Returns 0 to 4 tags, such as the user, by which the session can be listed and revoked. It is
+   * called for each write.
+   * @default no tags
    */
   readonly tagsOf?: (session: Data) => readonly string[];
   /**
@@ -32,10 +32,13 @@ export interface SpillwayStoreOptions<Data> {
 /** Called once, with an error or with nothing. */
 export type Done = (error?: unknown) => void;
 
-/** Frameworks let their callers leave the callback out; nobody wants to know then. */
+/** The default callback, because frameworks allow callers to omit theirs. */
 const nobody = (): void => undefined;
 
-/** See the head of the file. Each callback is called once, even if it throws. */
+/**
+ * A store with the callback API of express-session and @fastify/session, on top of a
+ * SessionCacheManager. Each callback is called once, even if it throws.
+ */
 export class CallbackStore<Data extends SessionData> {
   readonly #options: SpillwayStoreOptions<Data>;
   readonly #sessions: SessionCacheManager;
@@ -44,11 +47,11 @@ export class CallbackStore<Data extends SessionData> {
   #tickEnd: Promise<void> | undefined;
 
   /**
-   * @param endOfNew what a new session's cookie is looked at with, see `lifeOf`.
+   * @param newCookieExpiry how the cookie of a new session is interpreted; see `cookieTtl`.
    * @throws {SdkError} `INVALID_OPTION`.
    */
   constructor(options: SpillwayStoreOptions<Data>, endOfNew?: EndRead) {
-    // Programs without types may give what another store takes.
+    // Untyped programs may pass the options of another store.
     const given: Partial<SpillwayStoreOptions<Data>> | undefined = options;
     if (typeof given?.sessions?.getEntry !== "function") {
       const message = "SpillwayStore: `sessions` is missing. Pass a SessionCacheManager.";
@@ -60,17 +63,20 @@ export class CallbackStore<Data extends SessionData> {
     this.#endOfNew = endOfNew;
   }
 
-  /** Reads a session; undefined: there is none. */
+  /** Reads a session. The callback gets undefined if there is none. */
   get(id: string, callback: (error: unknown, session?: Data | null) => void): void {
     callBack(this.#read(id), callback);
   }
 
-  /** Writes a session. One that is gone since the request read it stays gone: that is no error. */
+  /**
+   * Writes a session. If it was deleted since the request read it, it stays deleted, without an
+   * error.
+   */
   set(id: string, session: Data, callback: Done = nobody): void {
     callBack(this.#save(id, session), callback);
   }
 
-  /** Lets a session live on, if it is there still. */
+  /** Extends a session's lifetime, if the session still exists. */
   touch(id: string, session: Data, callback: Done = nobody): void {
     callBack(this.#touch(id, session), callback);
   }
@@ -103,7 +109,7 @@ export class CallbackStore<Data extends SessionData> {
   async #save(id: string, session: Data): Promise<void> {
     const origin = originOf(session, id);
     if (origin.isCopied) throw copiedId();
-    // As it is now: the request may go on changing it.
+    // Serialize it now, because the request may continue to change it.
     const value = JSON.stringify(session);
     const seen = seenOf(session);
     const tags = this.#options.tagsOf?.(session);
@@ -113,7 +119,8 @@ export class CallbackStore<Data extends SessionData> {
     };
     await origin.inTurn(async () => {
       const isSameCookie = origin.seen?.cookie === seen.cookie;
-      // Frameworks also save what a request only read. Written, that would undo others' changes.
+      // Frameworks also save sessions that were only read. Writing those would undo others'
+      // changes.
       if (origin.seen?.members === seen.members && (isSameCookie || !this.#isStrict)) {
         await this.#prolong(origin, session.cookie, isSameCookie);
       } else {
@@ -142,7 +149,7 @@ export class CallbackStore<Data extends SessionData> {
     await this.#prolong(origin, session.cookie, isSameCookie);
   }
 
-  /** A cookie that was given another life is no change to express-session, which only touches. */
+  /** Also stores a changed cookie, for which express-session only calls `touch`. */
   async #prolong(origin: Origin, cookie: SessionCookie, isSameCookie: boolean): Promise<void> {
     const { id, end = this.#endOfNew } = origin;
     const life = lifeOf(cookie, end);
@@ -160,8 +167,8 @@ export class CallbackStore<Data extends SessionData> {
 
 /**
  * Unlike `util.callbackify`, this does not wait for `process.nextTick`. express-session holds back
- * the last byte of a response until its touch is done. A touch that the table settles then ends
- * before Node flushes the socket, so the response takes one system call instead of two.
+ * the last byte of a response until its touch is done. A touch that only needs the table then
+ * finishes before Node flushes the socket, so the response takes one system call instead of two.
  */
 function callBack<T>(
   call: Promise<T>,

@@ -1,4 +1,6 @@
-/** `spillway/express-session`: a store for express-session, which its user has installed. */
+/**
+ * `spillway/express-session`: a store for express-session, which the program must install itself.
+ */
 import { type SessionData, Store } from "express-session";
 import { CallbackStore, type Done, type SpillwayStoreOptions } from "./callback-store.ts";
 
@@ -7,22 +9,22 @@ export type { SpillwayStoreOptions } from "./callback-store.ts";
 type Request = Parameters<Store["regenerate"]>[0];
 
 /**
- * Sessions of express-session in a table that all processes of the pod share. It cannot list,
- * count or clear them: a table is not read through.
+ * Stores the sessions of express-session in a table that all processes of the pod share. The
+ * optional methods `all`, `length` and `clear` are not supported.
  */
 export class SpillwayStore extends Store {
   readonly #store: CallbackStore<SessionData>;
-  /** Sessions that were made for a request, and never written. */
+  /** Sessions that were generated for a request and never written. */
   readonly #unsaved = new WeakSet();
   #generate: (request: Request) => void = () => undefined;
 
   constructor(options: SpillwayStoreOptions<SessionData>) {
     super();
-    // Here a cookie's `originalMaxAge` follows each date that a program gives it.
+    // express-session updates `originalMaxAge` whenever a program sets `expires`.
     this.#store = new CallbackStore(options, { readMs: 0, endMs: undefined });
   }
 
-  /** Gives a request a new session. express-session sets it, at each store that it is given. */
+  /** Creates a new session for a request. express-session assigns this function to its store. */
   get generate(): (request: Request) => void {
     return this.#generate;
   }
@@ -35,8 +37,8 @@ export class SpillwayStore extends Store {
   }
 
   /**
-   * Replaces the session of a request by a new one. An old one that was never written is not
-   * destroyed: that would ask the gateway, which may be away.
+   * Replaces the session of a request with a new one. An old session that was never written is not
+   * destroyed, because that would need the gateway, which may be unavailable.
    */
   override regenerate(request: Request, callback: (error?: unknown) => unknown): void {
     if (!this.#unsaved.has(request.session)) {

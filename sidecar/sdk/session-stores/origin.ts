@@ -1,32 +1,32 @@
 /**
- * Where the session that a request has in hand comes from: whether it was in the table, and what it
- * was then. Frameworks ask a store to "set" both a new session and one that they read; only the
- * first may be written where there is none.
+ * Tracks where a request's session came from: whether it was read from the table, and in what
+ * state. Frameworks call `set` both for a new session and for one that they have read, but only a
+ * new one may be written if the table has none.
  *
- * They make an object of their own from what a store gave them, by `for … in`. So an origin goes
- * along as one member more, which is enumerable, has a text for a name, and is nothing in JSON:
- * neither is it written, nor does a framework take it for a change.
+ * Frameworks copy the store's object into their own with `for … in`. So the origin travels as an
+ * extra enumerable property with a string key. It serializes to nothing, so it is not stored, and
+ * frameworks do not see it as a change.
  */
 import type { SessionVersion } from "../index.ts";
 import type { EndRead, SeenSession } from "./session-data.ts";
 
 const member = "spillwayOrigin";
 
-/** See the head of the file. */
+/** The state of one request's session. */
 export class Origin {
   readonly id: string;
-  /** What this request read or wrote last; undefined: nothing, the session is new. */
+  /** The version that this request last read or wrote. Undefined for a new session. */
   version: SessionVersion | undefined;
-  /** What the session was then. */
+  /** The session's contents at that time. */
   seen: SeenSession | undefined;
   /**
-   * The program copied all members of this session into another one, among them the framework's
-   * hidden id.
+   * Whether the program copied all properties of this session into another one, including the
+   * framework's hidden id.
    */
   isCopied = false;
-  /** How its cookie was to end when this request read it. */
+  /** The cookie's expiry when this request read the session. */
   end: EndRead | undefined;
-  /** What was asked for last, while it is not done. */
+  /** The last operation, while it is in flight. */
   #last: Promise<void> | undefined;
 
   constructor(id: string) {
@@ -38,8 +38,8 @@ export class Origin {
   }
 
   /**
-   * Acts when what was asked for before is done: a request may save twice without waiting. At once,
-   * where nothing is: a save is before the `destroy` that follows it.
+   * Runs operations in order, because a request may save twice without waiting. If none is in
+   * flight, `act` starts synchronously, so that a save precedes the `destroy` that follows it.
    */
   async inTurn(act: () => Promise<void>): Promise<void> {
     const turn = this.#last === undefined ? act() : this.#last.then(act, act);
@@ -52,7 +52,7 @@ export class Origin {
   }
 }
 
-/** Gives an origin to a session that was just parsed, which the framework is going to copy. */
+/** Attaches an origin to a freshly parsed session, which the framework will copy. */
 export function markAsRead(session: object, id: string): Origin {
   const origin = new Origin(id);
   Reflect.set(session, member, origin);
@@ -60,14 +60,15 @@ export function markAsRead(session: object, id: string): Origin {
 }
 
 /**
- * The origin of a session, which gets one if it has none. One that was copied from a session of
- * another id, as programs do at a sign-in, says nothing of this one.
+ * Returns the origin of a session, attaching a new one if necessary. An origin that was copied from
+ * a session with another id, as programs do at sign-in, is ignored.
  */
 export function originOf(session: object, id: string): Origin {
   const found: unknown = Reflect.get(session, member);
   if (found instanceof Origin && found.id === id) return found;
   const origin = new Origin(id);
-  // A copy of another session overwrites this member: the only sign that its id came along.
+  // Copying another session overwrites this property, which is the only sign that its id was copied
+  // too.
   let current: unknown = origin;
   Reflect.defineProperty(session, member, {
     configurable: true,

@@ -1,20 +1,20 @@
-/** What frameworks keep of a session, as far as a store looks into it. */
+/** The parts of a framework's session that the store interprets. */
 
-/** Of a session's cookie, what says how long the session lives. */
+/** The fields of a session's cookie that determine its lifetime. */
 export interface SessionCookie {
-  /** Ms from each request on; null: it says nothing. */
+  /** The lifetime from each request, in ms. Null if the cookie has none. */
   originalMaxAge: number | null;
   expires?: Date | null | undefined;
-  /** The members that are stored, if the cookie is an object of the framework. */
+  /** Returns the properties to store, if the cookie is an object of the framework. */
   toJSON?(): object;
 }
 
-/** The members that a program gave its session, and the cookie. */
+/** A session: the program's own properties, and the cookie. */
 export interface SessionData {
   cookie: SessionCookie;
 }
 
-/** @returns undefined: it is no session, but something that another program wrote. */
+/** @returns undefined if the value is not a session, because another program wrote it. */
 export function sessionOf<Data extends SessionData>(value: Buffer): Data | undefined {
   try {
     const found: unknown = JSON.parse(value.toString("utf8"));
@@ -29,18 +29,18 @@ function isSession<Data extends SessionData>(value: unknown): value is Data {
   return typeof value.cookie === "object" && value.cookie !== null;
 }
 
-/** The longest that the SDK takes. Cookies that are to stay for ever say the year 9999. */
+/** The longest TTL that the SDK accepts. Permanent cookies often expire in the year 9999. */
 const longestMs = 100 * 365 * 24 * 3_600_000;
 
-/** The end that a session's cookie had when a request read it, and when that was, ms since 1970. */
+/** When a request read a session, and when its cookie was then due to expire, in ms since 1970. */
 export interface EndRead {
   readonly readMs: number;
   readonly endMs: number | undefined;
 }
 
 /**
- * How long a session lives by its cookie, as an option of writing it; none: it does not say.
- * @param read undefined: the session is new.
+ * The write option for the lifetime that a cookie specifies. It is empty if the cookie has none.
+ * @param read undefined for a new session.
  */
 export function lifeOf(
   { originalMaxAge, expires }: SessionCookie,
@@ -50,13 +50,13 @@ export function lifeOf(
   const isOwnEnd = endMs !== undefined && !isMadeOf(originalMaxAge, endMs, read);
   const ttlMs = isOwnEnd ? endMs - Date.now() : originalMaxAge;
   if (typeof ttlMs !== "number" || !Number.isFinite(ttlMs)) return {};
-  // Where the cookie is over, so is the session: in a millisecond.
+  // If the cookie has expired, the session expires in a millisecond.
   return { ttlMs: Math.min(Math.max(ttlMs, 1), longestMs) };
 }
 
 /**
- * Whether a date is no program's: frameworks make one of `originalMaxAge` at some time of the
- * request, which may be long ago when the request ends.
+ * Whether the framework derived this expiry from `originalMaxAge`, rather than the program setting
+ * it. Frameworks do so at some point in the request, which may be long before the request ends.
  */
 function isMadeOf(originalMaxAge: number | null, endMs: number, read?: EndRead): boolean {
   if (read === undefined || !isRolling(originalMaxAge)) return false;
@@ -65,9 +65,8 @@ function isMadeOf(originalMaxAge: number | null, endMs: number, read?: EndRead):
 }
 
 /**
- * When a session's cookie ends that was written some time ago: what was written does not know of
- * the touches since.
- * @param ttlMs how long the session lives still.
+ * The current expiry of a stored cookie. The stored date does not reflect later touches.
+ * @param ttlMs the session's remaining lifetime.
  */
 export function expiresOf({ originalMaxAge, expires }: SessionCookie, ttlMs: number): Date | null {
   if (!expires) return null;
@@ -75,33 +74,32 @@ export function expiresOf({ originalMaxAge, expires }: SessionCookie, ttlMs: num
   return new Date(Date.now() + Math.min(originalMaxAge, ttlMs));
 }
 
-/** Whether each request moves its end. */
+/** Whether each request extends the cookie's expiry. */
 function isRolling(originalMaxAge: number | null): originalMaxAge is number {
   return Number.isFinite(originalMaxAge);
 }
 
-/** A session as it was at some time, to see whether a request changed it. */
+/** A snapshot of a session, to detect whether a request has changed it. */
 export interface SeenSession {
   readonly members: string;
-  /** Without an end that every request moves. */
+  /** Omits a rolling expiry, which changes with every request. */
   readonly cookie: string;
 }
 
-/** What a session is now. */
 export function seenOf(session: SessionData): SeenSession {
   const members = JSON.stringify({ ...session, cookie: undefined });
   return { members, cookie: seenCookieOf(session.cookie) };
 }
 
-/** The `cookie` of a `SeenSession`. */
+/** The `cookie` of a `SessionSnapshot`. */
 export function seenCookieOf(cookie: SessionCookie): string {
   const { originalMaxAge, expires } = cookie;
   const hasOwnEnd = !isRolling(originalMaxAge);
   return JSON.stringify({
     ...(typeof cookie.toJSON === "function" ? cookie.toJSON() : cookie),
-    // In whole seconds: express-session loses a millisecond of it now and then.
+    // Rounded to seconds, because express-session sometimes loses a millisecond.
     originalMaxAge: hasOwnEnd ? originalMaxAge : Math.round(originalMaxAge / 1_000),
-    // No end has many forms: false, null, or no such member.
+    // "No expiry" can be false, null or an absent property.
     expires: hasOwnEnd && expires ? expires : undefined,
     originalExpires: undefined,
   });

@@ -1,4 +1,3 @@
-/** Sessions as a SessionCacheManager works with them, wherever they are kept. */
 import type { busy, conflict, Stamp } from "../../sessions/table/index.ts";
 import type { DepartureListener } from "../../sessions/shm/index.ts";
 import type {
@@ -9,14 +8,14 @@ import type {
 } from "../../sessions/session-service.ts";
 import type { SetOptions } from "./set-options.ts";
 
-/** Which state of a session: another after each write, the same after a touch. Opaque. */
+/** The opaque version of a session. Each write changes it, and a touch does not. */
 export type SessionVersion = Stamp;
 
-/** A session with what is known of it. */
+/** A session's value and metadata. */
 export interface SessionEntry {
   readonly value: Buffer;
   readonly version: SessionVersion;
-  /** How long it lives if nobody touches it, ms. */
+  /** The remaining lifetime in ms, if the session is not touched. */
   readonly ttlMs: number;
   /**
    * Present if the relief pods could not be reached, so that the session may have changed or ended.
@@ -25,44 +24,44 @@ export interface SessionEntry {
   readonly isStale?: true;
 }
 
-/** What is written. */
+/** A value to write, with an optional precondition. */
 export interface ToWrite {
   readonly value: Uint8Array;
-  /** Over which version; `anyStamp`: over any; `noStamp`: where there is none. Absent: always. */
+  /** The required version. `anyStamp`: the session must exist. `noStamp`: it must not. */
   readonly expected?: SessionVersion;
 }
 
-/** A write that was made. */
+/** The result of a successful write. */
 export interface WrittenSession {
   readonly version: SessionVersion;
-  /** None was there. */
+  /** Whether the write created the session. */
   readonly isNew: boolean;
 }
 
-/** See the head of the file. Calls throw or reject with an `SdkError`. */
+/** What a SessionCacheManager needs from a local or shared tier. Errors are `SdkError`s. */
 export interface ManagedSessions {
-  /** @returns `busy`: it cannot be told at once; `get` can. */
+  /** @returns `busy` if the result is not available synchronously. Use `get` then. */
   getLocal(id: string, isView: boolean): Buffer | undefined | typeof busy;
   get(id: string): Promise<SessionEntry | undefined>;
-  /** @returns `conflict`: another version is there than was expected. */
+  /** @returns `conflict` if the precondition does not hold. */
   set(id: string, entry: ToWrite, options: SetOptions): Promise<WrittenSession | typeof conflict>;
   /**
-   * Writes what `next` makes of what is there; undefined: nothing.
-   * @returns `conflict`: others wrote meanwhile, and nothing was written.
+   * One attempt at a read-modify-write. If `next` returns undefined, nothing is written.
+   * @returns `conflict` if another writer came between, and nothing was written.
    */
   change(
     id: string,
     next: (found: Buffer | undefined) => Uint8Array | undefined,
     options: SetOptions,
   ): Promise<WrittenSession | typeof conflict | undefined>;
-  /** @returns whether it was there. */
+  /** @returns whether the session existed. */
   touch(id: string, ttlMs: number | undefined): Promise<boolean>;
-  /** @returns whether it was there. */
+  /** @returns whether the session existed. */
   delete(id: string): Promise<boolean>;
-  /** Some sessions that bear a tag; more follow where there is `next`. */
+  /** One page of the sessions that have a tag. */
   list(which: SessionsToList): Promise<SessionsPage>;
   revoke(which: SessionsToRevoke): Promise<RevokedSessions>;
-  /** Tells who leaves by this process's doing from now on; undefined: nobody wants to know. */
+  /** Sets or clears the listener for sessions that this process removes. */
   tellDepartures(listener: DepartureListener | undefined): void;
   close(): Promise<void>;
 }

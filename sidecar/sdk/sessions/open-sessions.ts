@@ -1,4 +1,3 @@
-/** Opens the sessions of a SessionCacheManager: at their path, or where a sidecar says they are. */
 import { emitNodeWarning } from "../warning.ts";
 import type { ManagedSessions } from "./managed-sessions.ts";
 import type { ResolvedSessionOptions } from "./session-options.ts";
@@ -7,10 +6,10 @@ import { findTier, followTier } from "./sidecar-tier.ts";
 import { TableSessions } from "./table-sessions.ts";
 
 /**
- * Waits for the table and maps it.
- * @param signal ends the waiting, and later what is asked of the sidecar.
- * @param onReplaced called once, when the sidecar has another tier of this name.
- * @throws {SdkError} `TABLE_UNUSABLE`. {ShmError | TableError} as `SharedTable.open`.
+ * Waits for the table and maps it. Its path comes from the options or from the sidecar.
+ * @param signal ends the wait, and later the polling of the sidecar.
+ * @param onReplaced called once if the sidecar replaces the tier with another of the same name.
+ * @throws {SdkError} `TABLE_UNUSABLE`. {ShmError | TableError} like `SharedTable.open`.
  */
 export async function openSessions(
   options: ResolvedSessionOptions,
@@ -22,7 +21,7 @@ export async function openSessions(
     "table" in place
       ? { ...options, file: place.table, isShared: false }
       : await findTier(place, { waitMs, signal });
-  // Loaded here, so that programs without sessions run where the package has no native part.
+  // Loaded lazily, so that programs without sessions run on platforms without the native addon.
   const shm = await import("../../sessions/shm/index.ts");
   const table = await shm.SharedTable.open({
     file: tier.file,

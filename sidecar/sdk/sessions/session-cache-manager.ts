@@ -1,7 +1,4 @@
-/**
- * Sessions in a table that every process of the pod maps: read without a socket in between, and
- * the same for all.
- */
+/** The session API. All processes of a pod map the same table, and read it without a socket. */
 import { setImmediate } from "node:timers/promises";
 import { anyStamp, busy, conflict, type Departure, noStamp } from "../../sessions/table/index.ts";
 import type {
@@ -34,9 +31,9 @@ import {
 
 export type { SessionEntry, SessionVersion };
 
-/** Sessions that `list` asks for at once. */
+/** The page size of `list`. */
 const sessionsOfPage = 1_000;
-/** How often `update` begins anew because others wrote meanwhile. */
+/** How often `update` retries after a conflict. */
 const maxUpdates = 100;
 
 /**
@@ -63,7 +60,7 @@ export class SessionCacheManager {
    * @throws {SdkError} `INVALID_OPTION`.
    */
   constructor(options: SessionCacheOptions | LruOptions, relay?: undefined) {
-    // Programs without types give one.
+    // Untyped programs may still pass one.
     if (relay !== undefined) {
       throw invalid(
         "`relay` is not supported. Leave it out, and name a SessionTier with `relief` in `sidecar`",
@@ -72,17 +69,18 @@ export class SessionCacheManager {
     const named = isLruOptions(options) ? fromLruOptions(options) : options;
     this.#options = resolveSessionOptions(named);
     this.ready = this.#opened().then(() => undefined);
-    // A program that does not look at it goes on; each call tells what is wrong.
+    // A program need not await `ready`, because each call reports the error too.
     this.ready.catch(() => undefined);
   }
 
   /**
-   * Reads a session at once.
-   * @param options `view`: the value need only be right until the next `getLocal`, which saves the
-   *   making of one. @default false
-   * @returns undefined: there is none; `busy`: ask again, or use `get`. Also until `ready`, and
-   *   where pods share their sessions and this one has no valid cache entry.
-   * @throws {SdkError} also `CLOSED`, and why the table could not be opened.
+   * Reads a session synchronously.
+   * @param options `view`: return a view that is only valid until the next `getLocal`, which saves
+   *   an allocation. @default false
+   * @returns undefined if there is no such session, or `busy` if you should try again or use `get`.
+   *   It is also `busy` before `ready`, and if pods share their sessions and this pod has no valid
+   *   cache entry.
+   * @throws {SdkError} also `CLOSED`, or the error with which opening the table failed.
    */
   getLocal(
     id: string,
@@ -198,7 +196,7 @@ export class SessionCacheManager {
       const page = await sessions.list({ tag, withValues, cursor, limit: sessionsOfPage });
       found.push(...page.sessions);
       cursor = page.next;
-      // A large table is looked through in parts; others have their turn in between.
+      // A large table is scanned in pages. Yield to the event loop between them.
       await setImmediate();
     } while (cursor !== undefined);
     return found;
@@ -249,7 +247,7 @@ export class SessionCacheManager {
     return this.#opening;
   }
 
-  /** A program may call nothing but `getLocal`, so that this too tries again. */
+  /** Retries opening too, because a program may only ever call `getLocal`. */
   #notOpen(): typeof busy {
     if (this.#closing.signal.aborted) throw closed();
     if (this.#opening === undefined) this.#opened().catch(() => undefined);
@@ -278,7 +276,7 @@ export class SessionCacheManager {
     this.#sessions = this.#opening = this.#failure = undefined;
   }
 
-  /** The table notes who leaves only while somebody listens: it takes time with each write. */
+  /** The table reports removals only while there is a listener, because that slows each write. */
   #noteDepartures(): void {
     const tell = (id: string, reason: Departure): void => {
       this.#events.left(id, reason);

@@ -1,4 +1,4 @@
-/** What a table refuses, as the SDK's one class of errors. */
+/** Converts the errors of a table to `SdkError`s. */
 import { TableError, type TableErrorCode } from "../../sessions/table/index.ts";
 import type { ShmErrorCode } from "../../sessions/shm/index.ts";
 import { SdkError, type SdkErrorCode } from "../sdk-error.ts";
@@ -19,7 +19,7 @@ const codes: Readonly<Record<TableErrorCode | ShmErrorCode, SdkErrorCode>> = {
   READ_ONLY: "READ_ONLY",
 };
 
-/** @returns the SDK's error for one of a table; anything else as it is. */
+/** @returns an `SdkError` for an error of a table, and any other value unchanged. */
 export function sessionError(error: unknown): unknown {
   if (error instanceof TableError || isShmError(error)) {
     return new SdkError(codes[error.code], `sessions: ${error.message}`, { cause: error });
@@ -27,7 +27,7 @@ export function sessionError(error: unknown): unknown {
   return error;
 }
 
-/** By name: its class is loaded with the table only. */
+/** Checks the name, because the class is loaded only with the table. */
 function isShmError(error: unknown): error is Error & { readonly code: ShmErrorCode } {
   return error instanceof Error && error.name === "ShmError" && "code" in error;
 }

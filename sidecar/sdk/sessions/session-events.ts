@@ -1,4 +1,4 @@
-/** What a program is told of sessions, by what its own process did to them. */
+/** Events about the changes that this process makes to sessions. */
 import type { Departure } from "../../sessions/table/index.ts";
 import { emitNodeWarning } from "../warning.ts";
 
@@ -11,7 +11,7 @@ export type SessionSubject = { readonly id: string } | { readonly tag: string };
 /** Called after a change of the table. If it throws, the first error is reported as a warning. */
 export type SessionListener = (subject: SessionSubject) => void;
 
-/** Why an entry left, as a program is told; what is replaced is nothing to it. */
+/** The event for each reason of removal. A replaced entry has none. */
 const events: Readonly<Record<Departure, SessionEvent | undefined>> = {
   evict: "evict",
   expire: "expire",
@@ -20,12 +20,12 @@ const events: Readonly<Record<Departure, SessionEvent | undefined>> = {
   replace: undefined,
 };
 
-/** Who wants to know what. */
+/** The listeners of one SessionCacheManager. */
 export class SessionEvents {
   readonly #listeners = new Map<SessionEvent, Set<SessionListener>>();
   readonly #failed = new WeakSet<SessionListener>();
 
-  /** @returns ends it; extra calls are harmless. */
+  /** @returns an idempotent function that removes the listener. */
   add(event: SessionEvent, listener: SessionListener): () => void {
     const all = this.#listeners.get(event) ?? new Set();
     this.#listeners.set(event, all.add(listener));
@@ -38,7 +38,6 @@ export class SessionEvents {
     return [...this.#listeners.values()].some((all) => all.size > 0);
   }
 
-  /** Tells that a session left. */
   left(id: string, reason: Departure): void {
     const event = events[reason];
     if (event !== undefined) this.tell(event, { id });
@@ -46,7 +45,7 @@ export class SessionEvents {
 
   tell(event: SessionEvent, subject: SessionSubject): void {
     for (const listener of this.#listeners.get(event) ?? []) {
-      // Called at once; an async one may reject later.
+      // The listener runs synchronously. The promise catches both exceptions and rejections.
       const told = new Promise<void>((resolve) => {
         resolve(listener(subject));
       });

@@ -1,4 +1,4 @@
-/** Options of a SessionCacheManager, checked and made complete; the older names are mapped. */
+/** Validates the options of a SessionCacheManager, applies defaults, and maps the older names. */
 import { createHash } from "node:crypto";
 import { isAbsolute, resolve } from "node:path";
 import { defaultLife, type HashSeed, wordsOf } from "../../sessions/table/index.ts";
@@ -30,7 +30,7 @@ export interface SessionCacheOptions {
    */
   readonly create?: boolean;
   /**
-   * Number of sessions for which the table has room, 1 to 67,108,864.
+   * The capacity of the table in sessions, 1 to 67,108,864.
    * @default as the existing table, or 10,000
    */
   readonly entryCount?: number;
@@ -56,21 +56,21 @@ export interface SessionCacheOptions {
   readonly waitMs?: number;
 }
 
-/** The older form of the first argument, with its own names and places. */
+/** The older form of the options. */
 export interface LruOptions {
-  /** Makes the table. */
+  /** Create the table, like `create`. */
   readonly manage_section?: boolean;
-  /** What the table is. */
+  /** The table's name and geometry. */
   readonly cache?: {
-    /** Names the table: processes that give the same path use the same one. */
+    /** Names the table. Processes that give the same path use the same table. */
     readonly token_path?: string;
-    /** As `manage_section`. */
+    /** Like `manage_section`. */
     readonly am_initializer?: boolean;
-    /** As `hashSeed`, a whole number. */
+    /** Like `hashSeed`, but an integer. */
     readonly seed?: number;
-    /** As `entrySizeBytes`. */
+    /** Like `entrySizeBytes`. */
     readonly record_size?: number;
-    /** As `entryCount`. */
+    /** Like `entryCount`. */
     readonly el_count?: number;
   };
 }
@@ -79,13 +79,13 @@ type Complete = Required<
   Pick<SessionCacheOptions, "create" | "ttlMs" | "maxAgeMs" | "readOnly" | "waitMs">
 >;
 
-/** Complete options. */
+/** The options with their defaults applied. */
 export interface ResolvedSessionOptions extends Complete {
-  /** The table's path, or who knows it. */
+  /** The table's path, or the sidecar that knows it. */
   readonly place: { readonly table: string } | TierPlace;
-  /** What the table is to hold; undefined, whole or in part: whatever it does. */
+  /** The requested geometry. Undefined parts are taken from the existing table. */
   readonly request: SharedTableOptions["request"];
-  /** Undefined: random, or whatever it is. */
+  /** If undefined, that of the existing table, or a random one. */
   readonly hashSeed: HashSeed | undefined;
 }
 
@@ -94,7 +94,7 @@ const optionNames: Readonly<Record<keyof SessionCacheOptions, true>> = {
   ...{ entryCount: true, entrySizeBytes: true, hashSeed: true, ttlMs: true, maxAgeMs: true },
 };
 
-/** Where tables are that are named by `token_path`. */
+/** The folder for tables that are named by `token_path`. */
 const memoryFolder = "/dev/shm";
 
 /** Whether the first argument has the older form. */
@@ -102,7 +102,7 @@ export function isLruOptions(options: object): options is LruOptions {
   return "manage_section" in options || "cache" in options;
 }
 
-/** The same in today's names. @throws {SdkError} `INVALID_OPTION`. */
+/** Converts the older form to the current one. @throws {SdkError} `INVALID_OPTION`. */
 export function fromLruOptions(options: LruOptions): SessionCacheOptions {
   const newer = Object.keys(options).find((name) => Object.hasOwn(optionNames, name));
   if (newer !== undefined) {
@@ -151,7 +151,7 @@ export function resolveSessionOptions(options: SessionCacheOptions): ResolvedSes
         "`ttlMs` and `maxAgeMs` need `table`. With a sidecar, set `spec.ttl` of the SessionTier",
       );
     }
-    // An environment variable that is not set is no text.
+    // Programs pass an environment variable here, which may be unset.
     if (!sidecar.socketPath) {
       throw invalid(
         "`sidecar.socketPath` is missing. In pods with a sidecar and under `spillway up`, it is " +
@@ -177,7 +177,7 @@ export function resolveSessionOptions(options: SessionCacheOptions): ResolvedSes
 }
 
 /**
- * Refuses an option of another name: a wrong one would count for nothing, and nobody hear of it.
+ * Rejects unknown options, so that a misspelled one is not silently ignored.
  * @throws {SdkError} `INVALID_OPTION`.
  */
 export function checkNames(options: object, known: Readonly<Record<string, true>>): void {
@@ -186,7 +186,7 @@ export function checkNames(options: object, known: Readonly<Record<string, true>
   throw invalid(`\`${wrong}\` is not an option. Use one of ${Object.keys(known).join(", ")}`);
 }
 
-/** Looks at a time; one that is absent is right. @throws {SdkError} `INVALID_OPTION`. */
+/** Validates an optional duration. @throws {SdkError} `INVALID_OPTION`. */
 export function checkDuration(name: string, value: number | undefined): void {
   if (value === undefined) return;
   if (Number.isFinite(value) && value > 0 && value <= maxDurationMs) return;
@@ -202,7 +202,6 @@ function seedOf(text: string): HashSeed {
   return wordsOf(text);
 }
 
-/** A refusal of an option. */
 export function invalid(message: string): SdkError {
   return new SdkError("INVALID_OPTION", `SessionCacheManager: ${message}.`);
 }

@@ -1,8 +1,7 @@
-/** What a program gives as a session's value, as the bytes that are written. */
 import { types } from "node:util";
 import { SdkError } from "../sdk-error.ts";
 
-/** @throws {SdkError} `INVALID_OPTION`: programs without types give anything. */
+/** Converts a session's value to bytes. @throws {SdkError} `INVALID_OPTION` for other types. */
 export function bytesOf(value: unknown): Uint8Array {
   if (typeof value === "string") return Buffer.from(value);
   if (types.isUint8Array(value)) return value;

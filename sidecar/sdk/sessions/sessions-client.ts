@@ -36,10 +36,10 @@ export type SessionResponse =
       readonly isSent: boolean;
     };
 
-/** How long a call waits for a sidecar that is not there. One that restarts listens in a second. */
+/** How long a call waits for an absent sidecar. A restarting sidecar listens within a second. */
 export const restart = { waitMs: 3_000, retryMs: 50 } as const;
 
-/** The message for a call that `close` has cut off. */
+/** The message for a call that `close` has aborted. */
 export const closedMessage = "the SessionCacheManager was closed before the sidecar answered.";
 
 /** The message for a sidecar that is stuck. */
@@ -47,12 +47,12 @@ export function timedOut(timeoutMs: number): string {
   return `the sidecar did not answer within ${formatDurationMs(timeoutMs)}.`;
 }
 
-/** The message for a sidecar that is not there. */
+/** The message for a sidecar that is absent. */
 export function unreachable(reason: string): string {
   return `the sidecar cannot be reached (${reason}). Try again in a second.`;
 }
 
-/** One half of the window. */
+/** One half of the window, and the calls that wait for it. */
 interface Share {
   readonly waiting: Set<Call>;
   commands: number;
@@ -91,7 +91,10 @@ export class SessionsClient {
     this.#tier = tier;
   }
 
-  /** Calls after the earlier changes of the session. The wait for them is part of `timeoutMs`. */
+  /**
+   * Calls after the earlier changes of the session have ended. That wait counts towards
+   * `timeoutMs`.
+   */
   async change(id: string, kind: CommandKind, timeoutMs: number): Promise<SessionResponse> {
     const startedAtMs = performance.now();
     const call = () => this.call(kind, timeoutMs, startedAtMs);

@@ -1,4 +1,4 @@
-/** How sessions are written, listed and revoked; checked, since not all programs have types. */
+/** Options for writing, listing and revoking sessions. They are validated for untyped programs. */
 import type { SessionsToRevoke } from "../../sessions/session-service.ts";
 import { handlePattern } from "../../sessions/session-handles.ts";
 import { checkDuration, checkNames, invalid } from "./session-options.ts";
@@ -43,7 +43,7 @@ export function checkSetOptions(options: SetOptions): void {
 }
 
 /**
- * Which one is meant, of what may have other members besides.
+ * Extracts the one selector, and drops any other properties.
  * @throws {SdkError} `INVALID_OPTION`.
  */
 export function whichToRevoke(which: SessionsToRevoke | undefined): SessionsToRevoke {

@@ -45,7 +45,7 @@ import type { SetOptions } from "./set-options.ts";
 import { getJson, listOf, reasonOf, text } from "./sidecar-get.ts";
 import { writtenRevoked } from "./table-sessions.ts";
 
-/** The sidecar's refusals that are errors here; what else it refuses is `SESSIONS_AWAY`. */
+/** The SDK's code for each refusal of the sidecar. All others become `SESSIONS_AWAY`. */
 const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
   SESSION_TOO_LARGE: "SESSION_TOO_LARGE",
   STORAGE_FULL: "STORAGE_FULL",
@@ -55,16 +55,15 @@ const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
   INVALID_ARGUMENT: "INVALID_OPTION",
 };
 
-/** How long a call about one session waits. The sidecar gives up after 6 s, and says why. */
+/** The timeout of a call about one session. The sidecar gives up after 6 s, with a reason. */
 const callMs = 7_000;
-/** The same for one about many. */
+/** The timeout of a call about many sessions. */
 const longCallMs = 30_000;
 
 const staleUpdate = "the relief pods do not respond. Nothing was changed. Try again in a second.";
 
-/** What holds for a program's sessions. */
 interface SharedRules {
-  /** Of the tier's sessions, as it is now. */
+  /** The tier's current lifetimes. */
   readonly life: () => SessionLife;
   /** Writes are refused. */
   readonly readOnly: boolean;
@@ -87,7 +86,7 @@ export class SharedSessions implements ManagedSessions {
     this.#rules = rules;
   }
 
-  /** Only who asks the others can say that there is none. */
+  /** A cache miss is `busy`, because only the relief pods know that a session does not exist. */
   getLocal(id: string, isView: boolean): Buffer | undefined | typeof busy {
     return this.#look((table) => table.getCached(id, isView)) ?? busy;
   }
@@ -125,7 +124,7 @@ export class SharedSessions implements ManagedSessions {
       value,
       ttlMs: uint64Of(ttlMs),
       maxAgeMs: uint64Of(maxAgeMs),
-      // Programs without types give null for none.
+      // Untyped programs may pass null.
       tags: tags ? { tags: [...tags] } : undefined,
       condition: conditionOf(expected),
     };
@@ -210,7 +209,7 @@ export class SharedSessions implements ManagedSessions {
     await Promise.all([this.#client.close(), this.#table.close()]);
   }
 
-  /** The sidecar would write for it. */
+  /** Enforced here, because the sidecar would perform the write. */
   #refuseReader(): void {
     if (!this.#rules.readOnly) return;
     const message =
@@ -218,7 +217,7 @@ export class SharedSessions implements ManagedSessions {
     throw new SdkError("READ_ONLY", message);
   }
 
-  /** What the table refuses, it refuses here as where pods do not share it. */
+  /** Converts the table's errors, so that a shared tier refuses the same input as a local one. */
   #look<T>(act: (table: SharedTable) => T): T {
     try {
       return act(this.#table);
@@ -285,7 +284,7 @@ function codeOf(response: SessionResponse): string | undefined {
   return response.case === "refused" ? response.value.code : undefined;
 }
 
-/** There is no such session, or none any more. */
+/** Whether the session does not exist or was revoked. */
 function isGone(response: SessionResponse): boolean {
   const code = codeOf(response);
   return code === "UNKNOWN_SESSION" || code === "SESSION_REVOKED";

@@ -12,7 +12,7 @@ export type JsonResponse =
   | { readonly kind: "unreachable"; readonly reason: string }
   | { readonly kind: "aborted" };
 
-/** Sends one GET on a connection of its own. Never rejects. */
+/** Sends one GET on its own connection. Never rejects. */
 export async function getJson(
   socketPath: string,
   path: string,

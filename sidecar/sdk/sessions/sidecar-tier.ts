@@ -1,4 +1,4 @@
-/** What a sidecar tells of one of its tiers: where its table is, and how long its sessions live. */
+/** Asks a sidecar for the table path and the session lifetimes of a tier. */
 import type { SessionLife } from "../../sessions/table/index.ts";
 import { parseDuration } from "../../../runtime/duration.ts";
 import { Retry } from "../retry.ts";
@@ -6,7 +6,7 @@ import { SdkError } from "../sdk-error.ts";
 import type { TierPlace } from "./session-options.ts";
 import { getJson, type JsonResponse, reasonOf, text } from "./sidecar-get.ts";
 
-/** A tier whose table may be there already. */
+/** A tier as the sidecar describes it. Its table may not exist yet. */
 export interface SidecarTier extends SessionLife {
   /** Path of its table. */
   readonly file: string;
@@ -14,15 +14,15 @@ export interface SidecarTier extends SessionLife {
   readonly isShared: boolean;
 }
 
-/** How often a program asks how long sessions live: the tier may have been changed. */
+/** How often a program polls the tier, whose settings may change. */
 const lifePeriodMs = 10_000;
 /** Less than the period, so that one call is over before the next. */
 const lifeTimeoutMs = 5_000;
 
 /**
- * Waits until a sidecar has the tier: it may start after the program, and get its configuration
- * later still.
- * @param signal ends the waiting.
+ * Waits until a sidecar has the tier. The sidecar may start after the program, and get its
+ * configuration later still.
+ * @param signal ends the wait.
  * @throws {SdkError} `TABLE_UNUSABLE`.
  */
 export async function findTier(
@@ -37,9 +37,9 @@ export async function findTier(
     const answer = await ask(place, ended);
     const tier = tierOf(answer);
     if (tier !== undefined) return tier;
-    // The last call is cut off by the end of the waiting, and says nothing.
+    // The deadline aborts the last call, so report the reason from the one before.
     if (answer.kind !== "aborted") why = reasonOf(answer);
-    // Not `ended`: a time that nobody looks at is forgotten, and would never come.
+    // Check `timeout` itself. An unreferenced timeout signal is collected, and would never fire.
     if (signal.aborted || late.aborted) {
       throw new SdkError(
         "TABLE_UNUSABLE",
@@ -51,7 +51,7 @@ export async function findTier(
   }
 }
 
-/** Reads the tier again from time to time, until the signal ends it. */
+/** Polls the tier until the signal aborts. */
 export function followTier(
   place: TierPlace,
   signal: AbortSignal,
@@ -60,7 +60,7 @@ export function followTier(
   if (signal.aborted) return;
   const askAgain = async (): Promise<void> => {
     const tier = tierOf(await ask(place, AbortSignal.timeout(lifeTimeoutMs)));
-    // What is known holds while the sidecar is away.
+    // While the sidecar is unavailable, the last settings stay valid.
     if (tier !== undefined && !signal.aborted) use(tier);
   };
   const timer = setInterval(() => void askAgain(), lifePeriodMs);

@@ -1,4 +1,3 @@
-/** Sessions of a table that this process writes itself. */
 import {
   busy,
   conflict,
@@ -28,17 +27,17 @@ import type {
 import { sessionError } from "./session-errors.ts";
 import type { SetOptions } from "./set-options.ts";
 
-/** A table that is open, and what holds for its sessions. */
+/** An open table and the lifetimes of its sessions. */
 export interface OpenTable {
   readonly table: SharedTable;
-  /** As it is now: that of a tier may change. */
+  /** The current lifetimes. Those of a tier may change. */
   readonly life: SessionLife;
   readonly whenFree: typeof whenFree;
 }
 
 type Attempt<T> = (table: SharedTable, life: SessionLife) => T | typeof busy;
 
-/** See the head of the file. */
+/** The sessions of a local table, which this process reads and writes directly. */
 export class TableSessions implements ManagedSessions {
   readonly #opened: OpenTable;
   #hasToldOfEnd = false;
@@ -84,8 +83,8 @@ export class TableSessions implements ManagedSessions {
   }
 
   /**
-   * Writes what `next` gives when it looks at the table; undefined: nothing. It is called in one go
-   * with the write: nobody of this process comes between.
+   * Writes what `next` returns, or nothing for undefined. `next` and the write run synchronously
+   * together, so no other call of this process comes between them.
    */
   async #write(
     id: string,
@@ -139,7 +138,7 @@ export class TableSessions implements ManagedSessions {
     return this.#opened.table.close();
   }
 
-  /** Somebody who asked to stay signed in for two weeks would wonder. */
+  /** Warns once if a TTL exceeds the maximum age, which would sign users out unexpectedly early. */
   #tellOfEnd({ ttlMs = 0 }: SetOptions, { maxAgeMs }: SessionLife): void {
     if (ttlMs <= maxAgeMs || this.#hasToldOfEnd) return;
     this.#hasToldOfEnd = true;
@@ -154,7 +153,7 @@ export class TableSessions implements ManagedSessions {
     const { table, whenFree } = this.#opened;
     try {
       return await whenFree(
-        // The life of a tier's sessions may have been changed.
+        // Read for each attempt, because the tier's lifetimes may change.
         () => attempt(table, this.#opened.life),
         () => table.refusal,
         () => table.isMigrating,
@@ -177,8 +176,9 @@ function daysText(ms: number): string {
 }
 
 /**
- * What comes to a write under a revoked id. A session that was to be there is gone, as if deleted.
- * @throws {SdkError} `ID_REVOKED`, where none was.
+ * The result of a write to a revoked id. A write that expected a session conflicts, as if that
+ * session had been deleted.
+ * @throws {SdkError} `ID_REVOKED` for any other write.
  */
 export function writtenRevoked(expected: SessionVersion | undefined): typeof conflict {
   if (expected !== undefined && expected !== noStamp) return conflict;

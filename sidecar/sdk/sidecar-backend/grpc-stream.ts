@@ -1,4 +1,4 @@
-/** A gRPC stream to the sidecar's unix socket, on a connection of its own. */
+/** A gRPC stream to the sidecar's unix socket, on its own connection. */
 import {
   type ClientHttp2Session,
   type ClientHttp2Stream,
@@ -19,8 +19,8 @@ import {
 import type { ClientStream, Endpoint, StreamListener } from "../client-stream.ts";
 
 /**
- * A sidecar that answers no ping for this many intervals is stuck. Intervals are counted, and no
- * time is measured, so a program whose own event loop was blocked does not blame its sidecar.
+ * A sidecar that misses this many pings is stuck. Counting intervals instead of measuring time
+ * keeps a program whose own event loop was blocked from blaming its sidecar.
  */
 const keepAlive = { intervalMs: 10_000, maxMissed: 3 } as const;
 
@@ -89,7 +89,7 @@ class GrpcStream<Command, Event> implements ClientStream<Command> {
   flushed(): Promise<void> {
     this.#flush();
     return new Promise((resolve) => {
-      // The program reads what has arrived before it continues.
+      // Let the program read what has arrived before it continues.
       const done = (): void => void setImmediate(resolve);
       if (this.#stream.writable) this.#stream.write(Buffer.alloc(0), done);
       else done();
@@ -105,7 +105,7 @@ class GrpcStream<Command, Event> implements ClientStream<Command> {
     this.#end(unavailable("this program closed the stream"));
   }
 
-  /** The window and the credit limit what waits in the stream's own buffer. */
+  /** Ignores backpressure, because the window and the credit limit how much is buffered. */
   #flush(): void {
     for (let batch = this.#queue.take(); batch !== undefined; batch = this.#queue.take()) {
       if (this.#stream.writable) writeMessage(this.#stream, this.#method.commands.encode(batch));

@@ -1,12 +1,12 @@
-/**
- * The backend that works through a sidecar: gRPC over its unix socket. Nothing of the embedded node
- * is loaded by it.
- */
 import { produceMethod, workMethod } from "../../work/streams/methods.ts";
 import type { WorkBackend } from "../work-backend.ts";
 import { grpcEndpoint } from "./grpc-stream.ts";
 
-/** @param socketPath at most 107 bytes. */
+/**
+ * The backend that uses a sidecar, by gRPC over its unix socket. It loads nothing of the embedded
+ * node.
+ * @param socketPath at most 107 bytes.
+ */
 export function sidecarBackend(socketPath: string): WorkBackend {
   return {
     openDemand: () => grpcEndpoint(socketPath, produceMethod),
