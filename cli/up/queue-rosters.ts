@@ -9,7 +9,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { fromBinary } from "@bufbuild/protobuf";
 import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { selects } from "../../resources/index.ts";
-import { readQueues } from "../../sidecar/store/queue-log.ts";
+import { readQueues } from "../../sidecar/store/write-ahead-log.ts";
 import { keptStateFolder } from "./folder-name.ts";
 import type { LoadedManifests } from "./load-folder.ts";
 import { isOnDisk, type Roster } from "./node-config.ts";

@@ -99,7 +99,7 @@ function announcementsOf(
       random: realRandom,
       logger: start.logger.forComponent("sidecar:announcements"),
       tell: (input) => {
-        node.tell(input);
+        node.notify(input);
       },
     },
   );

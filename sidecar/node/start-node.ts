@@ -25,12 +25,12 @@ import { type AnnouncementKey, announcementKey } from "../peers/signed-announcem
 import type { Announcements } from "../peers/announcements.ts";
 import type { Incompatible } from "../work/host-components.ts";
 import { announcementKeyOf, credentialsOf } from "./identity.ts";
-import { mirrorNode, nodeMetrics, observeItemTimes } from "../work/metrics.ts";
-import { LateQueueLog } from "../store/queue-log.ts";
+import { collectNodeMetrics, nodeMetrics, observeItemTimes } from "../work/metrics.ts";
+import { LazyWriteAheadLog } from "../store/write-ahead-log.ts";
 import type { NamedPeer } from "../peers/neighbourhood.ts";
 import { Node } from "../work/node.ts";
 import { NodeError } from "../../runtime/node-error.ts";
-import { workServiceOf } from "../work/work-service.ts";
+import { createWorkService } from "../work/work-service.ts";
 import { type Machines, MulticastProbe, type MulticastSetup } from "../peers/multicast-probe.ts";
 import { nodeStatus, unsavedItemsOf } from "./status-of-node.ts";
 import { startTiers } from "../sessions/start-tiers.ts";
@@ -171,7 +171,7 @@ async function begin(
 ): Promise<RunningNode> {
   const { self, factory, transport, peerAddress } = open;
   const told = new LateDemands();
-  const queueFile = new LateQueueLog(config, components.logger.forComponent("sidecar:node"));
+  const queueFile = new LazyWriteAheadLog(config, components.logger.forComponent("sidecar:node"));
   const usesMulticast = config.discovery?.multicast !== undefined;
   const node = makeNode(components, { ...open, queueFile, usesMulticast }, told);
   node.configure(resources, config.discovery?.staticPeers ?? []);
@@ -241,7 +241,7 @@ function serviceOf(
 ): RunningNode["service"] {
   return {
     configured: true,
-    work: workServiceOf(node.demands, node.sharing, node.capabilities),
+    work: createWorkService(node.demands, node.sharing, node.capabilities),
     sessions,
     peers: () => node.neighbourhood.views(),
     readiness: () => health.readiness(),
@@ -251,7 +251,7 @@ function serviceOf(
 
 function makeNode(
   components: StartNodeComponents,
-  open: OpenNode & { readonly queueFile: LateQueueLog; readonly usesMulticast: boolean },
+  open: OpenNode & { readonly queueFile: LazyWriteAheadLog; readonly usesMulticast: boolean },
   told: LateDemands,
 ): Node {
   const { self, transport, handles, queueFile } = open;
@@ -267,7 +267,7 @@ function makeNode(
     ...(components.controlPeers && { controlPeers: components.controlPeers }),
     usesMulticast: open.usesMulticast,
     memory: components.memory,
-    queueFile: queueFile.open,
+    openStore: queueFile.open,
     isStateKept: queueFile.isStateKept,
     logger,
     announceDemands: (demands) => {
@@ -279,7 +279,7 @@ function makeNode(
       components.onIncompatible?.(incompatible);
     },
   });
-  mirrorNode(node, components.metrics, handles);
+  collectNodeMetrics(node, components.metrics, handles);
   return node;
 }
 

@@ -39,8 +39,8 @@ export function nodeStatus(node: Node, facts: StatusFacts): NodeStatus {
 /** The number of unfinished items that are neither on disk nor replicated, by Demand. */
 export function unsavedItemsOf(node: Node): ReadonlyMap<string, number> {
   const unsaved = new Map<string, number>();
-  for (const { name, exposure, copy } of node.demands.hosts.values()) {
-    const isSaved = exposure.isOnDisk || copy?.isWhole === true;
+  for (const { name, exposure, backup } of node.demands.hosts.values()) {
+    const isSaved = exposure.isOnDisk || backup?.isWhole === true;
     if (!isSaved && exposure.unsavedItems > 0) unsaved.set(name, exposure.unsavedItems);
   }
   return unsaved;
@@ -49,15 +49,15 @@ export function unsavedItemsOf(node: Node): ReadonlyMap<string, number> {
 function demandStatus(host: DemandHost): DemandStatus {
   const { name, counts, blockedItems, oldestReadyMs, pendingItems, pendingBytes, providers } =
     host.snapshot();
-  const { maxItems, maxBytes } = host.queueBounds;
+  const { maxItems, maxBytes } = host.queueLimits;
   const fill = Math.max(pendingItems / maxItems, pendingBytes / maxBytes);
-  const { copy } = host;
+  const { backup } = host;
   return {
     name,
     counts,
     blockedItems,
     oldestReadyMs,
-    ...(copy !== undefined && { copy }),
+    ...(backup !== undefined && { copy: backup }),
     ...host.exposure,
     queuedBytes: pendingBytes,
     fillPermille: Math.min(1_000, Math.round(fill * 1_000)),

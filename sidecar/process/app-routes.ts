@@ -9,7 +9,7 @@ import { discardItemsRoute, redriveItemsRoute } from "../work/http/dead-item-rou
 import { demandRoutes } from "../work/http/demand-routes.ts";
 import { addRoute, itemRoutes } from "../work/http/item-routes.ts";
 import { completeRoute, leaseRoutes, settleRoute } from "../work/http/lease-routes.ts";
-import { PresenceBook } from "../work/http/presence-book.ts";
+import { PresenceRegistry } from "../work/http/presence-registry.ts";
 import { Settler } from "../work/http/settlements.ts";
 import { listSessionsRoute } from "../sessions/http/list-route.ts";
 import { sessionRoutes, writeSessionRoute } from "../sessions/http/session-routes.ts";
@@ -21,7 +21,7 @@ import type { WorkContext } from "../work/http/work-context.ts";
 export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
   return async (app, streams) => {
     const context = { ...components, streams };
-    const presences = new PresenceBook(context.node);
+    const presences = new PresenceRegistry(context.node);
     const settler = new Settler(context.node, presences);
     await app.register(async (payloads) => {
       takePayloads(payloads, context);

@@ -50,8 +50,8 @@ export function unconfiguredNode(health: Health): NodeService {
       settle: refuseLater,
       capabilityOfLease: () => undefined,
       openPresence: refuse,
-      tellObstacle: () => undefined,
-      tellRefusedResult: () => undefined,
+      reportNotReady: () => undefined,
+      reportRefusedResult: () => undefined,
       onLeaseEnded: () => () => undefined,
     },
     sessions: {

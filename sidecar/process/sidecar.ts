@@ -101,7 +101,7 @@ export class Sidecar {
       timers: realTimers,
       wallClock: realWallClock,
       random: realRandom,
-      ...(config.ownProgramsOnly && { mayHave: isAcceptedByOwnUser }),
+      ...(config.ownProgramsOnly && { isTrusted: isAcceptedByOwnUser }),
     });
     deliveries.configure(taken.resources.capabilities);
     const shared = { logger: api, apiMetrics: apiHandles, metrics, health, shutdown };

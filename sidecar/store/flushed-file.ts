@@ -18,18 +18,18 @@ export function bootId(): string {
  * @param boot the current boot id.
  * @returns whether the file was discarded.
  */
-export function forgetTornFile(file: string, boot = bootId()): boolean {
-  const mark = markOf(file);
-  let known = "";
+export function discardIfTorn(file: string, boot = bootId()): boolean {
+  const marker = markerPath(file);
+  let state = "";
   try {
-    known = readFileSync(mark, "utf8");
+    state = readFileSync(marker, "utf8");
   } catch {
     // Without a readable marker, the file cannot be trusted.
   }
-  const isWhole = known === flushed || known === boot;
-  if (!isWhole) rmSync(file, { force: true });
-  writeFileSync(mark, boot, { flush: true });
-  return !isWhole;
+  const isIntact = state === flushed || state === boot;
+  if (!isIntact) rmSync(file, { force: true });
+  writeFileSync(marker, boot, { flush: true });
+  return !isIntact;
 }
 
 /** Syncs a closed file and marks it as flushed, so that it is trusted after a reboot. */
@@ -40,9 +40,9 @@ export function flushFile(file: string): void {
   } finally {
     closeSync(handle);
   }
-  writeFileSync(markOf(file), flushed, { flush: true });
+  writeFileSync(markerPath(file), flushed, { flush: true });
 }
 
-function markOf(file: string): string {
+function markerPath(file: string): string {
   return `${file}.state`;
 }

@@ -19,7 +19,7 @@ import {
   type StateStore,
   type TermStore,
 } from "../ring/engine/index.ts";
-import { bootId, flushFile, forgetTornFile } from "./flushed-file.ts";
+import { bootId, flushFile, discardIfTorn } from "./flushed-file.ts";
 import { mostBeforeValue, recordBytes, recordOf } from "./record-bytes.ts";
 import { SavedState } from "./saved-state.ts";
 
@@ -86,7 +86,7 @@ export class RecordFile implements RecordStore {
    */
   constructor(file: string, boot = bootId()) {
     this.#file = file;
-    forgetTornFile(file, boot);
+    discardIfTorn(file, boot);
     // An fsync takes thirty times as long as the write. Durability comes from the other replicas.
     const unsynced = { overlappingSync: false, noSync: true };
     this.#root = open({ path: file, noSubdir: true, maxDbs: 4, ...unsynced, ...binary });

@@ -1,12 +1,12 @@
 import { type Result, refusal } from "../http/refusal.ts";
 import type {
-  ApplicationObstacle,
+  NotReadyReason,
   CapabilityView,
-  LeaseVerb,
+  Settlement,
   ProviderService,
   PulledItem,
   Unsubscribe,
-  VerbResult,
+  SettlementResult,
 } from "./work-service.ts";
 import { leaseRefusal } from "./engine/index.ts";
 import { CapabilityHost } from "./capability-host.ts";
@@ -18,7 +18,7 @@ export interface CapabilitiesComponents extends HostComponents {
   /** Receives all nodes to which any pool wants a connection. */
   readonly onWanted: (nodeIds: ReadonlySet<string>) => void;
   /** Called for a new pool, which must be told about the known Demands and connections. */
-  readonly onBegun: (host: CapabilityHost) => void;
+  readonly onStarted: (host: CapabilityHost) => void;
 }
 
 /** The provider's side of the API. It has one host for each configured Capability. */
@@ -38,16 +38,16 @@ export class Capabilities implements ProviderService {
 
   /** Applies a configuration: starts new Capabilities, updates existing ones, closes the rest. */
   configure(capabilities: readonly PreparedCapability[]): void {
-    const named = new Set(capabilities.map((capability) => capability.name));
+    const names = new Set(capabilities.map((capability) => capability.name));
     for (const [name, host] of this.#hosts) {
-      if (!named.has(name)) {
+      if (!names.has(name)) {
         this.#hosts.delete(name);
         host.close(`the Capability ${name} was removed`);
-        this.#want(name, []);
+        this.#setWanted(name, []);
       }
     }
     for (const capability of capabilities) {
-      this.#take(capability);
+      this.#apply(capability);
     }
   }
 
@@ -69,11 +69,11 @@ export class Capabilities implements ProviderService {
     return host === undefined ? this.#unknown(capability) : host.pull(options, signal);
   }
 
-  settle(lease: string, verb: LeaseVerb): Promise<Result<VerbResult>> {
+  settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
     const host = this.#holderOf(lease);
     return host === undefined
       ? Promise.resolve({ ok: false, refusal: leaseRefusal(lease) })
-      : host.settle(lease, verb);
+      : host.settle(lease, settlement);
   }
 
   capabilityOfLease(lease: string): string | undefined {
@@ -90,12 +90,12 @@ export class Capabilities implements ProviderService {
       : { ok: true, value: host.openPresence(onEnd) };
   }
 
-  tellObstacle(capability: string, obstacle: ApplicationObstacle | undefined): void {
-    this.#hosts.get(capability)?.tell({ type: "obstacle", obstacle });
+  reportNotReady(capability: string, reason: NotReadyReason | undefined): void {
+    this.#hosts.get(capability)?.notify({ type: "obstacle", obstacle: reason });
   }
 
-  tellRefusedResult(lease: string, reason: string): void {
-    this.#holderOf(lease)?.tell({ type: "resultRefused", lease, reason });
+  reportRefusedResult(lease: string, reason: string): void {
+    this.#holderOf(lease)?.notify({ type: "resultRefused", lease, reason });
   }
 
   onLeaseEnded(lease: string, listener: (reason: string) => void): Unsubscribe {
@@ -108,7 +108,7 @@ export class Capabilities implements ProviderService {
    */
   quiesce(names: ReadonlySet<string>): void {
     for (const [name, host] of this.#hosts) {
-      host.tell({ type: "quiesce", quiesced: names.has(name) });
+      host.notify({ type: "quiesce", quiesced: names.has(name) });
     }
   }
 
@@ -125,23 +125,23 @@ export class Capabilities implements ProviderService {
     this.#hosts.clear();
   }
 
-  #take(capability: PreparedCapability): void {
+  #apply(capability: PreparedCapability): void {
     const { name } = capability;
-    const known = this.#hosts.get(name);
-    if (known !== undefined) {
-      known.configure(capability);
+    const existing = this.#hosts.get(name);
+    if (existing !== undefined) {
+      existing.configure(capability);
       return;
     }
     const host = new CapabilityHost(capability, this.#components, {
       wanted: (nodeIds) => {
-        this.#want(name, nodeIds);
+        this.#setWanted(name, nodeIds);
       },
     });
     this.#hosts.set(name, host);
-    this.#components.onBegun(host);
+    this.#components.onStarted(host);
   }
 
-  #want(capability: string, nodeIds: readonly string[]): void {
+  #setWanted(capability: string, nodeIds: readonly string[]): void {
     this.#wanted.set(capability, nodeIds);
     if (nodeIds.length === 0) this.#wanted.delete(capability);
     this.#components.onWanted(new Set([...this.#wanted.values()].flat()));
@@ -153,10 +153,10 @@ export class Capabilities implements ProviderService {
   }
 
   #unknown(name: string): ReturnType<typeof refusal> {
-    const known = [...this.#hosts.keys()].slice(0, 10).join(", ") || "none";
+    const existing = [...this.#hosts.keys()].slice(0, 10).join(", ") || "none";
     return refusal(
       "UNKNOWN_CAPABILITY",
-      `This pod has no Capability ${name}. It has: ${known}. Check the name and the ` +
+      `This pod has no Capability ${name}. It has: ${existing}. Check the name and the ` +
         "Capability's selector.",
     );
   }

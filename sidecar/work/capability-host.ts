@@ -1,7 +1,7 @@
 import type { ToDemand } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import { randomUUID } from "node:crypto";
 import type { Refusal, Result } from "../http/refusal.ts";
-import type { LeaseVerb, PulledItem, Unsubscribe, VerbResult } from "./work-service.ts";
+import type { Settlement, PulledItem, Unsubscribe, SettlementResult } from "./work-service.ts";
 import { assertNever } from "../../runtime/pure/ports.ts";
 import {
   type CapabilityEffect,
@@ -12,12 +12,12 @@ import {
 } from "./engine/index.ts";
 import { SlabAllocator } from "../../runtime/pure/slab-allocator.ts";
 import { decodeToProvider, encodeToDemand } from "./messages/work-messages.ts";
-import { faultOf, type NodeContract } from "./contracts.ts";
+import { validatePayload, type NodeContract } from "./contracts.ts";
 import type { BatchPump } from "../../runtime/batch-pump.ts";
-import { type HostComponents, workService, hostPump } from "./host-components.ts";
+import { type HostComponents, workService, createHostPump } from "./host-components.ts";
 import type { LinkId, LinkOwner } from "../peers/links.ts";
-import { PendingCalls, refusalOf, type Unanswered } from "./pending-calls.ts";
-import { type PreparedCapability, samePrepared } from "./work-options.ts";
+import { PendingCalls, refusalOf, type NoReply } from "./pending-calls.ts";
+import { type PreparedCapability, isSamePrepared } from "./work-options.ts";
 
 /** The callbacks from a `CapabilityHost` to its node. */
 export interface CapabilityHostEvents {
@@ -47,9 +47,9 @@ export type PoolInput = Extract<
 const maxEndedLeases = 1_000;
 
 /** The pool and the node each have their own id for a channel. */
-interface PoolLink {
-  readonly inPool: number;
-  readonly inNode: LinkId;
+interface ChannelIds {
+  readonly poolId: number;
+  readonly transportId: LinkId;
 }
 
 /**
@@ -63,15 +63,15 @@ export class CapabilityHost implements LinkOwner {
   readonly #pool: CapabilityPool;
   readonly #presences = new Map<string, (() => void) | undefined>();
   readonly #pump: BatchPump<CapabilityInput, CapabilityEffect>;
-  readonly #room = new SlabAllocator();
+  readonly #slabs = new SlabAllocator();
   readonly #calls = new PendingCalls<CapabilityReply>();
-  readonly #byPool = new Map<number, PoolLink>();
-  readonly #byNode = new Map<LinkId, PoolLink>();
+  readonly #byPoolId = new Map<number, ChannelIds>();
+  readonly #byTransportId = new Map<LinkId, ChannelIds>();
   readonly #leaseListeners = new Map<string, Set<(reason: string) => void>>();
   /**
    * Why recent leases ended, for listeners that subscribe too late. The oldest entry is evicted.
    */
-  readonly #ended = new Map<string, string>();
+  readonly #endedLeases = new Map<string, string>();
   readonly #drained = Promise.withResolvers<void>();
   #prepared: PreparedCapability;
 
@@ -89,15 +89,15 @@ export class CapabilityHost implements LinkOwner {
       {
         self: components.self,
         random: components.random,
-        requests: { check: (request) => faultOf(this.contract.resolved.request, request) },
+        requests: { check: (request) => validatePayload(this.contract.resolved.request, request) },
       },
     );
-    this.#pump = hostPump(this.#pool, components, {
+    this.#pump = createHostPump(this.#pool, components, {
       perform: (effect) => {
         this.#perform(effect);
       },
       onFailure: (error, input) => {
-        this.#failed(error, input);
+        this.#onFailure(error, input);
       },
     });
   }
@@ -107,7 +107,7 @@ export class CapabilityHost implements LinkOwner {
   }
 
   /** Passes on what the node has learned about Demands, connections and the application. */
-  tell(input: PoolInput): void {
+  notify(input: PoolInput): void {
     // A round-trip time is not urgent. `handle` would also process all queued messages at once.
     if (input.type === "rtt") this.#pump.later(input);
     else this.#pump.handle(input);
@@ -120,22 +120,22 @@ export class CapabilityHost implements LinkOwner {
   ): Promise<Result<readonly PulledItem[]>> {
     const pulled = new Promise<Result<readonly PulledItem[]>>((resolve) => {
       const call = this.#calls.open((reply) => {
-        resolve(pulledOf(reply));
-      }, signal && { signal, onGone: this.#abandon });
+        resolve(pullResultOf(reply));
+      }, signal && { signal, onAbort: this.#abandon });
       this.#pump.later({ type: "pull", call, ...options });
     });
     return signal === undefined
       ? pulled
-      : pulled.then((result) => this.#unlessGone(result, signal));
+      : pulled.then((result) => this.#unlessAborted(result, signal));
   }
 
   /** See ProviderService.settle. */
-  settle(lease: string, verb: LeaseVerb): Promise<Result<VerbResult>> {
+  settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
-        resolve(settledOf(reply));
+        resolve(settlementResultOf(reply));
       });
-      this.#pump.later({ type: "verb", call, lease, verb });
+      this.#pump.later({ type: "verb", call, lease, verb: settlement });
     });
   }
 
@@ -152,7 +152,7 @@ export class CapabilityHost implements LinkOwner {
 
   /** See ProviderService.onLeaseEnded. */
   onLeaseEnded(lease: string, listener: (reason: string) => void): Unsubscribe {
-    const reason = this.#ended.get(lease);
+    const reason = this.#endedLeases.get(lease);
     if (reason !== undefined) {
       listener(reason);
       return () => undefined;
@@ -176,29 +176,29 @@ export class CapabilityHost implements LinkOwner {
     return this.#pool.snapshot(this.#components.clock.nowMs());
   }
 
-  onMessage(link: LinkId, message: Uint8Array): void {
-    const known = this.#byNode.get(link);
-    if (known === undefined) {
+  onMessage(channel: LinkId, message: Uint8Array): void {
+    const ids = this.#byTransportId.get(channel);
+    if (ids === undefined) {
       return;
     }
-    const decoded = decodeToProvider(message, this.#room);
+    const decoded = decodeToProvider(message, this.#slabs);
     if (decoded.ok) {
-      this.#pump.later({ type: "message", link: known.inPool, message: decoded.value });
+      this.#pump.later({ type: "message", link: ids.poolId, message: decoded.value });
     } else {
-      this.#components.links.refuse(link, decoded.reason);
+      this.#components.channels.refuse(channel, decoded.reason);
     }
   }
 
-  onLost(link: LinkId): void {
-    const known = this.#forget(this.#byNode.get(link));
-    if (known !== undefined) {
-      this.#pump.handle({ type: "linkLost", link: known.inPool });
+  onLost(channel: LinkId): void {
+    const ids = this.#forget(this.#byTransportId.get(channel));
+    if (ids !== undefined) {
+      this.#pump.handle({ type: "linkLost", link: ids.poolId });
     }
   }
 
   /** Applies a configuration. Does nothing if it is unchanged. */
   configure(prepared: PreparedCapability): void {
-    if (samePrepared(prepared, this.#prepared)) {
+    if (isSamePrepared(prepared, this.#prepared)) {
       return;
     }
     this.#prepared = prepared;
@@ -262,68 +262,70 @@ export class CapabilityHost implements LinkOwner {
   /**
    * Handles a bug in the engine. It fails the channel or call that sent the input, not the process.
    */
-  #failed(error: unknown, input: CapabilityInput | undefined): void {
-    const { links, logger } = this.#components;
-    const link = input?.type === "message" ? this.#byPool.get(input.link) : undefined;
-    if (link !== undefined) {
-      links.fail(link.inNode, error);
+  #onFailure(error: unknown, input: CapabilityInput | undefined): void {
+    const { channels, logger } = this.#components;
+    const channel = input?.type === "message" ? this.#byPoolId.get(input.link) : undefined;
+    if (channel !== undefined) {
+      channels.fail(channel.transportId, error);
       return;
     }
     logger.error({ err: error, capability: this.name, input: input?.type }, "a pool failed");
-    if (input !== undefined && "call" in input) this.#calls.answer(input.call, { kind: "failed" });
+    if (input !== undefined && "call" in input) this.#calls.resolve(input.call, { kind: "failed" });
   }
 
-  #open(inPool: number, nodeId: string): void {
-    const inNode = this.#components.links.open(nodeId, workService, this);
-    if (inNode === undefined) {
-      this.#pump.handle({ type: "linkLost", link: inPool });
+  #open(poolId: number, nodeId: string): void {
+    const transportId = this.#components.channels.open(nodeId, workService, this);
+    if (transportId === undefined) {
+      this.#pump.handle({ type: "linkLost", link: poolId });
       return;
     }
-    const link = { inPool, inNode };
-    this.#byPool.set(inPool, link);
-    this.#byNode.set(inNode, link);
+    const channel = { poolId, transportId };
+    this.#byPoolId.set(poolId, channel);
+    this.#byTransportId.set(transportId, channel);
   }
 
-  #send(inPool: number, message: ToDemand): void {
-    const link = this.#byPool.get(inPool);
-    if (link === undefined) return;
+  #send(poolId: number, message: ToDemand): void {
+    const channel = this.#byPoolId.get(poolId);
+    if (channel === undefined) return;
     const resultBytes = message.kind.case === "complete" ? message.kind.value.result.length : 0;
-    this.#components.links.sendLazily(link.inNode, resultBytes, () => encodeToDemand(message));
+    this.#components.channels.sendLazily(channel.transportId, resultBytes, () =>
+      encodeToDemand(message),
+    );
   }
 
-  #close(inPool: number): void {
-    const link = this.#forget(this.#byPool.get(inPool));
-    if (link !== undefined) this.#components.links.close(link.inNode);
+  #close(poolId: number): void {
+    const channel = this.#forget(this.#byPoolId.get(poolId));
+    if (channel !== undefined) this.#components.channels.close(channel.transportId);
   }
 
-  #forget(link: PoolLink | undefined): PoolLink | undefined {
-    if (link !== undefined) {
-      this.#byPool.delete(link.inPool);
-      this.#byNode.delete(link.inNode);
+  #forget(channel: ChannelIds | undefined): ChannelIds | undefined {
+    if (channel !== undefined) {
+      this.#byPoolId.delete(channel.poolId);
+      this.#byTransportId.delete(channel.transportId);
     }
-    return link;
+    return channel;
   }
 
   /**
    * If the caller of a pull is gone, its items are released, which does not count as an attempt.
    */
   #reply(call: number, reply: CapabilityReply): void {
-    if (!this.#calls.answer(call, reply) && reply.kind === "pulled") {
-      this.#giveBack(reply.items);
+    if (!this.#calls.resolve(call, reply) && reply.kind === "pulled") {
+      this.#release(reply.items);
     }
   }
 
   /** The caller may also abort after the reply, but before the promise has delivered it. */
-  #unlessGone(
+  #unlessAborted(
     result: Result<readonly PulledItem[]>,
     signal: AbortSignal,
   ): Result<readonly PulledItem[]> {
     if (!signal.aborted || !result.ok) return result;
-    this.#giveBack(result.value);
+    this.#release(result.value);
     return { ok: true, value: [] };
   }
 
-  #giveBack(items: readonly PulledItem[]): void {
+  #release(items: readonly PulledItem[]): void {
     const reason = "the application disconnected before it got the item";
     for (const { lease } of items) {
       const call = this.#calls.open(() => undefined);
@@ -332,26 +334,27 @@ export class CapabilityHost implements LinkOwner {
   }
 
   #leaseEnded(lease: string, reason: string): void {
-    this.#ended.set(lease, reason);
-    const [oldest] = this.#ended.keys();
-    if (this.#ended.size > maxEndedLeases && oldest !== undefined) this.#ended.delete(oldest);
+    this.#endedLeases.set(lease, reason);
+    const [oldest] = this.#endedLeases.keys();
+    if (this.#endedLeases.size > maxEndedLeases && oldest !== undefined)
+      this.#endedLeases.delete(oldest);
     const listeners = [...(this.#leaseListeners.get(lease) ?? [])];
     this.#leaseListeners.delete(lease);
     for (const listener of listeners) listener(reason);
   }
 }
 
-function pulledOf(reply: CapabilityReply | Unanswered): Result<readonly PulledItem[]> {
+function pullResultOf(reply: CapabilityReply | NoReply): Result<readonly PulledItem[]> {
   if (reply.kind === "pulled") return { ok: true, value: reply.items };
-  return reply.kind === "gone" ? { ok: true, value: [] } : refusalOf(reply, gone);
+  return reply.kind === "gone" ? { ok: true, value: [] } : refusalOf(reply, noReply);
 }
 
-function settledOf(reply: CapabilityReply | Unanswered): Result<VerbResult> {
-  if (reply.kind !== "settled") return refusalOf(reply, gone);
+function settlementResultOf(reply: CapabilityReply | NoReply): Result<SettlementResult> {
+  if (reply.kind !== "settled") return refusalOf(reply, noReply);
   return { ok: true, value: { state: reply.state, cancelled: reply.cancelled } };
 }
 
-const gone: Refusal = {
+const noReply: Refusal = {
   code: "STALE_LEASE",
   detail: "The sidecar stopped before the Demand had saved it.",
 };

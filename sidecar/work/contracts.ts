@@ -16,8 +16,8 @@ export interface NodeContract {
 }
 
 /** Caches resolved contracts, so that a new configuration only resolves those that have changed. */
-export class Contracts {
-  #known: ReadonlyMap<string, NodeContract> = new Map();
+export class ContractCache {
+  #contracts: ReadonlyMap<string, NodeContract> = new Map();
 
   /**
    * Resolves every contract of a configuration, and evicts all others.
@@ -25,13 +25,13 @@ export class Contracts {
    * @throws {NodeError} `CONTRACT_UNRESOLVED`, with the resource and the cause. The cache is then
    *   unchanged.
    */
-  take(resources: WorkResources): (contract: ContractSource) => NodeContract {
+  resolveAll(resources: WorkResources): (contract: ContractSource) => NodeContract {
     const next = new Map<string, NodeContract>();
     for (const { name, contract } of [...resources.demands, ...resources.capabilities]) {
       const key = keyOf(contract);
-      next.set(key, this.#known.get(key) ?? resolve(resources, contract, name));
+      next.set(key, this.#contracts.get(key) ?? resolve(resources, contract, name));
     }
-    this.#known = next;
+    this.#contracts = next;
     return (contract) => {
       const found = next.get(keyOf(contract));
       if (found === undefined) {
@@ -43,7 +43,7 @@ export class Contracts {
 }
 
 /** Why a payload is invalid. The sentence is shown to people who may not see payloads. */
-export function faultOf(codec: PayloadCodec, payload: Uint8Array): string | undefined {
+export function validatePayload(codec: PayloadCodec, payload: Uint8Array): string | undefined {
   const failure = codec.check(payload);
   return failure && withoutQuotation(invalidPayload(failure));
 }

@@ -1,19 +1,19 @@
 import type { Refusal, Result } from "../http/refusal.ts";
 import type { DemandReply } from "./engine/index.ts";
-import { refusalOf, type Unanswered } from "./pending-calls.ts";
+import { refusalOf, type NoReply } from "./pending-calls.ts";
 import type { AddOptions, ItemView } from "./work-service.ts";
 
 /** Converts the engine's reply to an add. */
-export function addedOf(
-  reply: DemandReply | Unanswered,
+export function addResultOf(
+  reply: DemandReply | NoReply,
   { origin }: AddOptions,
 ): Result<Pick<ItemView, "ticket" | "state">> {
-  if (reply.kind !== "added") return refusalOf(reply, origin === undefined ? gone : uncommitted);
+  if (reply.kind !== "added") return refusalOf(reply, origin === undefined ? noReply : uncommitted);
   return { ok: true, value: { ticket: reply.ticket, state: reply.state } };
 }
 
 /** The refusal of a call that got no reply. */
-export const gone: Refusal = {
+export const noReply: Refusal = {
   code: "DRAINING",
   detail: "The caller disconnected, or the queue ended, before the answer.",
 };

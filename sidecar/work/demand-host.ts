@@ -34,32 +34,32 @@ import { judgeContracts } from "../contract/contract-difference.ts";
 import { SlabAllocator } from "../../runtime/pure/slab-allocator.ts";
 import { decodeToDemand, encodeToProvider } from "./messages/work-messages.ts";
 import type { BatchPump } from "../../runtime/batch-pump.ts";
-import { faultOf, type NodeContract } from "./contracts.ts";
-import { addedOf, gone } from "./demand-answers.ts";
+import { validatePayload, type NodeContract } from "./contracts.ts";
+import { addResultOf, noReply } from "./demand-answers.ts";
 import { explanationViewOf } from "./explanation-view.ts";
-import { type HostComponents, hostPump } from "./host-components.ts";
-import { demandViewOf, itemViewOf, type TwoClocks } from "./item-view.ts";
+import { type HostComponents, createHostPump } from "./host-components.ts";
+import { demandViewOf, itemViewOf, type ClockReadings } from "./item-view.ts";
 import type { LinkId, LinkOwner } from "../peers/links.ts";
-import { tellLoss, tellTakeOver, warnOfLoss, warnOfLostBackup } from "./lost-items.ts";
+import { logLoss, logFailover, scheduleLossWarning, logLostBackup } from "./lost-items.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { PendingCalls, refusalOf } from "./pending-calls.ts";
 import { QueueOnDisk } from "./queue-on-disk.ts";
-import type { CopyStatus, QueueExposure } from "./work-status.ts";
+import type { BackupStatus, QueueExposure } from "./work-status.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
-import { type PreparedDemand, samePrepared } from "./work-options.ts";
+import { type PreparedDemand, isSamePrepared } from "./work-options.ts";
 
 /** The callbacks from a `DemandHost` to its node. */
 export interface DemandHostEvents {
   /** The desired, maximum or connected number of providers has changed. */
   providersChanged(): void;
   /** A ticket has an outcome. */
-  ended(ticket: string, viewOf: () => ItemView): void;
+  itemEnded(ticket: string, viewOf: () => ItemView): void;
   /** Another pod has the items now, so no outcome will come from this queue. */
   handedOver(): void;
   /** Sends a request to another pod's queue. @returns undefined if it does not respond in time. */
-  askPod(to: NodeId, request: CopyRequest): Promise<CopyAnswer | undefined>;
+  requestPod(to: NodeId, request: CopyRequest): Promise<CopyAnswer | undefined>;
   /** Notifies the pods that have a replica here that this pod is shutting down. */
-  tellEnding(): void;
+  announceShutdown(): void;
   /** The pods that may have the item of a repeated add. */
   knownPods(): KnownPods;
 }
@@ -76,16 +76,16 @@ export class DemandHost implements LinkOwner {
   readonly #components: HostComponents;
   readonly #events: DemandHostEvents;
   readonly #queue: DemandQueue;
-  readonly #lasting: LastingQueue;
+  readonly #replicated: LastingQueue;
   readonly #pump: BatchPump<LastingInput, LastingEffect>;
-  readonly #room = new SlabAllocator();
+  readonly #slabs = new SlabAllocator();
   readonly #calls = new PendingCalls<DemandReply>();
   readonly #podCalls = new PendingCalls<CopyAnswer>();
   readonly #drained = Promise.withResolvers<void>();
   #prepared: PreparedDemand;
   #onDisk: QueueOnDisk | undefined;
   /** The process is ending, but a disk or a backup has the items, so they do not end with it. */
-  #isOutlived = false;
+  #itemsSurvive = false;
 
   constructor(prepared: PreparedDemand, components: HostComponents, events: DemandHostEvents) {
     this.name = prepared.name;
@@ -100,7 +100,7 @@ export class DemandHost implements LinkOwner {
         tickets: this.tickets,
         random: components.random,
         // Read on each call, because the contract of a running Demand can change.
-        results: { check: (result) => faultOf(this.contract.resolved.response, result) },
+        results: { check: (result) => validatePayload(this.contract.resolved.response, result) },
         judgeContracts,
         digestOf: (request) => this.#prepared.contract.resolved.request.digest(request),
       },
@@ -110,18 +110,18 @@ export class DemandHost implements LinkOwner {
       source: this.#queue,
       viewOf: (item) => this.viewOf(item),
     });
-    this.#lasting = new LastingQueue(this.#queue, {
+    this.#replicated = new LastingQueue(this.#queue, {
       ...components,
       pods: () => events.knownPods(),
     });
-    this.backpressure = new WorkerBackpressure(components, () => this.#lasting.uncommittedBytes);
+    this.backpressure = new WorkerBackpressure(components, () => this.#replicated.uncommittedBytes);
     const reportTimes = (): void => components.onItemTimes?.(this.name, this.#queue.takeTimes());
-    this.#pump = hostPump(this.#lasting, components, {
+    this.#pump = createHostPump(this.#replicated, components, {
       perform: (effect) => {
         this.#perform(effect);
       },
       onFailure: (error, input) => {
-        this.#failed(error, input);
+        this.#onFailure(error, input);
       },
       onRan: () => {
         this.backpressure.update();
@@ -133,7 +133,7 @@ export class DemandHost implements LinkOwner {
   }
 
   /** The limits on pending items and bytes. */
-  get queueBounds(): PreparedDemand["options"]["queue"] {
+  get queueLimits(): PreparedDemand["options"]["queue"] {
     return this.#prepared.options.queue;
   }
 
@@ -148,7 +148,7 @@ export class DemandHost implements LinkOwner {
     signal?: AbortSignal,
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
     const disk = this.#queue.isOnDisk ? this.#disk : undefined;
-    const refusal = disk?.refuseAdd(request.length);
+    const refusal = disk?.reserveAdd(request.length);
     // Refuse without the engine, whose replies may be waiting for that same disk. Only a repeat
     // must reach the queue, which may already have its item.
     if (refusal !== undefined && options.origin?.isRepeat !== true) {
@@ -157,9 +157,9 @@ export class DemandHost implements LinkOwner {
     const contractTag = contractTagOf(this.contract.work);
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
-        if (refusal === undefined) disk?.addEnded(request.length);
-        resolve(addedOf(reply, options));
-      }, signal && { signal, onGone: this.#abandon });
+        if (refusal === undefined) disk?.releaseAdd(request.length);
+        resolve(addResultOf(reply, options));
+      }, signal && { signal, onAbort: this.#abandon });
       this.#pump.later({ type: "add", call, request, options, contractTag, refusal });
     });
   }
@@ -174,13 +174,16 @@ export class DemandHost implements LinkOwner {
   }
 
   /** Discards dead items, or redrives as many as the queue has capacity for. */
-  deadItems(action: "redrive" | "discard", which: DeadSelection): Promise<Result<DeadItemsResult>> {
+  deadItems(
+    action: "redrive" | "discard",
+    selection: DeadSelection,
+  ): Promise<Result<DeadItemsResult>> {
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
-        if (reply.kind !== "deadItems") resolve(refusalOf(reply, gone));
+        if (reply.kind !== "deadItems") resolve(refusalOf(reply, noReply));
         else resolve({ ok: true, value: { done: reply.sequences.length, left: reply.left } });
       });
-      this.#pump.handle({ type: "deadItems", call, action, which });
+      this.#pump.handle({ type: "deadItems", call, action, which: selection });
     });
   }
 
@@ -205,7 +208,7 @@ export class DemandHost implements LinkOwner {
   /** The item, as long as it is pending in this queue or its outcome is retained. */
   item(sequence: number): ItemView | undefined {
     const item = this.#queue.item(sequence);
-    return item === undefined ? undefined : this.#wholeOf(item);
+    return item === undefined ? undefined : this.#fullViewOf(item);
   }
 
   /** Lists items in ticket order. @param page.after the last ticket of the previous page. */
@@ -224,11 +227,11 @@ export class DemandHost implements LinkOwner {
   /** The queue as the API shows it. */
   view(): DemandView {
     const snapshot = this.#queue.snapshot(this.#components.clock.nowMs());
-    const { copy, isRedundant, isStopping } = this.#lasting;
+    const { copy: backup, isRedundant, isStopping } = this.#replicated;
     return {
       ...demandViewOf(snapshot, this.contract.work),
       // `isRedundant` also covers a lost pod's replica that is still waiting here.
-      ...(copy !== undefined && { copy: { ...copy, isWhole: isRedundant } }),
+      ...(backup !== undefined && { copy: { ...backup, isWhole: isRedundant } }),
       ...(isStopping && { isEnding: true }),
     };
   }
@@ -248,30 +251,30 @@ export class DemandHost implements LinkOwner {
   }
 
   /** Accepts a channel. Its first message, a Hello, follows. */
-  linkOpened(link: LinkId, peer: WorkPeer, rttMs: number | undefined): void {
+  channelOpened(channel: LinkId, peer: WorkPeer, rttMs: number | undefined): void {
     const rtt = rttMs === undefined ? {} : { rttMs };
-    this.backpressure.linkOpened(link);
-    this.#pump.later({ type: "linkOpened", link, peer, ...rtt });
+    this.backpressure.channelOpened(channel);
+    this.#pump.later({ type: "linkOpened", link: channel, peer, ...rtt });
   }
 
-  onMessage(link: LinkId, message: Uint8Array): void {
-    const decoded = decodeToDemand(message, this.#room);
+  onMessage(channel: LinkId, message: Uint8Array): void {
+    const decoded = decodeToDemand(message, this.#slabs);
     if (!decoded.ok) {
-      this.#components.links.refuse(link, decoded.reason);
+      this.#components.channels.refuse(channel, decoded.reason);
       return;
     }
     if (decoded.value.kind.case === "hello" || this.backpressure.admits(message.length)) {
-      this.#pump.later({ type: "message", link, message: decoded.value });
+      this.#pump.later({ type: "message", link: channel, message: decoded.value });
       return;
     }
     // The worker resends its unconfirmed messages on its next channel.
-    this.#components.links.close(link);
-    this.onLost(link, false);
+    this.#components.channels.close(channel);
+    this.onLost(channel, false);
   }
 
-  onLost(link: LinkId, clean: boolean): void {
-    this.backpressure.linkClosed(link);
-    this.#pump.later({ type: "linkLost", link, clean });
+  onLost(channel: LinkId, clean: boolean): void {
+    this.backpressure.channelClosed(channel);
+    this.#pump.later({ type: "linkLost", link: channel, clean });
   }
 
   rtt(nodeId: string, rttMs: number): void {
@@ -290,25 +293,25 @@ export class DemandHost implements LinkOwner {
 
   /** Applies a configuration. Does nothing if it is unchanged. */
   configure(prepared: PreparedDemand): void {
-    if (this.removedUntilMs === Infinity && samePrepared(prepared, this.#prepared)) return;
+    if (this.removedUntilMs === Infinity && isSamePrepared(prepared, this.#prepared)) return;
     this.#prepared = prepared;
     const { contract, options } = prepared;
     this.#pump.handle({ type: "configure", contract: contract.work, options });
   }
 
   /** Whether another pod has the items now. */
-  get isGiven(): boolean {
-    return this.#lasting.isGiven;
+  get isHandedOver(): boolean {
+    return this.#replicated.isGiven;
   }
 
   /** Whether items that this queue does not know may be at another pod. */
   get hasLostItems(): boolean {
-    return this.#lasting.hasLostItems;
+    return this.#replicated.hasLostItems;
   }
 
   /** See `LastingQueue.expectsItems`. */
   get expectsItems(): boolean {
-    return this.#lasting.expectsItems;
+    return this.#replicated.expectsItems;
   }
 
   /** Whether the Demand has `durability: Disk`. */
@@ -325,29 +328,29 @@ export class DemandHost implements LinkOwner {
 
   /** See `LastingQueue.lostPods`. */
   lostPods(): readonly NodeId[] {
-    return this.#lasting.lostPods();
+    return this.#replicated.lostPods();
   }
 
   /** Whether another pod could take over all items. Undefined if the Demand wants no backup. */
   get isRedundant(): boolean | undefined {
-    return this.#queue.isCopied ? this.#lasting.isRedundant : undefined;
+    return this.#queue.isCopied ? this.#replicated.isRedundant : undefined;
   }
 
   /** The replica of the queue at another pod, if there is one. */
-  get copy(): CopyStatus | undefined {
-    return this.#lasting.copy;
+  get backup(): BackupStatus | undefined {
+    return this.#replicated.copy;
   }
 
   /** What would be lost if this process or its pod ended now. */
   get exposure(): QueueExposure {
-    const { unsavedItems, predecessors } = this.#lasting;
+    const { unsavedItems, predecessors } = this.#replicated;
     const takenOver = predecessors.map(({ nodeId, incarnation }) => `${nodeId}/${incarnation}`);
     return { unsavedItems, isOnDisk: this.#queue.isOnDisk, takenOver };
   }
 
   /** The pods that have a replica of the queue. */
-  get copyPods(): readonly NodeId[] {
-    return this.#lasting.copyPods;
+  get backupPods(): readonly NodeId[] {
+    return this.#replicated.copyPods;
   }
 
   /** The sequence of an item that came with this ticket from another pod or an earlier process. */
@@ -366,7 +369,7 @@ export class DemandHost implements LinkOwner {
   }
 
   /** Another pod is shutting down. */
-  podEnding(nodeId: NodeId): void {
+  podStopping(nodeId: NodeId): void {
     this.#pump.handle({ type: "podEnding", nodeId });
   }
 
@@ -376,14 +379,14 @@ export class DemandHost implements LinkOwner {
   }
 
   /** The channel from another pod to this pod was lost. */
-  ownerLost(nodeId: NodeId): void {
+  primaryLost(nodeId: NodeId): void {
     // Queued behind that pod's last requests.
     this.#pump.later({ type: "ownerLost", nodeId });
   }
 
   /** Drops the replicas of other pods' queues. @returns whether there were any. */
-  dropCopies(): boolean {
-    const { hasCopies } = this.#lasting;
+  dropReplicas(): boolean {
+    const { hasCopies } = this.#replicated;
     if (hasCopies) this.#pump.handle({ type: "dropCopies" });
     return hasCopies;
   }
@@ -397,16 +400,16 @@ export class DemandHost implements LinkOwner {
   }
 
   /** Passes a memory sample to the queue. See the input `memory` of `DemandInput`. */
-  memoryLooked(isShort: boolean, dropBytes: number): void {
+  memorySampled(isShort: boolean, dropBytes: number): void {
     if (isShort === this.#queue.isShortOfMemory && dropBytes === 0) return;
     this.#pump.handle({ type: "memory", isShort, dropBytes });
   }
 
   /** Handles a request of another pod's queue. @returns undefined if this queue is closed. */
-  podAsked(peer: WorkPeer, request: CopyRequest): Promise<CopyAnswer | undefined> {
+  handlePodRequest(peer: WorkPeer, request: CopyRequest): Promise<CopyAnswer | undefined> {
     return new Promise((resolve) => {
-      const call = this.#podCalls.open((answer) => {
-        resolve("case" in answer ? answer : undefined);
+      const call = this.#podCalls.open((response) => {
+        resolve("case" in response ? response : undefined);
       });
       const memory = this.#components.memory?.level ?? "ok";
       this.#pump.later({ type: "podAsked", peer, call, request, memory });
@@ -426,15 +429,18 @@ export class DemandHost implements LinkOwner {
     this.stopping();
     this.#pump.handle({ type: "drain" });
     this.#pump.handle({ type: "handOver" });
-    return this.#drained.promise.finally(warnOfLoss(this.name, this.#lasting, this.#components));
+    return this.#drained.promise.finally(
+      scheduleLossWarning(this.name, this.#replicated, this.#components),
+    );
   }
 
   /** Ends every pending item with `code`, and closes the host. */
   close(code: SystemCode, reason: string): void {
-    if (code === "SHUTDOWN") tellLoss(this.name, this.#lasting, this.#components);
-    this.#isOutlived = code === "SHUTDOWN" && (this.#queue.isOnDisk || this.copy?.isWhole === true);
+    if (code === "SHUTDOWN") logLoss(this.name, this.#replicated, this.#components);
+    this.#itemsSurvive =
+      code === "SHUTDOWN" && (this.#queue.isOnDisk || this.backup?.isWhole === true);
     this.#pump.handle({ type: "close", code, reason });
-    if (this.#queue.isOnDisk && code !== "SHUTDOWN") void this.#disk?.forget();
+    if (this.#queue.isOnDisk && code !== "SHUTDOWN") void this.#disk?.clear();
     this.#pump.close();
     this.backpressure.close();
     this.#calls.closeAll();
@@ -448,14 +454,14 @@ export class DemandHost implements LinkOwner {
         const changed = reply.kind === "cancelled" || reply.kind === "redriven";
         // Read the item now, because a later tick may drop it.
         const item = changed ? this.item(sequence) : undefined;
-        resolve(item === undefined ? refusalOf(reply, gone) : { ok: true, value: item });
+        resolve(item === undefined ? refusalOf(reply, noReply) : { ok: true, value: item });
       });
       this.#pump.handle({ type, call, sequence });
     });
   }
 
   /** The view with the details of a dead item, which lists and streams leave out. */
-  #wholeOf(item: ItemSnapshot): ItemView {
+  #fullViewOf(item: ItemSnapshot): ItemView {
     const deadLetter = this.#queue.deadLetter(item.sequence);
     return { ...this.viewOf(item), deadLetter };
   }
@@ -464,54 +470,54 @@ export class DemandHost implements LinkOwner {
     this.#pump.handle({ type: "addCancelled", call });
   };
 
-  #clocks(): TwoClocks {
+  #clocks(): ClockReadings {
     const { clock, wallClock } = this.#components;
     return { nowMs: clock.nowMs(), nowEpochMs: wallClock.nowEpochMs() };
   }
 
   /** Restores the items that an earlier process left on the disk. */
   #restore(): void {
-    const items = this.#queue.isOnDisk ? (this.#disk?.restored() ?? []) : [];
+    const items = this.#queue.isOnDisk ? (this.#disk?.restore() ?? []) : [];
     if (items.length === 0) return;
     const { logger } = this.#components;
     logger.info({ demand: this.name, items: items.length }, "continuing a queue from the disk");
     this.#pump.handle({ type: "restored", items });
     for (const { record } of items) {
       const sequence = this.#queue.recordAdoptedAs(record.ticket);
-      if (sequence !== undefined) this.#disk?.name(sequence, record.ticket);
+      if (sequence !== undefined) this.#disk?.setTicket(sequence, record.ticket);
     }
   }
 
   /** Created on first use. */
   get #disk(): QueueOnDisk | undefined {
-    const { queueFile } = this.#components;
+    const { openStore } = this.#components;
     this.#onDisk ??=
-      queueFile && new QueueOnDisk(this.name, { ...this.#components, store: queueFile() });
+      openStore && new QueueOnDisk(this.name, { ...this.#components, store: openStore() });
     return this.#onDisk;
   }
 
   #perform(effect: LastingEffect): void {
     switch (effect.type) {
       case "keep":
-        void this.#disk?.keep(effect).then((isGood) => {
+        void this.#disk?.write(effect).then((isGood) => {
           this.#pump.later({ type: "written", write: effect.write, isGood });
         });
         break;
       case "send":
-        this.#components.links.send(effect.link, encodeToProvider(effect.message));
+        this.#components.channels.send(effect.link, encodeToProvider(effect.message));
         break;
       case "closeLink":
         this.#components.logger.debug({ demand: this.name, reason: effect.reason }, "link closed");
-        this.backpressure.linkClosed(effect.link);
-        this.#components.links.close(effect.link);
+        this.backpressure.channelClosed(effect.link);
+        this.#components.channels.close(effect.link);
         break;
       case "reply":
-        this.#calls.answer(effect.call, effect.reply);
+        this.#calls.resolve(effect.call, effect.reply);
         break;
       case "outcome":
-        if (this.#isOutlived) break;
+        if (this.#itemsSurvive) break;
         this.outcomes.append(effect);
-        this.#events.ended(effect.item.ticket, () => this.#wholeOf(effect.item));
+        this.#events.itemEnded(effect.item.ticket, () => this.#fullViewOf(effect.item));
         break;
       case "providersChanged":
         this.#events.providersChanged();
@@ -523,15 +529,15 @@ export class DemandHost implements LinkOwner {
         break;
       }
       case "askPod":
-        void this.#events.askPod(effect.to, effect.request).then((answer) => {
-          this.#pump.later({ type: "podAnswered", call: effect.call, answer });
+        void this.#events.requestPod(effect.to, effect.request).then((response) => {
+          this.#pump.later({ type: "podAnswered", call: effect.call, answer: response });
         });
         break;
       case "answerPod":
-        this.#podCalls.answer(effect.call, effect.answer);
+        this.#podCalls.resolve(effect.call, effect.answer);
         break;
       case "tellEnding":
-        this.#events.tellEnding();
+        this.#events.announceShutdown();
         break;
       case "handedOver":
         this.#components.logger.info(
@@ -539,16 +545,16 @@ export class DemandHost implements LinkOwner {
           "another pod continues the queue",
         );
         this.#events.handedOver();
-        this.outcomes.moved();
+        this.outcomes.notifyMoved();
         this.#drained.resolve();
         break;
       case "tookOver":
       case "takenOver":
-        tellTakeOver(this.name, effect, this.#components);
-        if (effect.type === "takenOver") this.outcomes.moved();
+        logFailover(this.name, effect, this.#components);
+        if (effect.type === "takenOver") this.outcomes.notifyMoved();
         break;
       case "backupLost":
-        warnOfLostBackup(this.name, effect, this.#components);
+        logLostBackup(this.name, effect, this.#components);
         break;
       case "drained":
         this.#drained.resolve();
@@ -561,16 +567,16 @@ export class DemandHost implements LinkOwner {
   /**
    * Handles a bug in the engine. It fails the channel or call that sent the input, not the process.
    */
-  #failed(error: unknown, input: LastingInput | undefined): void {
-    const { links, logger } = this.#components;
+  #onFailure(error: unknown, input: LastingInput | undefined): void {
+    const { channels, logger } = this.#components;
     if (input?.type === "message") {
-      links.fail(input.link, error);
+      channels.fail(input.link, error);
       return;
     }
     logger.error({ err: error, demand: this.name, input: input?.type }, "a queue failed");
-    if (input?.type === "podAsked") this.#podCalls.answer(input.call, { kind: "failed" });
+    if (input?.type === "podAsked") this.#podCalls.resolve(input.call, { kind: "failed" });
     else if (input !== undefined && input.type !== "podAnswered" && "call" in input) {
-      this.#calls.answer(input.call, { kind: "failed" });
+      this.#calls.resolve(input.call, { kind: "failed" });
     }
   }
 }

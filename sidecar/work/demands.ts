@@ -22,7 +22,7 @@ import {
   parseTicket,
   type TicketParts,
 } from "./engine/index.ts";
-import { withinBytes } from "./item-pages.ts";
+import { truncatePage } from "./item-pages.ts";
 import type { MemorySample } from "../../runtime/memory-alarm.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
 import { DemandHost, type DemandHostEvents } from "./demand-host.ts";
@@ -32,23 +32,23 @@ import type { OtherQueue } from "./sharing/queue-directory.ts";
 import type { PreparedDemand } from "./work-options.ts";
 
 /** How long the items of a removed Demand are retained. Its manifest may be missing by mistake. */
-const removedKeptMs = 600_000;
+const removedRetentionMs = 600_000;
 
 /**
  * The shares of the memory limit that are guaranteed to open and to ended items, over all queues.
  */
-const sureShares = { open: 1 / 8, ended: 1 / 32 } as const;
+const guaranteedShares = { open: 1 / 8, ended: 1 / 32 } as const;
 
 export interface DemandsComponents extends HostComponents {
   readonly waiters: OutcomeWaiters<ItemView>;
   /** Called when the list of Demands changes, or the numbers of providers of one of them. */
   readonly onChange: () => void;
   /** See `DemandHostEvents`. */
-  readonly askPod: (
+  readonly requestPod: (
     queue: OtherQueue,
     request: CopyRequest,
-  ) => ReturnType<DemandHostEvents["askPod"]>;
-  readonly tellEnding: (demand: string) => void;
+  ) => ReturnType<DemandHostEvents["requestPod"]>;
+  readonly announceShutdown: (demand: string) => void;
   readonly knownPods: (demand: string) => KnownPods;
   /**
    * Closes a Demand as soon as it is removed from the configuration. This is for programs that
@@ -107,7 +107,7 @@ export class Demands {
       else this.#remove(host);
     }
     for (const demand of demands) {
-      this.#take(demand);
+      this.#apply(demand);
     }
     this.#drops.arm();
     this.#components.onChange();
@@ -144,9 +144,9 @@ export class Demands {
   items(demand: string, { after, ...query }: ItemsQuery): Result<ItemsPage> {
     const host = this.#hosts.get(demand);
     if (host === undefined) return this.#unknown(demand);
-    const cursor = after === undefined ? undefined : readTicket(after);
-    if (after !== undefined && cursor?.demand !== demand) return unusableCursor;
-    return { ok: true, value: withinBytes(host.list({ ...query, after: cursor })) };
+    const cursor = after === undefined ? undefined : parseUntrustedTicket(after);
+    if (after !== undefined && cursor?.demand !== demand) return invalidCursor;
+    return { ok: true, value: truncatePage(host.list({ ...query, after: cursor })) };
   }
 
   explain(ticket: string): Result<ExplanationView> {
@@ -168,7 +168,7 @@ export class Demands {
     if (!now.ok || now.value.outcome !== undefined || waitMs <= 0) {
       return now;
     }
-    if (this.#components.waiters.full) {
+    if (this.#components.waiters.isFull) {
       return refusal("TOO_MANY_WAITERS", "Too many calls wait for an outcome. Try again later.");
     }
     const ended = await this.#components.waiters.wait(ticket, waitMs, signal);
@@ -191,20 +191,20 @@ export class Demands {
   async deadItems(
     demand: string,
     action: "redrive" | "discard",
-    { tickets, ...which }: DeadItemsQuery,
+    { tickets, ...selection }: DeadItemsQuery,
   ): Promise<Result<DeadItemsResult>> {
     const host = this.#hosts.get(demand);
     if (host === undefined) return this.#unknown(demand);
-    if (tickets === undefined) return host.deadItems(action, which);
+    if (tickets === undefined) return host.deadItems(action, selection);
     const named = new Set<number>();
     for (const [index, ticket] of tickets.entries()) {
-      if (readTicket(ticket) === undefined) {
+      if (parseUntrustedTicket(ticket) === undefined) {
         return { ok: false, refusal: { ...invalidTicket, fieldPath: `tickets[${index}]` } };
       }
       const sequence = host.sequenceOf(ticket);
       if (sequence !== undefined) named.add(sequence);
     }
-    return host.deadItems(action, { ...which, sequences: named });
+    return host.deadItems(action, { ...selection, sequences: named });
   }
 
   subscribeOutcomes(
@@ -240,13 +240,13 @@ export class Demands {
       hosts.reduce((sum, { bytes }) => sum + bytes[kind], 0),
     );
     const isLacking = excessBytes > 0 && hosts.some((host) => host.lacksMemory);
-    const lackingBytes = isLacking ? Math.max(0, sureShares.open * limitBytes - open) : 0;
-    const mostBytes = Math.max(0, ended - sureShares.ended * limitBytes);
-    let leftBytes = Math.min(level === "critical" ? excessBytes : lackingBytes, mostBytes);
+    const lackingBytes = isLacking ? Math.max(0, guaranteedShares.open * limitBytes - open) : 0;
+    const maxBytes = Math.max(0, ended - guaranteedShares.ended * limitBytes);
+    let remainingBytes = Math.min(level === "critical" ? excessBytes : lackingBytes, maxBytes);
     for (const host of hosts) {
-      const dropBytes = Math.min(leftBytes, host.bytes.ended);
-      leftBytes -= dropBytes;
-      host.memoryLooked(level !== "ok", dropBytes);
+      const dropBytes = Math.min(remainingBytes, host.bytes.ended);
+      remainingBytes -= dropBytes;
+      host.memorySampled(level !== "ok", dropBytes);
     }
   }
 
@@ -276,7 +276,7 @@ export class Demands {
 
   #remove(host: DemandHost): void {
     const { clock, wallClock, logger } = this.#components;
-    host.remove(clock.nowMs() + removedKeptMs);
+    host.remove(clock.nowMs() + removedRetentionMs);
     const { pendingItems, counts } = host.snapshot();
     // Dead items count, because they can still be redriven.
     const items = pendingItems + counts.dead;
@@ -286,7 +286,7 @@ export class Demands {
       return;
     }
     if (items === 0) return;
-    const until = new Date(wallClock.nowEpochMs() + removedKeptMs).toISOString();
+    const until = new Date(wallClock.nowEpochMs() + removedRetentionMs).toISOString();
     const message = "the Demand was removed. Its unfinished items are kept for 10 minutes";
     logger.warn({ demand: host.name, items, until }, message);
   }
@@ -297,7 +297,7 @@ export class Demands {
     host.outcomes.end();
   }
 
-  #take(demand: PreparedDemand): void {
+  #apply(demand: PreparedDemand): void {
     const host = this.#hosts.get(demand.name);
     if (host !== undefined && isContinuedBy(host, demand)) {
       host.configure(demand);
@@ -308,17 +308,17 @@ export class Demands {
       demand.name,
       new DemandHost(demand, this.#components, {
         providersChanged: this.#components.onChange,
-        ended: (ticket, viewOf) => {
+        itemEnded: (ticket, viewOf) => {
           this.#components.waiters.wake(ticket, viewOf);
         },
         handedOver: () => {
           // Each waiter repeats its lookup. Those of this Demand then wait at the other pod.
           this.#components.waiters.wakeAll();
         },
-        askPod: (nodeId, request) =>
-          this.#components.askPod({ demand: demand.name, nodeId }, request),
-        tellEnding: () => {
-          this.#components.tellEnding(demand.name);
+        requestPod: (nodeId, request) =>
+          this.#components.requestPod({ demand: demand.name, nodeId }, request),
+        announceShutdown: () => {
+          this.#components.announceShutdown(demand.name);
         },
         knownPods: () => this.#components.knownPods(demand.name),
       }),
@@ -328,7 +328,7 @@ export class Demands {
   #find(
     ticket: string,
   ): Result<{ readonly host: DemandHost; readonly sequence: number; readonly item: ItemView }> {
-    const parts = readTicket(ticket);
+    const parts = parseUntrustedTicket(ticket);
     if (parts === undefined) return { ok: false, refusal: invalidTicket };
     if (this.#isClosed) return shuttingDown;
     const host = this.#hosts.get(parts.demand);
@@ -337,7 +337,7 @@ export class Demands {
     // The ticket is from another pod or an earlier process. This queue may have adopted its item.
     if (!resolved.ok && resolved.refusal.code !== "QUEUE_LOST") return resolved;
     const sequence = resolved.ok ? resolved.value : host.adoptedAs(ticket);
-    const item = sequence === undefined || host.isGiven ? undefined : host.item(sequence);
+    const item = sequence === undefined || host.isHandedOver ? undefined : host.item(sequence);
     if (sequence !== undefined && item !== undefined) {
       return { ok: true, value: { host, sequence, item } };
     }
@@ -372,7 +372,7 @@ function isContinuedBy({ removedUntilMs, contract }: DemandHost, demand: Prepare
  * responses and in reports to the operator, which closes the control stream of a sidecar that
  * reports an invalid node id.
  */
-function readTicket(text: string): TicketParts | undefined {
+function parseUntrustedTicket(text: string): TicketParts | undefined {
   const parts = parseTicket(text);
   return parts && validName.test(parts.demand) && validName.test(parts.nodeId) ? parts : undefined;
 }
@@ -388,7 +388,7 @@ const shuttingDown = {
   },
 } as const;
 
-const unusableCursor = {
+const invalidCursor = {
   ok: false,
   refusal: {
     code: "INVALID_ARGUMENT",

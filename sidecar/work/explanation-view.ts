@@ -23,7 +23,7 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
     case "DELAYED": {
       const until = dateAfter(reason.remainingMs, nowEpochMs);
       const { code, failed } = reason;
-      const after = failed === 0 ? "" : ` after ${counted(failed, "failed attempt")}`;
+      const after = failed === 0 ? "" : ` after ${formatCount(failed, "failed attempt")}`;
       return { code, message: `it waits until ${until}${after}`, facts: { until, failed } };
     }
     case "DEMAND_REMOVED": {
@@ -80,8 +80,8 @@ function messageOf(
       return "no provider is connected";
     case "NO_CREDIT": {
       const { connected, slots, leased } = reason;
-      const who = `${String(connected)} connected with ${counted(slots, "slot")}`;
-      return `all providers are busy, or do not ask for items: ${who}, working on ${counted(leased, "item")} of this Demand`;
+      const providers = `${String(connected)} connected with ${formatCount(slots, "slot")}`;
+      return `all providers are busy, or do not ask for items: ${providers}, working on ${formatCount(leased, "item")} of this Demand`;
     }
     case "APPLICATION_NOT_LISTENING":
       return `application not listening on port ${String(reason.port)} at provider ${reason.provider}`;
@@ -91,7 +91,7 @@ function messageOf(
       return `the contract of ${reason.peer} is different: ${reason.detail}`;
     case "ENDED": {
       const { state, word, attempts } = reason;
-      const after = attempts === 0 ? "" : ` after ${counted(attempts, "attempt")}`;
+      const after = attempts === 0 ? "" : ` after ${formatCount(attempts, "attempt")}`;
       const detail = oneLine(reason.detail, maxDetailLength);
       return `ended as ${state}: ${word}${after}${detail === "" ? "" : `: ${detail}`}`;
     }
@@ -104,6 +104,6 @@ function dateAfter(remainingMs: number, nowEpochMs: number): string {
   return new Date(Math.round(nowEpochMs + remainingMs)).toISOString();
 }
 
-function counted(count: number, noun: string): string {
+function formatCount(count: number, noun: string): string {
   return `${String(count)} ${noun}${count === 1 ? "" : "s"}`;
 }

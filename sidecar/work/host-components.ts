@@ -27,7 +27,7 @@ export interface Incompatible {
 /** The write-ahead log of a node's queues. It treats items as opaque bytes. */
 export interface QueueStore {
   /** Reserves space for an item until `release`. @returns false if there is not enough. */
-  hasRoomFor(sizeBytes: number): boolean;
+  tryReserve(sizeBytes: number): boolean;
   /** Releases a reservation, whether or not the item was added. Never rejects. */
   release(sizeBytes: number): Promise<void>;
   /** The items of a queue, in any order. `writtenAtMs` is Unix time. */
@@ -46,7 +46,7 @@ export interface ChangedItems {
   /** An item without bytes is deleted. */
   readonly items: readonly { readonly key: string; readonly bytes: Uint8Array | undefined }[];
   /** The items are a snapshot: all other items of the queue are deleted. */
-  readonly isWhole: boolean;
+  readonly isSnapshot: boolean;
 }
 
 /** What a host needs from its node. */
@@ -58,10 +58,10 @@ export interface HostComponents {
   readonly wallClock: WallClock;
   readonly timers: Timers;
   /** @default the ticks of Node's event loop */
-  readonly turns?: Turns;
+  readonly ticks?: Turns;
   /** The maximum number of inputs in one tick of an engine. @default 32, or 1,024 with one core */
-  readonly maxInputsOfTurn?: number;
-  readonly links: Links;
+  readonly maxInputsPerTick?: number;
+  readonly channels: Links;
   /** If absent, memory never counts as low. */
   readonly memory?: MemoryAlarm;
   /** The memory for what peers have sent and this node has not passed on yet. */
@@ -72,7 +72,7 @@ export interface HostComponents {
   readonly onItemTimes?: (demand: string, times: ItemTimes) => void;
   readonly logger: Logger;
   /** Opens the write-ahead log. It is only called for a Demand with `durability: Disk`. */
-  readonly queueFile?: () => QueueStore;
+  readonly openStore?: () => QueueStore;
   /** The log outlives a planned stop, for the next start. @default it is deleted with the pod */
   readonly isStateKept?: boolean;
 }
@@ -82,33 +82,33 @@ export interface HostComponents {
  * had 1.4 to 1.6 times the throughput of long ticks. On one core they cannot run in parallel, and
  * long ticks had 1.2 times the throughput.
  */
-const defaultInputsOfTurn = availableParallelism() > 1 ? 32 : 1_024;
+const defaultInputsPerTick = availableParallelism() > 1 ? 32 : 1_024;
 
 /** Creates the pump that drives a host's engine. @param handlers carry out effects and failures. */
-export function hostPump<Input, Effect>(
+export function createHostPump<Input, Effect>(
   engine: BatchEngine<Input, Effect>,
   {
     clock,
     timers,
-    links,
-    turns = realTurns,
-    maxInputsOfTurn = defaultInputsOfTurn,
-  }: Pick<HostComponents, "clock" | "timers" | "links" | "turns" | "maxInputsOfTurn">,
-  own: Pick<BatchPumpComponents<Input, Effect>, "perform" | "onFailure" | "onRan">,
+    channels,
+    ticks = realTurns,
+    maxInputsPerTick = defaultInputsPerTick,
+  }: Pick<HostComponents, "clock" | "timers" | "channels" | "ticks" | "maxInputsPerTick">,
+  handlers: Pick<BatchPumpComponents<Input, Effect>, "perform" | "onFailure" | "onRan">,
 ): BatchPump<Input, Effect> {
   return new BatchPump(engine, {
-    ...own,
+    ...handlers,
     clock,
     timers,
-    maxInputs: maxInputsOfTurn,
+    maxInputs: maxInputsPerTick,
     afterTick: (callback) => {
-      turns.afterTurn(callback);
+      ticks.afterTurn(callback);
     },
     onWaiting: (waits) => {
-      links.engineWaits(waits);
+      channels.engineWaits(waits);
     },
     flush: () => {
-      links.flush();
+      channels.flush();
     },
   });
 }

@@ -16,7 +16,7 @@ export function resultOf({ outcome }: ItemView): Uint8Array | string {
 }
 
 /** Truncates a page whose results are too large for one response. The first item always stays. */
-export function withinBytes(page: ItemsPage): ItemsPage {
+export function truncatePage(page: ItemsPage): ItemsPage {
   let bytes = 0;
   const end = page.items.findIndex((item, index) => {
     bytes += resultOf(item).length;
@@ -42,5 +42,5 @@ export function mergePages(one: ItemsPage, other: ItemsPage, limit: number): Ite
   const ends = [one, other].filter(({ more }) => more).map(({ items }) => items.at(-1)?.ticket);
   const end = sorted.findIndex(({ ticket }) => ends.includes(ticket));
   const items = sorted.slice(0, end === -1 ? limit : Math.min(limit, end + 1));
-  return withinBytes({ items, more: ends.length > 0 || items.length < sorted.length });
+  return truncatePage({ items, more: ends.length > 0 || items.length < sorted.length });
 }

@@ -19,12 +19,12 @@ import type { WorkContract } from "../contract/work-contract.ts";
 /**
  * Both clocks, read at the same moment. Engines use monotonic time, and responses contain dates.
  */
-export interface TwoClocks {
+export interface ClockReadings {
   readonly nowMs: number;
   readonly nowEpochMs: number;
 }
 
-export function itemViewOf(item: ItemSnapshot, demand: string, clocks: TwoClocks): ItemView {
+export function itemViewOf(item: ItemSnapshot, demand: string, clocks: ClockReadings): ItemView {
   return {
     ticket: item.ticket,
     demand,

@@ -12,7 +12,7 @@ type Components = Pick<HostComponents, "logger" | "timers">;
  * wait is over.
  * @returns a function that cancels the warning.
  */
-export function warnOfLoss(demand: string, queue: LastingQueue, components: Components) {
+export function scheduleLossWarning(demand: string, queue: LastingQueue, components: Components) {
   return components.timers.after(warnAfterMs, () => {
     const items = queue.unsavedItems;
     if (items === 0 || queue.hasSuccessor) return;
@@ -25,14 +25,14 @@ export function warnOfLoss(demand: string, queue: LastingQueue, components: Comp
 }
 
 /** Logs the items that are lost because the process is exiting. */
-export function tellLoss(demand: string, queue: LastingQueue, { logger }: Components): void {
+export function logLoss(demand: string, queue: LastingQueue, { logger }: Components): void {
   const items = queue.unsavedItems;
   const message = "unfinished items are lost: no other pod of the Demand took them over";
   if (items > 0) logger.warn({ demand, items }, message);
 }
 
 /** Logs a failover: items have moved because a pod was lost, or seemed to be. */
-export function tellTakeOver(
+export function logFailover(
   demand: string,
   { type, ...facts }: Extract<LastingEffect, { readonly type: "tookOver" | "takenOver" }>,
   { logger }: Components,
@@ -53,7 +53,7 @@ const backupLossReasons = {
 } as const;
 
 /** Logs that a queue with durability `Copy` has given up its backup. */
-export function warnOfLostBackup(
+export function logLostBackup(
   demand: string,
   { peer, cause }: Extract<LastingEffect, { readonly type: "backupLost" }>,
   { logger }: Components,

@@ -222,8 +222,8 @@ export function observeItemTimes(handles: NodeHandles): (name: string, times: It
 /**
  * Copies the node's state into the metrics at each scrape. The engines do not know about metrics.
  */
-export function mirrorNode(node: Node, metrics: Metrics, handles: NodeHandles): void {
-  const seen = new Map<string, DemandTotals>();
+export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHandles): void {
+  const previousTotals = new Map<string, DemandTotals>();
   metrics.onCollect(() => {
     handles.items.reset();
     handles.copied.reset();
@@ -233,12 +233,12 @@ export function mirrorNode(node: Node, metrics: Metrics, handles: NodeHandles): 
       for (const [state, count] of Object.entries(snapshot.counts)) {
         handles.items.set({ demand: name, state }, count);
       }
-      const gauges = gaugesOf(snapshot, host.queueBounds);
+      const gauges = gaugesOf(snapshot, host.queueLimits);
       for (const key of demandGauges) handles[key].set({ demand: name }, gauges[key]);
       const { isRedundant } = host;
       if (isRedundant !== undefined) handles.copied.set({ demand: name }, isRedundant ? 1 : 0);
-      count(handles, name, { now: snapshot.totals, before: seen.get(name) });
-      seen.set(name, snapshot.totals);
+      count(handles, name, { now: snapshot.totals, before: previousTotals.get(name) });
+      previousTotals.set(name, snapshot.totals);
     }
     handles.running.reset();
     handles.slots.reset();
@@ -254,13 +254,13 @@ export function mirrorNode(node: Node, metrics: Metrics, handles: NodeHandles): 
 
 function gaugesOf(
   snapshot: DemandSnapshot,
-  bounds: { readonly maxItems: number; readonly maxBytes: number },
+  limits: { readonly maxItems: number; readonly maxBytes: number },
 ): Readonly<Record<(typeof demandGauges)[number], number>> {
   return {
     pendingItems: snapshot.pendingItems,
-    maxPendingItems: bounds.maxItems,
+    maxPendingItems: limits.maxItems,
     pendingBytes: snapshot.pendingBytes,
-    maxPendingBytes: bounds.maxBytes,
+    maxPendingBytes: limits.maxBytes,
     paused: snapshot.paused ? 1 : 0,
     oldestReady: snapshot.oldestReadyMs / 1_000,
     providers: snapshot.providers.length,
@@ -278,7 +278,7 @@ function count(
 ): void {
   for (const key of countedTotals) {
     const before = totals.before?.[key] ?? 0;
-    const grown = totals.now[key] - before;
-    handles[key].inc({ demand: name }, grown >= 0 ? grown : totals.now[key]);
+    const increase = totals.now[key] - before;
+    handles[key].inc({ demand: name }, increase >= 0 ? increase : totals.now[key]);
   }
 }

@@ -13,10 +13,10 @@ import type { PeerSession } from "../peers/transport/ports.ts";
 import { routeHash } from "../peers/signed-announcement.ts";
 import { Capabilities } from "./capabilities.ts";
 import type { CapabilityHost } from "./capability-host.ts";
-import { Contracts } from "./contracts.ts";
+import { ContractCache } from "./contracts.ts";
 import { Demands, type DemandsComponents } from "./demands.ts";
 import { type HostComponents, workService } from "./host-components.ts";
-import { IncomingLink } from "./incoming-link.ts";
+import { IncomingChannel } from "./incoming-channel.ts";
 import type { LinkId, LinkOwner, LinkPeer } from "../peers/links.ts";
 import {
   type NamedPeer,
@@ -35,11 +35,11 @@ export interface NodeComponents
       HostComponents,
       | "wallClock"
       | "memory"
-      | "turns"
-      | "maxInputsOfTurn"
+      | "ticks"
+      | "maxInputsPerTick"
       | "onIncompatible"
       | "onItemTimes"
-      | "queueFile"
+      | "openStore"
       | "isStateKept"
     > {
   /** The identity of the node. */
@@ -69,10 +69,10 @@ export class Node {
   readonly neighbourhood: Neighbourhood;
   /** The cooperation with other pods of the same Demands. */
   readonly sharing: QueueSharing;
-  readonly #contracts = new Contracts();
+  readonly #contracts = new ContractCache();
   readonly #components: NodeComponents;
   #cancelAnnounce: (() => void) | undefined;
-  #cancelOffer: (() => void) | undefined;
+  #cancelCandidateUpdate: (() => void) | undefined;
   #cancelRtt: () => void;
   /** Undefined if there is no operator. */
   #controlPeers: readonly NamedPeer[] | undefined;
@@ -88,28 +88,28 @@ export class Node {
     this.#controlPeers = components.controlPeers;
     this.neighbourhood = new Neighbourhood(components, {
       demandsChanged: () => {
-        this.#offerSoon();
+        this.#scheduleCandidateUpdate();
       },
-      sessionUp: (session) => {
-        this.#eachPool((pool) => {
-          tellSession(pool, session);
+      sessionUp: (connection) => {
+        this.#forEachPool((pool) => {
+          reportConnection(pool, connection);
         });
       },
       sessionDown: (nodeId) => {
-        this.#eachPool((pool) => {
-          pool.tell({ type: "sessionDown", nodeId });
+        this.#forEachPool((pool) => {
+          pool.notify({ type: "sessionDown", nodeId });
         });
       },
       dialFailed: (nodeId) => {
-        this.#eachPool((pool) => {
-          pool.tell({ type: "dialFailed", nodeId });
+        this.#forEachPool((pool) => {
+          pool.notify({ type: "dialFailed", nodeId });
         });
       },
     });
-    this.neighbourhood.links.serve(workService, (link, peer) => this.#accept(link, peer));
+    this.neighbourhood.links.serve(workService, (channel, peer) => this.#accept(channel, peer));
     const host: HostComponents = {
       ...components,
-      links: this.neighbourhood.links,
+      channels: this.neighbourhood.links,
       receiveBudget: components.transport.receiveBudget,
       tickets: new Tickets(components.self, randomBytes(16)),
     };
@@ -118,30 +118,30 @@ export class Node {
       waiters: new OutcomeWaiters(components.timers),
       endsRemoved: components.endsRemoved ?? false,
       onChange: () => {
-        this.#announceSoon();
+        this.#scheduleAnnouncement();
       },
-      askPod: (queue, request) => this.sharing.askPod(queue, request),
-      tellEnding: (demand) => {
-        this.sharing.tellEnding(demand);
+      requestPod: (queue, request) => this.sharing.requestPod(queue, request),
+      announceShutdown: (demand) => {
+        this.sharing.announceShutdown(demand);
       },
       knownPods: (demand) => this.sharing.knownPods(demand, this.#expectsPods(demand)),
     });
     this.sharing = new QueueSharing(this.demands, {
       ...host,
       neighbourhood: this.neighbourhood,
-      queues: () => this.#queuesOfOthers(),
+      queues: () => this.#otherQueues(),
     });
     this.capabilities = new Capabilities({
       ...host,
       onWanted: (nodeIds) => {
         this.neighbourhood.want(workService, nodeIds);
       },
-      onBegun: (pool) => {
-        this.#begin(pool);
+      onStarted: (pool) => {
+        this.#initPool(pool);
       },
     });
     this.#cancelRtt = components.timers.after(rttPeriodMs, () => {
-      this.#tellRoundTrips();
+      this.#reportRoundTrips();
     });
   }
 
@@ -163,18 +163,18 @@ export class Node {
       this.#dialUnknown || demands.length > 0,
     );
     this.neighbourhood.configurePeers("control", this.#controlPeers ?? [], this.#dialUnknown);
-    this.#offerToAll();
+    this.#updateCandidates();
   }
 
   /** Replaces the list of peers from the operator. */
   configureControlPeers(peers: readonly NamedPeer[]): void {
     this.#controlPeers = peers;
     this.neighbourhood.configurePeers("control", peers, this.#dialUnknown);
-    this.#offerSoon();
+    this.#scheduleCandidateUpdate();
   }
 
   /** Passes on an event from a discovery source. */
-  tell(input: NeighbourInput): void {
+  notify(input: NeighbourInput): void {
     this.neighbourhood.tell(input);
   }
 
@@ -200,42 +200,42 @@ export class Node {
   close(reason: string): void {
     this.#cancelRtt();
     this.#cancelAnnounce?.();
-    this.#cancelOffer?.();
+    this.#cancelCandidateUpdate?.();
     this.sharing.close();
     this.capabilities.close(reason);
     this.demands.close(reason);
     this.neighbourhood.close();
   }
 
-  #accept(link: LinkId, peer: LinkPeer): LinkOwner {
-    return new IncomingLink(link, peer, {
+  #accept(channel: LinkId, peer: LinkPeer): LinkOwner {
+    return new IncomingChannel(channel, peer, {
       demands: this.demands.hosts,
-      links: this.neighbourhood.links,
+      channels: this.neighbourhood.links,
       logger: this.#components.logger,
     });
   }
 
-  #begin(pool: CapabilityHost): void {
+  #initPool(pool: CapabilityHost): void {
     const { nodeId, incarnation } = this.#components.self;
-    pool.tell({ type: "sessionUp", nodeId, incarnation });
-    for (const session of this.neighbourhood.sessions()) {
-      tellSession(pool, session);
+    pool.notify({ type: "sessionUp", nodeId, incarnation });
+    for (const connection of this.neighbourhood.sessions()) {
+      reportConnection(pool, connection);
     }
-    pool.tell({ type: "candidates", candidates: this.#candidatesFor(pool.contract.work) });
+    pool.notify({ type: "candidates", candidates: this.#candidatesFor(pool.contract.work) });
   }
 
   /** Debounced, because a peer can change its announcement at any rate. */
-  #offerSoon(): void {
-    this.#cancelOffer ??= this.#components.timers.after(announceDelayMs, () => {
-      this.#cancelOffer = undefined;
-      this.#offerToAll();
+  #scheduleCandidateUpdate(): void {
+    this.#cancelCandidateUpdate ??= this.#components.timers.after(announceDelayMs, () => {
+      this.#cancelCandidateUpdate = undefined;
+      this.#updateCandidates();
     });
   }
 
-  #offerToAll(): void {
-    this.sharing.review();
-    this.#eachPool((pool) => {
-      pool.tell({ type: "candidates", candidates: this.#candidatesFor(pool.contract.work) });
+  #updateCandidates(): void {
+    this.sharing.refresh();
+    this.#forEachPool((pool) => {
+      pool.notify({ type: "candidates", candidates: this.#candidatesFor(pool.contract.work) });
     });
   }
 
@@ -261,7 +261,7 @@ export class Node {
    * The other pods that have a queue of each Demand, by its name. They get access to all its items.
    * So if there is an operator, only its list counts, and what peers announce is ignored.
    */
-  #queuesOfOthers(): ReadonlyMap<string, readonly OtherPod[]> {
+  #otherQueues(): ReadonlyMap<string, readonly OtherPod[]> {
     const neighbours: readonly Omit<NamedPeer, "endpoints">[] =
       this.#controlPeers ?? this.neighbourhood.neighbours();
     const { nodeId: own } = this.#components.self;
@@ -310,48 +310,48 @@ export class Node {
     });
   }
 
-  #announceSoon(): void {
+  #scheduleAnnouncement(): void {
     this.#cancelAnnounce ??= this.#components.timers.after(announceDelayMs, () => {
       this.#cancelAnnounce = undefined;
       const demands = this.#ownDemands();
       this.neighbourhood.announce(writeSessionAnnouncement(this.#components.self, demands));
       this.#components.announceDemands(demands);
-      this.#offerToAll();
+      this.#updateCandidates();
     });
   }
 
-  #tellRoundTrips(): void {
+  #reportRoundTrips(): void {
     for (const { peer, rttMs } of this.neighbourhood.sessions()) {
       if (rttMs !== undefined) {
-        this.#tellRoundTrip(peer.nodeId, rttMs);
+        this.#reportRoundTrip(peer.nodeId, rttMs);
       }
     }
     this.#cancelRtt = this.#components.timers.after(rttPeriodMs, () => {
-      this.#tellRoundTrips();
+      this.#reportRoundTrips();
     });
   }
 
-  #tellRoundTrip(nodeId: NodeId, rttMs: number): void {
-    this.#eachPool((pool) => {
-      pool.tell({ type: "rtt", nodeId, rttMs });
+  #reportRoundTrip(nodeId: NodeId, rttMs: number): void {
+    this.#forEachPool((pool) => {
+      pool.notify({ type: "rtt", nodeId, rttMs });
     });
     for (const host of this.demands.hosts.values()) {
       host.rtt(nodeId, rttMs);
     }
   }
 
-  #eachPool(tell: (pool: CapabilityHost) => void): void {
+  #forEachPool(notify: (pool: CapabilityHost) => void): void {
     for (const pool of this.capabilities.hosts.values()) {
-      tell(pool);
+      notify(pool);
     }
   }
 }
 
-function tellSession(pool: CapabilityHost, { peer, rttMs }: PeerSession): void {
+function reportConnection(pool: CapabilityHost, { peer, rttMs }: PeerSession): void {
   const { nodeId, incarnation } = peer;
-  pool.tell({ type: "sessionUp", nodeId, incarnation });
+  pool.notify({ type: "sessionUp", nodeId, incarnation });
   if (rttMs !== undefined) {
-    pool.tell({ type: "rtt", nodeId, rttMs });
+    pool.notify({ type: "rtt", nodeId, rttMs });
   }
 }
 

@@ -23,7 +23,7 @@ interface Subscriber {
 }
 
 /** How many entries a replay reads from the queue at once. */
-const replayPage = 1_000;
+const replayPageSize = 1_000;
 
 /**
  * Publishes the outcomes of one Demand. The queue numbers and retains them. This class gives them
@@ -44,7 +44,7 @@ export class OutcomeStreams {
     if (this.#subscribers.size === 0) return;
     // Subscribers share one event, so that its item is encoded only once.
     const event = this.#eventOf(entry);
-    for (const subscriber of this.#subscribers) tell(subscriber, entry, event);
+    for (const subscriber of this.#subscribers) notify(subscriber, entry, event);
   }
 
   /**
@@ -73,17 +73,17 @@ export class OutcomeStreams {
   }
 
   /** Notifies subscribers that another pod has taken over some or all items. */
-  moved(): void {
+  notifyMoved(): void {
     for (const { onMoved } of [...this.#subscribers]) onMoved?.();
   }
 
   #replay(subscriber: Subscriber, after: number): void {
     let last = after;
     for (;;) {
-      const page = this.#components.source.outcomes(last, replayPage);
-      for (const entry of page) tell(subscriber, entry, this.#eventOf(entry));
+      const page = this.#components.source.outcomes(last, replayPageSize);
+      for (const entry of page) notify(subscriber, entry, this.#eventOf(entry));
       const end = page.at(-1);
-      if (end === undefined || page.length < replayPage) {
+      if (end === undefined || page.length < replayPageSize) {
         return;
       }
       last = end.number;
@@ -97,13 +97,17 @@ export class OutcomeStreams {
 
   #numberOf(id: string): number {
     const [incarnation, number] = id.split("-");
-    const known = Number.parseInt(incarnation ?? "", 36) === this.#components.incarnation;
+    const isCurrent = Number.parseInt(incarnation ?? "", 36) === this.#components.incarnation;
     const parsed = Number.parseInt(number ?? "", 36);
-    return known && Number.isSafeInteger(parsed) ? parsed : 0;
+    return isCurrent && Number.isSafeInteger(parsed) ? parsed : 0;
   }
 }
 
-function tell({ submitter, listener }: Subscriber, entry: OutcomeEntry, event: OutcomeEvent): void {
+function notify(
+  { submitter, listener }: Subscriber,
+  entry: OutcomeEntry,
+  event: OutcomeEvent,
+): void {
   if (submitter === undefined || submitter === entry.item.submitter) listener(event);
 }
 
@@ -124,7 +128,7 @@ export class OutcomeWaiters<View> {
   }
 
   /** Whether the limit of waiters is reached. */
-  get full(): boolean {
+  get isFull(): boolean {
     return this.#count >= maxOutcomeWaiters;
   }
 

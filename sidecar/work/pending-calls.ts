@@ -2,7 +2,7 @@ import { SequenceMap } from "../../runtime/pure/sequence-map.ts";
 import { type Refusal, refusal } from "../http/refusal.ts";
 
 /** A call ended without a reply, because the caller or the engine is gone, or because of a bug. */
-export interface Unanswered {
+export interface NoReply {
   readonly kind: "gone" | "failed";
 }
 
@@ -11,7 +11,7 @@ export interface Unanswered {
  * @param gone the refusal to use if the caller or the engine is gone.
  */
 export function refusalOf(
-  reply: Unanswered | { readonly kind: string; readonly refusal?: Refusal },
+  reply: NoReply | { readonly kind: string; readonly refusal?: Refusal },
   gone: Refusal,
 ): { readonly ok: false; readonly refusal: Refusal } {
   if ("refusal" in reply && reply.refusal !== undefined)
@@ -22,22 +22,22 @@ export function refusalOf(
 
 interface PendingCall<Reply> {
   readonly call: number;
-  readonly answer: (reply: Reply | Unanswered) => void;
+  readonly onReply: (reply: Reply | NoReply) => void;
   /** Undefined if the call cannot be aborted. */
   readonly stopListening: (() => void) | undefined;
 }
 
 /** A caller that may abort its call before the reply. */
-export interface LeavingCaller {
+export interface AbortableCaller {
   readonly signal: AbortSignal;
   /** Called if `signal` aborts before the reply, so that the engine can be notified. */
-  readonly onGone: (call: number) => void;
+  readonly onAbort: (call: number) => void;
 }
 
 /** Numbers the calls into an engine, and routes each reply effect to its caller. */
 export class PendingCalls<Reply> {
   readonly #pending = new SequenceMap<PendingCall<Reply>>();
-  #last = 0;
+  #lastCall = 0;
   #closed = false;
 
   /**
@@ -45,37 +45,37 @@ export class PendingCalls<Reply> {
    * @param onReply is called exactly once, and immediately if the engine is gone.
    * @returns the number of the call.
    */
-  open(answer: (reply: Reply | Unanswered) => void, caller?: LeavingCaller): number {
-    this.#last += 1;
-    const call = this.#last;
+  open(onReply: (reply: Reply | NoReply) => void, caller?: AbortableCaller): number {
+    this.#lastCall += 1;
+    const call = this.#lastCall;
     if (this.#closed) {
-      answer({ kind: "gone" });
+      onReply({ kind: "gone" });
       return call;
     }
     const stopListening = caller === undefined ? undefined : this.#listen(call, caller);
-    this.#pending.set(call, { call, answer, stopListening });
+    this.#pending.set(call, { call, onReply, stopListening });
     return call;
   }
 
   /** @returns false if the call is no longer pending. */
-  answer(call: number, reply: Reply | Unanswered): boolean {
+  resolve(call: number, reply: Reply | NoReply): boolean {
     const pending = this.#pending.get(call);
     if (pending === undefined) return false;
     this.#pending.delete(call);
     pending.stopListening?.();
-    pending.answer(reply);
+    pending.onReply(reply);
     return true;
   }
 
   /** Ends all pending calls, and all later ones, because the engine is gone. */
   closeAll(): void {
     this.#closed = true;
-    for (const { call } of [...this.#pending.values()]) this.answer(call, { kind: "gone" });
+    for (const { call } of [...this.#pending.values()]) this.resolve(call, { kind: "gone" });
   }
 
-  #listen(call: number, { signal, onGone }: LeavingCaller): () => void {
+  #listen(call: number, { signal, onAbort }: AbortableCaller): () => void {
     const gone = (): void => {
-      if (this.answer(call, { kind: "gone" })) onGone(call);
+      if (this.resolve(call, { kind: "gone" })) onAbort(call);
     };
     // Deferred, so that the engine gets the call before its cancellation.
     if (signal.aborted) queueMicrotask(gone);

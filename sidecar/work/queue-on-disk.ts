@@ -3,20 +3,20 @@ import type { Logger, WallClock } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { LastingEffect, LastingInput, WorkRefusal } from "./engine/index.ts";
 import type { QueueStore } from "./host-components.ts";
-import { messageOfBytes } from "./messages/message-of-bytes.ts";
-import { bytesOfItem } from "./messages/record-codec.ts";
+import { tryDecode } from "./messages/try-decode.ts";
+import { encodeItem } from "./messages/record-codec.ts";
 
-const isFull: WorkRefusal = {
+const volumeFull: WorkRefusal = {
   code: "STORAGE_FULL",
   detail:
     "The volume of the queue is nearly full. Start more providers, or make the volume larger.",
 };
-const isBad: WorkRefusal = {
+const volumeUnwritable: WorkRefusal = {
   code: "STORAGE_FULL",
   detail: "The volume of the queue cannot be written. The sidecar's log says why. Try again later.",
 };
 
-type Keep = Extract<LastingEffect, { readonly type: "keep" }>;
+type WriteEffect = Extract<LastingEffect, { readonly type: "keep" }>;
 
 export interface QueueOnDiskComponents {
   readonly store: QueueStore;
@@ -36,7 +36,7 @@ export class QueueOnDisk {
    * The tickets of stored items, by sequence. The record of a deleted item has only its sequence.
    */
   readonly #tickets = new Map<number, string>();
-  #isBad = false;
+  #hasFailed = false;
 
   constructor(queue: string, components: QueueOnDiskComponents) {
     this.#queue = queue;
@@ -44,19 +44,19 @@ export class QueueOnDisk {
   }
 
   /** @returns the items that an earlier process left in the log, in any order. */
-  restored(): Extract<LastingInput, { readonly type: "restored" }>["items"] {
+  restore(): Extract<LastingInput, { readonly type: "restored" }>["items"] {
     const { store, clock, wallClock } = this.#components;
-    const agoMs = wallClock.nowEpochMs() - clock.nowMs();
+    const clockOffsetMs = wallClock.nowEpochMs() - clock.nowMs();
     return [...store.list(this.#queue)].flatMap(({ bytes, writtenAtMs }) => {
-      const record = messageOfBytes(ItemSchema, bytes.slice());
+      const record = tryDecode(ItemSchema, bytes.slice());
       // If the wall clock was set back, the time of the write must still not be in the future.
-      const toldAtMs = Math.min(clock.nowMs(), writtenAtMs - agoMs);
+      const toldAtMs = Math.min(clock.nowMs(), writtenAtMs - clockOffsetMs);
       return record === undefined ? [] : { record, toldAtMs, lease: undefined };
     });
   }
 
   /** Records the sequence that the queue has given to a restored item. */
-  name(sequence: number, ticket: string): void {
+  setTicket(sequence: number, ticket: string): void {
     this.#tickets.set(sequence, ticket);
   }
 
@@ -64,49 +64,53 @@ export class QueueOnDisk {
    * Reserves disk space for an add.
    * @returns the refusal, if any. Otherwise the caller must call `releaseAdd` later.
    */
-  refuseAdd(sizeBytes: number): WorkRefusal | undefined {
+  reserveAdd(sizeBytes: number): WorkRefusal | undefined {
     // Producers rely on an accepted item being on disk.
-    if (this.#isBad) return isBad;
-    return this.#components.store.hasRoomFor(sizeBytes) ? undefined : isFull;
+    if (this.#hasFailed) return volumeUnwritable;
+    return this.#components.store.tryReserve(sizeBytes) ? undefined : volumeFull;
   }
 
   /**
    * Releases the reservation once the add has a reply. Many adds, such as repeats, store nothing.
    */
-  addEnded(sizeBytes: number): void {
+  releaseAdd(sizeBytes: number): void {
     void this.#components.store.release(sizeBytes);
   }
 
   /** Writes changed items, in the order of the calls. @returns whether the write succeeded. */
-  async keep({ records, isWhole }: Pick<Keep, "records" | "isWhole">): Promise<boolean> {
+  async write({
+    records,
+    isWhole: isSnapshot,
+  }: Pick<WriteEffect, "records" | "isWhole">): Promise<boolean> {
     const { store, wallClock, logger } = this.#components;
-    if (isWhole) this.#tickets.clear();
-    const gone: [number, string][] = [];
+    if (isSnapshot) this.#tickets.clear();
+    const deleted: [number, string][] = [];
     try {
       const items = [];
       for (const { sequence, item } of records) {
         const number = Number(sequence);
         const key = this.#tickets.get(number) ?? item?.ticket;
         if (key === undefined) continue;
-        if (item === undefined) gone.push([number, key]);
+        if (item === undefined) deleted.push([number, key]);
         else this.#tickets.set(number, key);
-        items.push({ key, bytes: item && bytesOfItem(item) });
+        items.push({ key, bytes: item && encodeItem(item) });
       }
-      for (const [sequence] of gone) this.#tickets.delete(sequence);
-      await store.write(this.#queue, { items, isWhole }, wallClock.nowEpochMs());
+      for (const [sequence] of deleted) this.#tickets.delete(sequence);
+      await store.write(this.#queue, { items, isSnapshot }, wallClock.nowEpochMs());
     } catch (error) {
-      if (!this.#isBad) logger.error({ err: error, demand: this.#queue }, "cannot write a queue");
-      this.#isBad = true;
+      if (!this.#hasFailed)
+        logger.error({ err: error, demand: this.#queue }, "cannot write a queue");
+      this.#hasFailed = true;
       // The next attempt needs their tickets to delete them.
-      for (const [sequence, key] of gone) this.#tickets.set(sequence, key);
+      for (const [sequence, key] of deleted) this.#tickets.set(sequence, key);
       return false;
     }
-    this.#isBad = false;
+    this.#hasFailed = false;
     return true;
   }
 
   /** Deletes all items, because the queue was removed. */
-  async forget(): Promise<void> {
-    await this.keep({ records: [], isWhole: true });
+  async clear(): Promise<void> {
+    await this.write({ records: [], isWhole: true });
   }
 }

@@ -8,7 +8,7 @@ import {
   demandOptions,
   type DemandOptions,
 } from "./engine/index.ts";
-import { Contracts, type NodeContract } from "./contracts.ts";
+import { ContractCache, type NodeContract } from "./contracts.ts";
 import type { WorkResources } from "./work-resource.ts";
 
 export interface PreparedDemand {
@@ -33,8 +33,8 @@ export interface PreparedWork {
  * Resolves every contract of a configuration.
  * @throws {NodeError} `CONTRACT_UNRESOLVED`, naming the resource.
  */
-export function prepareWork(resources: WorkResources, contracts: Contracts): PreparedWork {
-  const contractOf = contracts.take(resources);
+export function prepareWork(resources: WorkResources, contracts: ContractCache): PreparedWork {
+  const contractOf = contracts.resolveAll(resources);
   return {
     demands: resources.demands.map(({ name, contract, settings }) => ({
       name,
@@ -54,14 +54,14 @@ export function prepareWork(resources: WorkResources, contracts: Contracts): Pre
  * @throws {NodeError} like `prepareWork`.
  */
 export function checkWork(resources: WorkResources): void {
-  prepareWork(resources, new Contracts());
+  prepareWork(resources, new ContractCache());
 }
 
 /** Whether applying `next` over `current` would change nothing. */
-export function samePrepared(
+export function isSamePrepared(
   next: PreparedDemand | PreparedCapability,
-  now: PreparedDemand | PreparedCapability,
+  current: PreparedDemand | PreparedCapability,
 ): boolean {
-  const sameContract = next.contract.work === now.contract.work;
-  return sameContract && JSON.stringify(next.options) === JSON.stringify(now.options);
+  const sameContract = next.contract.work === current.contract.work;
+  return sameContract && JSON.stringify(next.options) === JSON.stringify(current.options);
 }

@@ -8,7 +8,7 @@ import type { Demands } from "./demands.ts";
 import type { AddOrigin, ItemState } from "./engine/index.ts";
 import type { ReasonCode } from "./http/reason-code.ts";
 import type { QueueSharing } from "./sharing/queue-sharing.ts";
-import type { CopyStatus } from "./work-status.ts";
+import type { BackupStatus } from "./work-status.ts";
 import type { Result } from "../http/refusal.ts";
 
 export type { ItemState } from "./engine/index.ts";
@@ -190,7 +190,7 @@ export interface DemandView {
    */
   readonly droppedInSeconds?: number;
   /** The replica at another pod, which can take over the queue. */
-  readonly copy?: CopyStatus;
+  readonly copy?: BackupStatus;
   /** The pod is shutting down, and will hand its queue over to another pod. */
   readonly isEnding?: boolean;
   /** Items with an idempotency key or ordering key were added in the last 5 minutes. */
@@ -199,7 +199,7 @@ export interface DemandView {
 }
 
 /** The channel between a Capability and one Demand. */
-export interface CapabilityLinkView {
+export interface CapabilityChannelView {
   readonly demand: string;
   readonly node: string;
   /** `joined`, `asking`, `full`, `incompatible`, `draining`. */
@@ -217,7 +217,7 @@ export interface CapabilityView {
   readonly response: string;
   readonly running: number;
   readonly slots: number;
-  readonly demands: readonly CapabilityLinkView[];
+  readonly demands: readonly CapabilityChannelView[];
   /** One sentence that says why the application gets no items. Absent if it can get them. */
   readonly notDelivering?: string;
   /** A sentence about leases that recently expired before their result arrived, if any. */
@@ -239,7 +239,7 @@ export interface PulledItem {
 }
 
 /** One of the four ways to end a lease, or a heartbeat, which renews it. */
-export type LeaseVerb =
+export type Settlement =
   | { readonly verb: "complete"; readonly result: Uint8Array }
   | { readonly verb: "fail"; readonly error: ApplicationErrorView; readonly delayMs?: number }
   | { readonly verb: "reject"; readonly error: ApplicationErrorView }
@@ -252,7 +252,7 @@ export type LeaseVerb =
   | { readonly verb: "heartbeat"; readonly progress?: string };
 
 /** The response to a settlement that took effect. */
-export interface VerbResult {
+export interface SettlementResult {
   readonly state: ItemState;
   /** The producer has cancelled the item, so the worker should stop. */
   readonly cancelled: boolean;
@@ -358,7 +358,7 @@ export interface ProducerService {
 }
 
 /** Why the application cannot accept pushed items. */
-export interface ApplicationObstacle {
+export interface NotReadyReason {
   readonly kind: "notListening" | "notReady";
   readonly port: number;
   /** A human-readable clause. */
@@ -386,7 +386,7 @@ export interface ProviderService {
    * against the Capability's current contract. Refusals: STALE_LEASE, UNKNOWN_LEASE,
    * INVALID_PAYLOAD.
    */
-  settle(lease: string, verb: LeaseVerb): Promise<Result<VerbResult>>;
+  settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>>;
   /**
    * Registers an application process. The sidecar renews the leases of all pulls that name this
    * presence. `close` ends these leases: started items count a failed attempt, and the others are
@@ -401,13 +401,13 @@ export interface ProviderService {
    * Sets why the application cannot accept items, or clears the reason. It is sent to the Demands,
    * which show it in `explain`. An unknown Capability is ignored.
    */
-  tellObstacle(capability: string, obstacle: ApplicationObstacle | undefined): void;
+  reportNotReady(capability: string, reason: NotReadyReason | undefined): void;
   /**
    * Records a refused result, so that the Capability's view shows it. The lease stays valid. An
    * unknown lease is ignored.
    * @param reason must not contain any part of the payload.
    */
-  tellRefusedResult(lease: string, reason: string): void;
+  reportRefusedResult(lease: string, reason: string): void;
   /** Calls `listener` when the producer cancels the item or the lease is lost. */
   onLeaseEnded(lease: string, listener: (reason: string) => void): Unsubscribe;
 }
@@ -422,7 +422,7 @@ export interface WorkService extends ProducerService, ProviderService {
  * Combines the queues and pools of a node into one service.
  * @param sharing also reaches the items of other pods.
  */
-export function workServiceOf(
+export function createWorkService(
   demands: Demands,
   { items, allQueues }: Pick<QueueSharing, "items" | "allQueues">,
   capabilities: Capabilities,
@@ -437,7 +437,7 @@ export function workServiceOf(
     add: (...args) => demands.add(...args),
     item: (ticket) => items.item(ticket),
     hasItem: (ticket) => demands.item(ticket).ok,
-    addsMayWait: (demand) => demands.hosts.get(demand)?.queueBounds.overflow === "wait",
+    addsMayWait: (demand) => demands.hosts.get(demand)?.queueLimits.overflow === "wait",
     items: (...args) => allQueues.items(...args),
     explain: (ticket) => items.explain(ticket),
     waitForItem: (...args) => items.waitForItem(...args),
@@ -454,11 +454,11 @@ export function workServiceOf(
     settle: (...args) => capabilities.settle(...args),
     capabilityOfLease: (lease) => capabilities.capabilityOfLease(lease),
     openPresence: (...args) => capabilities.openPresence(...args),
-    tellObstacle: (...args) => {
-      capabilities.tellObstacle(...args);
+    reportNotReady: (...args) => {
+      capabilities.reportNotReady(...args);
     },
-    tellRefusedResult: (...args) => {
-      capabilities.tellRefusedResult(...args);
+    reportRefusedResult: (...args) => {
+      capabilities.reportRefusedResult(...args);
     },
     onLeaseEnded: (...args) => capabilities.onLeaseEnded(...args),
   };

@@ -1,5 +1,5 @@
 /** The status of a queue's replica. */
-export interface CopyStatus {
+export interface BackupStatus {
   /** The node that holds the replica. */
   readonly nodeId: string;
   /** The number of items in the replica. */
@@ -45,7 +45,7 @@ export interface DemandStatus extends Partial<QueueExposure> {
   /** Node ids. */
   readonly connectedProviders: readonly string[];
   /** The replica at another pod, which can take over the queue. */
-  readonly copy?: CopyStatus;
+  readonly copy?: BackupStatus;
 }
 
 export interface CapabilityStatus {

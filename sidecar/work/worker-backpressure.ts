@@ -20,14 +20,14 @@ export const smallResultBytes = 4_096;
 
 const maxPauseMs = 1_000;
 
-type Components = Pick<HostComponents, "links" | "timers" | "receiveBudget">;
+type Components = Pick<HostComponents, "channels" | "timers" | "receiveBudget">;
 
 /** Pauses the channels of one queue while too much of what they sent is pending. */
 export class WorkerBackpressure {
   readonly #components: Components;
   readonly #uncommittedBytes: () => number;
   readonly #memory: ByteHolder;
-  readonly #links = new Set<LinkId>();
+  readonly #channels = new Set<LinkId>();
   /** How many readers wait for each result. */
   readonly #readers = new Map<Uint8Array, number>();
   #unreadBytes = 0;
@@ -41,12 +41,12 @@ export class WorkerBackpressure {
     this.#memory = components.receiveBudget.open();
   }
 
-  linkOpened(link: LinkId): void {
-    this.#links.add(link);
+  channelOpened(channel: LinkId): void {
+    this.#channels.add(channel);
   }
 
-  linkClosed(link: LinkId): void {
-    this.#links.delete(link);
+  channelClosed(channel: LinkId): void {
+    this.#channels.delete(channel);
   }
 
   /** Counts one more or one fewer reader that waits for the result. */
@@ -79,21 +79,21 @@ export class WorkerBackpressure {
   close(): void {
     this.#memory.close();
     this.#resume();
-    this.#links.clear();
+    this.#channels.clear();
   }
 
   #pause(): void {
-    const { links, timers } = this.#components;
+    const { channels, timers } = this.#components;
     this.#cancelPause = timers.after(maxPauseMs, () => {
       this.#resume();
     });
-    for (const link of this.#links) links.pause(link);
+    for (const channel of this.#channels) channels.pause(channel);
   }
 
   #resume(): void {
     if (this.#cancelPause === undefined) return;
     this.#cancelPause();
     this.#cancelPause = undefined;
-    for (const link of this.#links) this.#components.links.resume(link);
+    for (const channel of this.#channels) this.#components.channels.resume(channel);
   }
 }

@@ -7,7 +7,7 @@ import type { Result, ProblemCode, Refusal } from "../../sidecar/http/refusal.ts
 import type { PeerView } from "../../sidecar/peers/peer-view.ts";
 import type {
   AddOptions,
-  ApplicationObstacle,
+  NotReadyReason,
   CapabilityView,
   DeadItemsQuery,
   DeadItemsResult,
@@ -17,12 +17,12 @@ import type {
   ItemsQuery,
   ItemState,
   ItemView,
-  LeaseVerb,
+  Settlement,
   OutcomeEvent,
   OutcomeView,
   PulledItem,
   Unsubscribe,
-  VerbResult,
+  SettlementResult,
   WorkService,
 } from "../../sidecar/work/work-service.ts";
 import { type ResolvedContract, resolveContract } from "../../sidecar/contract/contract.ts";
@@ -66,13 +66,13 @@ export class MemoryNode implements NodeService, WorkService {
   peerViews: PeerView[] = [];
   drains = 0;
   /** Every call of `settle`, in order. */
-  readonly settled: { readonly lease: string; readonly verb: LeaseVerb }[] = [];
+  readonly settled: { readonly lease: string; readonly verb: Settlement }[] = [];
   /** Every call of `deadItems`, in order. */
   readonly deadQueries: object[] = [];
   /** Presences that are open. */
   readonly presences = new Set<string>();
   /** What was told of each application, in order. */
-  readonly obstacles: (ApplicationObstacle | undefined)[] = [];
+  readonly obstacles: (NotReadyReason | undefined)[] = [];
   readonly refusedResults: string[] = [];
   /** Pulls that wait now. */
   waitingPulls = 0;
@@ -321,7 +321,7 @@ export class MemoryNode implements NodeService, WorkService {
     return this.#ofLease(lease) === undefined ? undefined : this.#options.capability;
   }
 
-  async settle(lease: string, verb: LeaseVerb): Promise<Result<VerbResult>> {
+  async settle(lease: string, verb: Settlement): Promise<Result<SettlementResult>> {
     this.settled.push({ lease, verb });
     const item = this.#ofLease(lease);
     if (item === undefined) return refuse("UNKNOWN_LEASE");
@@ -363,11 +363,11 @@ export class MemoryNode implements NodeService, WorkService {
     return { ok: true, value: { id, close: () => void this.presences.delete(id) } };
   }
 
-  tellObstacle(_capability: string, obstacle: ApplicationObstacle | undefined): void {
+  reportNotReady(_capability: string, obstacle: NotReadyReason | undefined): void {
     this.obstacles.push(obstacle);
   }
 
-  tellRefusedResult(_lease: string, reason: string): void {
+  reportRefusedResult(_lease: string, reason: string): void {
     this.refusedResults.push(reason);
   }
 

@@ -74,13 +74,13 @@ export interface ClusterNodeSpec {
   /** Nodes that it knows by configuration. */
   readonly peers?: readonly string[];
   /** Inputs of one turn of an engine; taken at the start. @default 32 */
-  readonly maxInputsOfTurn?: number;
+  readonly maxInputsPerTick?: number;
   /** As the embedded SDK has it; taken at the start. */
   readonly endsRemoved?: boolean;
   /** It is in a cluster, and its operator has named no peers yet. */
   readonly isControlled?: boolean;
   /** Where queues with the durability `disk` go; taken at the start. */
-  readonly queueFile?: () => QueueStore;
+  readonly openStore?: () => QueueStore;
   /** That disk outlives the pod; taken at the start. */
   readonly isStateKept?: boolean;
   /** Taken at the start. @default nobody reads its log */
@@ -165,7 +165,7 @@ export class NodeCluster {
     this.#starts += 1;
     const self = { clusterId: "test", namespace: "test", nodeId, incarnation: this.#starts };
     const { time, random, network } = this;
-    const { logger = silentLogger, endsRemoved = false, queueFile } = spec;
+    const { logger = silentLogger, endsRemoved = false, openStore } = spec;
     const components = { clock: time, timers: time, random, logger };
     const transport = new CarrierTransport(
       { ...components, turns: time, factory: network.factoryOf(self) },
@@ -179,11 +179,11 @@ export class NodeCluster {
       ...components,
       self,
       transport,
-      turns: time,
-      maxInputsOfTurn: spec.maxInputsOfTurn ?? 32,
+      ticks: time,
+      maxInputsPerTick: spec.maxInputsPerTick ?? 32,
       endsRemoved,
       ...(spec.isControlled === true && { controlPeers: [] }),
-      ...(queueFile && { queueFile }),
+      ...(openStore && { openStore }),
       isStateKept: spec.isStateKept,
       wallClock: { nowEpochMs: () => this.nowEpochMs() },
       announceDemands: (demands) => {

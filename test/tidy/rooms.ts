@@ -226,7 +226,7 @@ export const rooms: readonly Room[] = [
       "operator/injection",
       "sidecar/sessions",
       // To find queues on disks that no sidecar reads.
-      "sidecar/store/queue-log.ts",
+      "sidecar/store/write-ahead-log.ts",
     ],
     ["@bufbuild/buf", "@bufbuild/protobuf", "commander", "undici", "ws", "yaml", "zod"],
   ),

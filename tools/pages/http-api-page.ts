@@ -180,7 +180,7 @@ export const opsRoutes = [
   },
 ] as const;
 
-/** What the statuses of a pushed item mean: `verbOfAnswer` and `PushDelivery`. */
+/** What the statuses of a pushed item mean: `settlementOfResponse` and `PushDelivery`. */
 const pushAnswers = [
   ["2xx", "The item is done. The body must be the response message, otherwise the attempt fails"],
   [

@@ -118,12 +118,12 @@ type FieldPathOf = (field: keyof AddOptionsInput) => string;
 /** Parses the options of one item from its headers. Refusal: INVALID_ARGUMENT. */
 export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
   const input: AddOptionsInput = {
-    idempotencyKey: keyOfHeader(headers["idempotency-key"]),
+    idempotencyKey: decodeKeyHeader(headers["idempotency-key"]),
     priority: headers["spillway-priority"],
     delay: headers["spillway-delay"],
     deadline: headers["spillway-deadline"],
-    orderingKey: keyOfHeader(headers["spillway-ordering-key"]),
-    submitter: keyOfHeader(headers["spillway-submitter"]),
+    orderingKey: decodeKeyHeader(headers["spillway-ordering-key"]),
+    submitter: decodeKeyHeader(headers["spillway-submitter"]),
     traceparent: headers.traceparent,
   };
   return resolveAddOptions(input, (field) => `headers.${headerNames[field]}`);
@@ -143,7 +143,7 @@ const headerNames: Readonly<Record<keyof AddOptionsInput, string>> = {
  * Node returns one character for each byte of a header. curl and Go send UTF-8. `fetch` and Python
  * send Latin-1, which is hardly ever valid UTF-8. Both must give the same key as in a JSON batch.
  */
-function keyOfHeader(latin1: string | undefined): string | undefined {
+function decodeKeyHeader(latin1: string | undefined): string | undefined {
   if (latin1 === undefined || !/[\x80-\xff]/.test(latin1)) return latin1;
   const bytes = Buffer.from(latin1, "latin1");
   return isUtf8(bytes) ? bytes.toString("utf8") : latin1;
@@ -187,7 +187,7 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
  * Parses an optional wait, in seconds (`5`, `0.5`) or as a duration (`5s`).
  * @returns 0 to 300,000 ms, or the refusal INVALID_ARGUMENT.
  */
-export function waitOf(text: string | undefined, fieldPath: string): Result<number | undefined> {
+export function parseWait(text: string | undefined, fieldPath: string): Result<number | undefined> {
   const seconds = text !== undefined && /^[0-9]{1,9}(\.[0-9]{1,9})?$/.test(text);
   const parsed: Result<number | undefined> = seconds
     ? { ok: true, value: Math.round(Number(text) * 1_000) }
@@ -206,11 +206,11 @@ export function waitOf(text: string | undefined, fieldPath: string): Result<numb
 }
 
 /** The wait of a `Prefer` header, if it has one. Other preferences are ignored (RFC 7240). */
-export function preferredWaitOf(prefer: string | undefined): Result<number | undefined> {
+export function parsePreferWait(prefer: string | undefined): Result<number | undefined> {
   for (const preference of (prefer ?? "").split(/[,;]/)) {
     // Trimmed first, because the pattern would backtrack over a long run of spaces.
     const match = /^wait\s*=\s*"?([^"\s]*)"?$/i.exec(preference.trim());
-    if (match !== null) return waitOf(match[1], "headers.Prefer");
+    if (match !== null) return parseWait(match[1], "headers.Prefer");
   }
   return { ok: true, value: undefined };
 }
@@ -220,7 +220,7 @@ export function preferredWaitOf(prefer: string | undefined): Result<number | und
  * @param wait ends the wait early. It is also aborted on timeout.
  * @returns the result of the add, or QUEUE_FULL on timeout.
  */
-export async function addWithin<T>(
+export async function addWithTimeout<T>(
   components: { readonly timers: Timers },
   socket: Socket,
   wait: AbortController,

@@ -6,7 +6,7 @@ import {
   type AddOptionsInput,
   addOptionsOfJson,
   addOptionsSchema,
-  addWithin,
+  addWithTimeout,
 } from "./add-options.ts";
 import { onClientGone } from "../../http/client-gone.ts";
 import { apiLimits } from "../../http/limits.ts";
@@ -22,7 +22,7 @@ interface BatchEntry {
   readonly options?: AddOptionsInput;
 }
 
-type BatchAnswer =
+type EntryResponse =
   | { readonly ticket: string; readonly state: string }
   | { readonly problem: ProblemBody };
 
@@ -85,28 +85,28 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
 async function addEntries(
   context: WorkContext,
   reply: FastifyReply,
-  target: Pick<EntryPlace, "demand" | "codec">,
+  target: Pick<EntryContext, "demand" | "codec">,
   entries: readonly BatchEntry[],
-): Promise<BatchAnswer[]> {
+): Promise<EntryResponse[]> {
   const { socket } = reply.request;
-  let isGone = false;
+  let isDisconnected = false;
   let wait: AbortController | undefined;
   onClientGone(reply, () => {
-    isGone = true;
+    isDisconnected = true;
     wait?.abort();
   });
-  const items: BatchAnswer[] = [];
+  const items: EntryResponse[] = [];
   for (const [index, entry] of entries.entries()) {
     wait = new AbortController();
     const at = `items[${String(index)}]`;
     items.push(await addEntry(context, { ...target, at, wait, socket }, entry));
     // The client has disconnected. Items that were already added stay in the queue.
-    if (isGone) break;
+    if (isDisconnected) break;
   }
   return items;
 }
 
-interface EntryPlace {
+interface EntryContext {
   readonly demand: string;
   readonly codec: PayloadCodec;
   readonly at: string;
@@ -116,15 +116,15 @@ interface EntryPlace {
 
 async function addEntry(
   context: WorkContext,
-  place: EntryPlace,
+  entryContext: EntryContext,
   entry: BatchEntry,
-): Promise<BatchAnswer> {
-  const { demand, codec, at, wait, socket } = place;
+): Promise<EntryResponse> {
+  const { demand, codec, at, wait, socket } = entryContext;
   const options = addOptionsOfJson(entry.options ?? {}, `${at}.options`);
   if (!options.ok) return { problem: problemBody(options.refusal) };
   const payload = payloadOfJson(codec, entry.request, `${at}.request`);
   if (!payload.ok) return { problem: problemBody(payload.refusal) };
-  const added = await addWithin(context, socket, wait, (signal) =>
+  const added = await addWithTimeout(context, socket, wait, (signal) =>
     context.node.work.add(demand, payload.value, options.value, signal),
   );
   return added.ok

@@ -2,7 +2,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
 import type { PayloadFailure, ResolvedContract } from "../../contract/contract.ts";
-import { waitOf } from "./add-options.ts";
+import { parseWait } from "./add-options.ts";
 import { type StreamingContext, type WorkContext, contractOf } from "./work-context.ts";
 import { onClientGone, UnreadAnswers, untilClientGone } from "../../http/client-gone.ts";
 import { longPoll } from "../../http/connection-queue.ts";
@@ -21,7 +21,7 @@ import {
   type Settler,
   type SettleResponse,
 } from "./settlements.ts";
-import type { PresenceBook } from "./presence-book.ts";
+import type { PresenceRegistry } from "./presence-registry.ts";
 import { type RenderBody, sendWithinBudget } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
@@ -91,7 +91,7 @@ export function listCapabilitiesRoute(app: FastifyInstance, context: WorkContext
   });
 }
 
-function oneRoute(app: FastifyInstance, context: WorkContext): void {
+function getCapabilityRoute(app: FastifyInstance, context: WorkContext): void {
   app.route<{ Params: { capability: string } }>({
     method: "GET",
     url: "/v1/capabilities/:capability",
@@ -195,7 +195,7 @@ const pullSchema = {
 export function pullRoute(
   app: FastifyInstance,
   context: WorkContext,
-  presences: PresenceBook,
+  presences: PresenceRegistry,
   settler: Settler,
 ): void {
   const unread = new UnreadAnswers();
@@ -210,17 +210,17 @@ export function pullRoute(
       const presence = request.headers["spillway-presence"];
       const contract = contractOf(context.node.work, "capability", capability);
       if (!contract.ok) return sendProblem(reply, contract.refusal);
-      const wait = waitOf(request.body.wait, "wait");
+      const wait = parseWait(request.body.wait, "wait");
       if (!wait.ok) return sendProblem(reply, wait.refusal);
       const refusal = refusalForProtobuf(request, contract.value);
       if (refusal !== undefined) return sendProblem(reply, refusal);
       const taken: string[] = [];
       // If the response does not reach the client, its items are released without an attempt.
-      const giveBack = (): void => {
+      const releaseTaken = (): void => {
         for (const lease of taken) release(context, presences, lease, unreadReason);
       };
-      const gone = untilClientGone(reply).signal;
-      onClientGone(reply, giveBack);
+      const disconnected = untilClientGone(reply).signal;
+      onClientGone(reply, releaseTaken);
       // Settle before pulling. New leases could otherwise expire during a slow settlement.
       const settled =
         request.body.settle && (await settler.settleAll(request, request.body.settle));
@@ -233,7 +233,10 @@ export function pullRoute(
         ...(presence === undefined ? {} : { presence }),
       };
       const { socket } = request.raw;
-      const pulled = await longPoll(socket, context.node.work.pull(capability, options, gone));
+      const pulled = await longPoll(
+        socket,
+        context.node.work.pull(capability, options, disconnected),
+      );
       // An error response would hide the results of the settlements.
       if (!pulled.ok && (settled?.length ?? 0) === 0) return sendProblem(reply, pulled.refusal);
       const items = pulled.ok ? pulled.value : [];
@@ -241,8 +244,8 @@ export function pullRoute(
         taken.push(lease);
         if (presence !== undefined) presences.granted(presence, lease);
       }
-      if (gone.aborted) giveBack();
-      if (taken.length > 0) reply.raw.once("finish", () => unread.watch(socket, giveBack));
+      if (disconnected.aborted) releaseTaken();
+      if (taken.length > 0) reply.raw.once("finish", () => unread.watch(socket, releaseTaken));
       // The contract may have changed during the wait.
       const current = context.node.work.contractOf("capability", capability) ?? contract.value;
       return sendPulled(context, { request, reply, contract: current, presences, settled }, items);
@@ -272,7 +275,7 @@ const unreadReason = "the application disconnected before it got the item";
 
 function release(
   context: WorkContext,
-  presences: PresenceBook,
+  presences: PresenceRegistry,
   lease: string,
   reason: string,
 ): void {
@@ -287,7 +290,7 @@ interface Exchange {
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
   readonly contract: ResolvedContract;
-  readonly presences: PresenceBook;
+  readonly presences: PresenceRegistry;
   /** Undefined if the request has no `settle`. */
   readonly settled: readonly SettleResponse[] | undefined;
 }
@@ -300,7 +303,7 @@ function pullRenderer(
   { contract, presences, settled }: Exchange,
   items: readonly PulledItem[],
 ): RenderBody {
-  const texts: Buffer[] = [];
+  const chunks: Buffer[] = [];
   let sizeBytes = 0;
   let doneCount = 0;
   return async (maxBytes) => {
@@ -312,13 +315,13 @@ function pullRenderer(
       for (const json of pulledJson(context, contract, item)) {
         const text = jsonBytes(json);
         if (sizeBytes + text.length > maxBytes) return undefined;
-        texts.push(text);
+        chunks.push(text);
         sizeBytes += text.length;
       }
       doneCount += 1;
       await turnAfter(item.request);
     }
-    const listed = texts
+    const listed = chunks
       .splice(0)
       .flatMap((text) => [comma, text])
       .slice(1);
@@ -389,7 +392,7 @@ function pulledJson(context: WorkContext, contract: ResolvedContract, item: Pull
 function presenceRoute(
   app: FastifyInstance,
   context: StreamingContext,
-  presences: PresenceBook,
+  presences: PresenceRegistry,
 ): void {
   app.route<{ Params: { capability: string } }>({
     method: "GET",
@@ -430,9 +433,9 @@ function presenceRoute(
 export function capabilityRoutes(
   app: FastifyInstance,
   context: StreamingContext,
-  presences: PresenceBook,
+  presences: PresenceRegistry,
 ): void {
   listCapabilitiesRoute(app, context);
-  oneRoute(app, context);
+  getCapabilityRoute(app, context);
   presenceRoute(app, context, presences);
 }

@@ -48,7 +48,7 @@ const bodySchema = closedObject({
 
 const count = { type: "integer", minimum: 0 } as const;
 
-const uncounted =
+const unavailablePodsNote =
   "If the response has `unavailablePods`, the items of these pods are in neither number: " +
   "repeat the call later.";
 
@@ -118,7 +118,7 @@ export function redriveItemsRoute(
     summary: "Tries dead items again, in all pods of the Demand. In each pod the oldest go first.",
     description:
       "The call stops at `limit`, or when the queues are full. Repeat it while `left` is above 0. " +
-      uncounted,
+      unavailablePodsNote,
   });
 }
 
@@ -131,6 +131,6 @@ export function discardItemsRoute(app: FastifyInstance, context: WorkContext): v
     description:
       "Their requests and outcomes are deleted too. Their tickets then answer " +
       "`OUTCOME_DROPPED`. Send at least one field, so that nothing is deleted by mistake. " +
-      uncounted,
+      unavailablePodsNote,
   });
 }

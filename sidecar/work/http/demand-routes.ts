@@ -3,7 +3,7 @@ import type { FastifyInstance } from "fastify";
 import type { StreamingContext, WorkContext } from "./work-context.ts";
 import { OutcomeFeed } from "./outcome-feed.ts";
 import { resultOf } from "../item-pages.ts";
-import { itemJsonText } from "./item-json.ts";
+import { encodeItemJson } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { pageOf, type PageQuery } from "../../http/page.ts";
 import type { ItemState, ItemsPage } from "../work-service.ts";
@@ -117,7 +117,7 @@ export function listDemandsRoute(app: FastifyInstance, context: WorkContext): vo
   });
 }
 
-function oneRoute(app: FastifyInstance, context: WorkContext): void {
+function getDemandRoute(app: FastifyInstance, context: WorkContext): void {
   app.route<{ Params: { demand: string } }>({
     method: "GET",
     url: "/v1/demands/:demand",
@@ -185,7 +185,7 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       const resultBytes = page.items.reduce((sum, item) => sum + resultOf(item).length, 0);
       void reply.type(`${jsonMediaType}; charset=utf-8`);
       return sendWithinBudget(reply, context, resultBytes, (maxBytes) =>
-        pageText(page, context, Math.min(maxBytes, apiLimits.pageJsonBytes)),
+        encodePage(page, context, Math.min(maxBytes, apiLimits.pageJsonBytes)),
       );
     },
   });
@@ -195,25 +195,25 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
  * Encodes the items one at a time, because a decoded result of 4 KiB can take megabytes. The page
  * ends early if the JSON becomes too long.
  */
-function pageText(
+function encodePage(
   { items, more, unavailablePods }: ItemsPage,
   context: WorkContext,
   maxBytes: number,
 ): Buffer {
-  const texts: Buffer[] = [];
+  const chunks: Buffer[] = [];
   let bytes = 0;
   for (const item of items) {
     if (bytes > maxBytes) break;
-    const text = itemJsonText(item, context.node.work);
-    texts.push(text);
+    const text = encodeItemJson(item, context.node.work);
+    chunks.push(text);
     bytes += text.length;
   }
-  const next = more || texts.length < items.length ? items[texts.length - 1]?.ticket : undefined;
+  const next = more || chunks.length < items.length ? items[chunks.length - 1]?.ticket : undefined;
   const rest = JSON.stringify({ next, unavailablePods });
   const comma = Buffer.from(",");
   return Buffer.concat([
     Buffer.from('{"items":['),
-    ...texts.flatMap((text, index) => (index === 0 ? [text] : [comma, text])),
+    ...chunks.flatMap((text, index) => (index === 0 ? [text] : [comma, text])),
     Buffer.from(rest === "{}" ? "]}" : `],${rest.slice(1)}`),
   ]);
 }
@@ -265,7 +265,7 @@ function outcomesRoute(app: FastifyInstance, context: StreamingContext): void {
 
 export function demandRoutes(app: FastifyInstance, context: StreamingContext): void {
   listDemandsRoute(app, context);
-  oneRoute(app, context);
+  getDemandRoute(app, context);
   itemsRoute(app, context);
   outcomesRoute(app, context);
 }

@@ -59,27 +59,27 @@ export interface OutcomeJson {
  * The limit of an item's JSON. Escaping makes a control character six times as large. Beyond this
  * limit payloads are sent in base64, which only adds a third.
  */
-const longestText = 33_554_432;
+const maxJsonBytes = 33_554_432;
 
 type Contracts = Pick<WorkService, "contractOf">;
 
 /** Caches the JSON of items, because hundreds of clients may wait for the same one or stream it. */
-const smallTexts = new WeakMap<ItemView, Buffer>();
+const smallCache = new WeakMap<ItemView, Buffer>();
 
 /** Only the last large item is cached. No budget counts this memory, and a view may live long. */
-let lastLargeText = new WeakMap<ItemView, Buffer>();
+let largeCache = new WeakMap<ItemView, Buffer>();
 
 /** The JSON of an item. Consecutive calls for the same view encode it only once. */
-export function itemJsonText(item: ItemView, contracts: Contracts): Buffer {
-  const text = smallTexts.get(item) ?? lastLargeText.get(item) ?? newText(item, contracts);
-  if (text.length <= apiLimits.uncountedBytes) smallTexts.set(item, text);
-  else lastLargeText = new WeakMap([[item, text]]);
-  return text;
+export function encodeItemJson(item: ItemView, contracts: Contracts): Buffer {
+  const json = smallCache.get(item) ?? largeCache.get(item) ?? encodeUncached(item, contracts);
+  if (json.length <= apiLimits.uncountedBytes) smallCache.set(item, json);
+  else largeCache = new WeakMap([[item, json]]);
+  return json;
 }
 
-function newText(item: ItemView, contracts: Contracts): Buffer {
-  const text = jsonBytes(itemJson(item, contracts));
-  if (text.length <= longestText) return text;
+function encodeUncached(item: ItemView, contracts: Contracts): Buffer {
+  const json = jsonBytes(itemJson(item, contracts));
+  if (json.length <= maxJsonBytes) return json;
   return jsonBytes(itemJson(item, { contractOf: () => undefined }));
 }
 
@@ -145,7 +145,7 @@ function applicationErrorJson(error: ApplicationErrorView): ApplicationErrorJson
     code,
     message,
     retryable,
-    ...(details === "" ? {} : { details: parsedOrText(details) }),
+    ...(details === "" ? {} : { details: jsonOrString(details) }),
   };
 }
 
@@ -153,7 +153,7 @@ function applicationErrorJson(error: ApplicationErrorView): ApplicationErrorJson
 const detailsLimits = { maxDepth: 100, maxValues: Infinity };
 
 /** Details come from another program. Invalid or too deeply nested JSON is shown as a string. */
-function parsedOrText(details: string): unknown {
+function jsonOrString(details: string): unknown {
   if (jsonExcess(Buffer.from(details), detailsLimits) !== undefined) return details;
   try {
     return Buffer.from(exactJsonText(parseExactJson(details)));

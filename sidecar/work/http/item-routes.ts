@@ -5,13 +5,13 @@ import {
   type AddHeaders,
   addHeadersSchema,
   addOptionsOfHeaders,
-  preferredWaitOf,
-  waitOf,
-  addWithin,
+  parsePreferWait,
+  parseWait,
+  addWithTimeout,
 } from "./add-options.ts";
 import { untilClientGone } from "../../http/client-gone.ts";
 import { longPoll } from "../../http/connection-queue.ts";
-import { itemJsonText, payloadBytesOf } from "./item-json.ts";
+import { encodeItemJson, payloadBytesOf } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
 import { payloadOfBody } from "../../http/payload.ts";
@@ -30,7 +30,7 @@ import { explanationSchema, itemSchema, itemStateSchema, ticketSchema } from "./
 
 const tag = { tags: ["Work, producer side"] } as const;
 
-const itemAnswer = {
+const itemResponse = {
   description:
     "The item. It has an `outcome` once it has ended. With `Accept: application/x-protobuf` the result itself, and the headers `Spillway-Ticket` and `Spillway-State`.",
   content: {
@@ -57,7 +57,7 @@ function sendItem(
     void reply.headers({ "spillway-ticket": item.ticket, "spillway-state": item.state });
     return sendWithinBudget(reply.type(protobufType), context, result.length, () => result);
   }
-  const render = () => itemJsonText(item, context.node.work);
+  const render = () => encodeItemJson(item, context.node.work);
   return sendWithinBudget(reply.type(jsonMediaType), context, payloadBytesOf(item), render);
 }
 
@@ -91,7 +91,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       headers: addHeadersSchema,
       body: { content: payloadContent },
       response: {
-        200: itemAnswer,
+        200: itemResponse,
         202: jsonAnswer(
           "Added.",
           answerObject({ ticket: { type: "string" }, state: itemStateSchema }),
@@ -116,7 +116,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       if (!contract.ok) return sendProblem(reply, contract.refusal);
       const options = addOptionsOfHeaders(request.headers);
       if (!options.ok) return sendProblem(reply, options.refusal);
-      const wait = preferredWaitOf(request.headers.prefer);
+      const wait = parsePreferWait(request.headers.prefer);
       if (!wait.ok) return sendProblem(reply, wait.refusal);
       const payload = payloadOfBody(contract.value.request, request);
       if (!payload.ok) return sendProblem(reply, payload.refusal);
@@ -124,7 +124,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       request.body = undefined;
       const waits = untilClientGone(reply);
       await afterOtherRequests();
-      const added = await addWithin(context, request.socket, waits, (signal) =>
+      const added = await addWithTimeout(context, request.socket, waits, (signal) =>
         context.node.work.add(demand, payload.value, options.value, signal),
       );
       if (!added.ok) return sendProblem(reply, added.refusal);
@@ -145,7 +145,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
   });
 }
 
-function lookRoute(app: FastifyInstance, context: WorkContext): void {
+function getItemRoute(app: FastifyInstance, context: WorkContext): void {
   app.route<{ Params: { ticket: string }; Querystring: { wait?: string } }>({
     method: "GET",
     url: "/v1/items/:ticket",
@@ -163,7 +163,7 @@ function lookRoute(app: FastifyInstance, context: WorkContext): void {
         },
       }),
       response: {
-        200: itemAnswer,
+        200: itemResponse,
         ...problemAnswers(
           "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
@@ -176,7 +176,7 @@ function lookRoute(app: FastifyInstance, context: WorkContext): void {
     },
     handler: async (request, reply) => {
       const { ticket } = request.params;
-      const wait = waitOf(request.query.wait, "query.wait");
+      const wait = parseWait(request.query.wait, "query.wait");
       if (!wait.ok) return sendProblem(reply, wait.refusal);
       const found =
         wait.value === undefined
@@ -232,7 +232,7 @@ function cancelRoute(app: FastifyInstance, context: WorkContext): void {
         "Cancels an item. If a worker has it, the worker is told to stop. You may repeat the call.",
       params: ticketParams,
       response: {
-        200: itemAnswer,
+        200: itemResponse,
         ...problemAnswers(
           "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
@@ -262,7 +262,7 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
       summary: "Tries a dead item again. It keeps its ticket, and gets all its attempts again.",
       params: ticketParams,
       response: {
-        200: itemAnswer,
+        200: itemResponse,
         ...problemAnswers(
           "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
@@ -285,7 +285,7 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
 
 /** The routes that take a ticket. */
 export function itemRoutes(app: FastifyInstance, context: WorkContext): void {
-  lookRoute(app, context);
+  getItemRoute(app, context);
   explainRoute(app, context);
   cancelRoute(app, context);
   redriveRoute(app, context);

@@ -20,14 +20,14 @@ export const applicationErrorSchema = {
   },
 } as const;
 
-const counted = { type: "integer", minimum: 0 } as const;
+const count = { type: "integer", minimum: 0 } as const;
 
 const outcomeSchema = {
   type: "object",
   description: "Has exactly one of `result` (or `resultProtobuf`), `error` and `system`.",
   required: ["run"],
   properties: {
-    run: counted,
+    run: count,
     result: { description: "The response message as JSON." },
     resultProtobuf: {
       type: "string",
@@ -75,7 +75,7 @@ export const itemSchema = {
     attempts: {
       type: "object",
       required: ["acquired", "failed"],
-      properties: { acquired: counted, failed: counted },
+      properties: { acquired: count, failed: count },
     },
     priority: { type: "integer", minimum: 0, maximum: 9 },
     createdAt: { type: "string", format: "date-time" },

@@ -11,7 +11,7 @@ import { payloadOfBody } from "../../http/payload.ts";
 import { sendProblem } from "../../http/problem.ts";
 import type { Result } from "../../http/refusal.ts";
 import { closedObject } from "../../http/schemas.ts";
-import type { VerbResult } from "../work-service.ts";
+import type { SettlementResult } from "../work-service.ts";
 import {
   bodyWithSettle,
   leaseSchema,
@@ -38,7 +38,7 @@ const responses = {
   ),
 } as const;
 
-function sendSettled(reply: FastifyReply, settled: Result<VerbResult>): FastifyReply {
+function sendSettled(reply: FastifyReply, settled: Result<SettlementResult>): FastifyReply {
   return settled.ok ? reply.send(settled.value) : sendProblem(reply, settled.refusal);
 }
 

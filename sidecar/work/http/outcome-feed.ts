@@ -16,7 +16,7 @@ import type { Refusal } from "../../http/refusal.ts";
 import type { ItemView, OutcomeEvent } from "../work-service.ts";
 import { resultOf } from "../item-pages.ts";
 import { smallResultBytes } from "../worker-backpressure.ts";
-import { itemJsonText } from "./item-json.ts";
+import { encodeItemJson } from "./item-json.ts";
 import type { StreamingContext } from "./work-context.ts";
 
 /** The approximate memory of a queued event, without its result. */
@@ -52,7 +52,7 @@ export class OutcomeFeed {
     if (!found.ok) return found.refusal;
     const stream = streams.open(reply, () => {
       this.#unsubscribe();
-      for (const item of this.#unread) this.#forget(item);
+      for (const item of this.#unread) this.#markRead(item);
     });
     this.#subscribe(stream, afterId);
     return undefined;
@@ -64,14 +64,14 @@ export class OutcomeFeed {
     let count = 0;
     const subscribed = this.#context.node.work.subscribeOutcomes(this.#demand, options, (event) => {
       count += 1;
-      this.#take(stream, event);
+      this.#onOutcome(stream, event);
     });
     if (subscribed.ok) this.#unsubscribe = subscribed.value;
     else stream.end();
     return count;
   }
 
-  #take(stream: EventStream, { id, item }: OutcomeEvent): void {
+  #onOutcome(stream: EventStream, { id, item }: OutcomeEvent): void {
     const { work } = this.#context.node;
     const isLarge = resultOf(item).length > smallResultBytes;
     if (isLarge) {
@@ -85,8 +85,8 @@ export class OutcomeFeed {
     }
     const event = {
       render: () => {
-        this.#forget(item);
-        return { event: "outcome", id, data: itemJsonText(item, work) };
+        this.#markRead(item);
+        return { event: "outcome", id, data: encodeItemJson(item, work) };
       },
       sizeBytes: eventOverheadBytes + resultOf(item).length,
     };
@@ -102,11 +102,11 @@ export class OutcomeFeed {
     this.#skipped = undefined;
     if (skipped === 0) return;
     this.#unsubscribe();
-    for (const item of this.#skippedItems.splice(0)) this.#forget(item);
+    for (const item of this.#skippedItems.splice(0)) this.#markRead(item);
     if (this.#subscribe(stream, afterId) < skipped) stream.end();
   }
 
-  #forget(item: ItemView): void {
+  #markRead(item: ItemView): void {
     if (this.#unread.delete(item)) this.#context.node.work.countReader(item, -1);
   }
 }

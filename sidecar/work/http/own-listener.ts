@@ -33,12 +33,12 @@ export async function isAcceptedByOwnUser(
   const known = ownListeners.get(port);
   if (known !== undefined && (await isOpen(known))) return true;
   const uid = String(process.getuid?.());
-  for (const { text, loopback, any } of await nextReading()) {
+  for (const { text, loopback, any } of await readTables()) {
     const here = `${loopback}:${hex(port)}`;
-    const accepted = rowOf(text, `${here} ${loopback}:${hex(localPort)}`);
+    const accepted = findRow(text, `${here} ${loopback}:${hex(localPort)}`);
     if (accepted === undefined) continue;
     const listener =
-      rowOf(text, `${here} ${any}:0000`) ?? rowOf(text, `${any}:${hex(port)} ${any}:0000`);
+      findRow(text, `${here} ${any}:0000`) ?? findRow(text, `${any}:${hex(port)} ${any}:0000`);
     // Until a program accepts a connection, the listener's owner is the one that counts.
     const owner = accepted.inode === "0" ? listener : accepted;
     if (owner?.uid !== uid) return false;
@@ -50,11 +50,11 @@ export async function isAcceptedByOwnUser(
 }
 
 /** @param addresses the local and the remote address, in the table's notation. */
-function rowOf(
+function findRow(
   text: string,
-  ends: string,
+  addresses: string,
 ): { readonly uid: string; readonly inode: string } | undefined {
-  const at = text.indexOf(` ${ends} `);
+  const at = text.indexOf(` ${addresses} `);
   if (at === -1) return undefined;
   const [, , , , , , uid = "", , inode = ""] = text.slice(at + 1, at + 300).split(/\s+/);
   return { uid, inode };
@@ -64,12 +64,12 @@ function hex(port: number): string {
   return port.toString(16).toUpperCase().padStart(4, "0");
 }
 
-type Reading = readonly ((typeof tables)[number] & { readonly text: string })[];
+type Tables = readonly ((typeof tables)[number] & { readonly text: string })[];
 let last: Promise<unknown> = Promise.resolve();
-let next: Promise<Reading> | undefined;
+let next: Promise<Tables> | undefined;
 
 /** Reads the tables. All callers that arrive before a read starts share that read. */
-function nextReading(): Promise<Reading> {
+function readTables(): Promise<Tables> {
   next ??= last.then(() => {
     next = undefined;
     const reading = Promise.all(

@@ -38,10 +38,10 @@ import { contractOf, type WorkContext } from "./work-context.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { jsonMediaType, protobufMediaType } from "../../http/media-type.ts";
 import { invalidPayload, turnAfter, withoutQuotation } from "../../http/payload.ts";
-import type { ApplicationObstacle, LeaseVerb, PulledItem } from "../work-service.ts";
-import { exchange, type PushAnswer, type PushMemory, type PushRequest } from "./push-exchange.ts";
+import type { NotReadyReason, Settlement, PulledItem } from "../work-service.ts";
+import { exchange, type PushResponse, type PushMemory, type PushRequest } from "./push-exchange.ts";
 import { noRoute, notListening, notReady, probePort } from "./push-probe.ts";
-import { isMissingRoute, verbOfAnswer } from "./push-verb.ts";
+import { isMissingRoute, settlementOfResponse } from "./push-settlement.ts";
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
 /** Where the items of a Capability are posted. */
@@ -66,8 +66,8 @@ export interface PushComponents {
   readonly timers: Timers;
   readonly wallClock: WallClock;
   readonly random: Random;
-  /** See `PushRequest.isTrusted`. */
-  readonly mayHave?: PushRequest["mayHave"];
+  /** See `PushRequest.trusted`. */
+  readonly isTrusted?: PushRequest["isTrusted"];
 }
 
 /**
@@ -87,7 +87,7 @@ export function createPushBudgets(): PushBudgets {
 }
 
 /** The memory accounting and the abort signal of one exchange. */
-interface ExchangeUse {
+interface ExchangeContext {
   readonly memory: PushMemory;
   readonly signal: AbortSignal;
 }
@@ -95,7 +95,7 @@ interface ExchangeUse {
 /** The wait of one pull, after which it is repeated. */
 const pullWaitMs = 30_000;
 /** The delay between two failed probes. It doubles each time, with jitter. */
-const probePause = { initialMs: 100, maxMs: 5_000 } as const;
+const probeBackoff = { initialMs: 100, maxMs: 5_000 } as const;
 /**
  * While the route is missing, the items try it one after the other, because a 404 may only concern
  * one item. An item that no other worker takes is delayed in proportion to the number of tries, so
@@ -104,14 +104,14 @@ const probePause = { initialMs: 100, maxMs: 5_000 } as const;
  */
 const missingRoute = {
   ...{ triesWithoutPause: 30_000, pauseMs: 100 },
-  ...{ delayOfEachMs: 10, minDelayMs: 1_000, maxDelayMs: 300_000 },
+  ...{ delayPerTryMs: 10, minDelayMs: 1_000, maxDelayMs: 300_000 },
 };
 
 /** Frees the slot of an item whose lease ended before its exchange did. */
-const endedRelease: LeaseVerb = { verb: "release", reason: "the lease had ended" };
+const endedRelease: Settlement = { verb: "release", reason: "the lease had ended" };
 
 /** Retryable, because another worker may not hit the same bug. */
-const failedByBug: LeaseVerb = {
+const failedByBug: Settlement = {
   verb: "fail",
   error: {
     ...{ code: "INTERNAL", message: "The sidecar failed; its log says why.", details: "" },
@@ -132,7 +132,7 @@ export class PushDelivery {
   #accepting = new AbortController();
   #presence: { readonly id: string; readonly close: () => void } | undefined;
   /** Undefined while the application accepts items. */
-  #obstacle: ApplicationObstacle | undefined;
+  #notReady: NotReadyReason | undefined;
   /** The number of consecutive probes and deliveries that found no listener or no route. */
   #failures = 0;
   /** The path has responded with 2xx, so a later 404 concerns its item and not the route. */
@@ -140,9 +140,9 @@ export class PushDelivery {
   /**
    * Set while the route is missing. One item at a time tries it until the response is different.
    */
-  #missingRoute: ApplicationObstacle | undefined;
+  #missingRoute: NotReadyReason | undefined;
   /** The ticket of the last item that was released because the route was missing. */
-  #lastPutBack = "";
+  #lastReleased = "";
   #running: Promise<void> | undefined;
 
   /** @param budgets shared by all deliveries of the sidecar. */
@@ -151,7 +151,7 @@ export class PushDelivery {
     this.#components = components;
     this.#budgets = budgets;
     const { port } = target;
-    this.#obstacle = notReady(port, `application not probed yet on port ${String(port)}`);
+    this.#notReady = notReady(port, `application not probed yet on port ${String(port)}`);
   }
 
   /** The number of items in flight. */
@@ -161,7 +161,7 @@ export class PushDelivery {
 
   /** Idempotent. */
   start(): void {
-    this.#tellObstacle(this.#obstacle);
+    this.#reportNotReady(this.#notReady);
     this.#running ??= this.#run();
   }
 
@@ -172,7 +172,7 @@ export class PushDelivery {
   async close(graceMs: number): Promise<void> {
     this.#closing.abort();
     // Before any await, so that it does not clear the reason that a successor reports.
-    this.#tellObstacle(undefined);
+    this.#reportNotReady(undefined);
     await this.#running;
     const cancel = this.#components.timers.after(graceMs, () => {
       for (const delivery of this.#deliveries.values()) delivery.abort();
@@ -188,18 +188,18 @@ export class PushDelivery {
     const { port, readyPath } = this.#target;
     const { timers } = this.#components;
     while (!signal.aborted) {
-      const obstacle = await probePort({ port, readyPath, signal, ...this.#trust }, timers);
+      const reason = await probePort({ port, readyPath, signal, ...this.#trust }, timers);
       if (signal.aborted) return;
-      this.#setObstacle(obstacle ?? this.#missingRoute);
-      if (obstacle === undefined) await this.#pullWhileAccepting();
+      this.#setNotReady(reason ?? this.#missingRoute);
+      if (reason === undefined) await this.#pullWhileAccepting();
       this.#failures += 1;
-      await this.#pause(this.#pauseMs(obstacle === undefined));
+      await this.#pause(this.#pauseMs(reason === undefined));
     }
   }
 
-  get #trust(): Pick<PushComponents, "mayHave"> {
-    const { mayHave } = this.#components;
-    return mayHave === undefined ? {} : { mayHave };
+  get #trust(): Pick<PushComponents, "isTrusted"> {
+    const { isTrusted } = this.#components;
+    return isTrusted === undefined ? {} : { isTrusted };
   }
 
   /** @param wasAccepting the probe succeeded, but delivery stopped afterwards. */
@@ -208,27 +208,27 @@ export class PushDelivery {
       const { triesWithoutPause, pauseMs } = missingRoute;
       return wasAccepting && this.#failures < triesWithoutPause ? 0 : pauseMs;
     }
-    const ceilingMs = backoffCeilingMs(probePause, this.#failures);
+    const ceilingMs = backoffCeilingMs(probeBackoff, this.#failures);
     return ceilingMs * (0.5 + this.#components.random.next() / 2);
   }
 
-  #tellObstacle(obstacle: ApplicationObstacle | undefined): void {
-    this.#components.node.work.tellObstacle(this.#target.capability, obstacle);
+  #reportNotReady(reason: NotReadyReason | undefined): void {
+    this.#components.node.work.reportNotReady(this.#target.capability, reason);
   }
 
-  #setObstacle(obstacle: ApplicationObstacle | undefined): void {
+  #setNotReady(reason: NotReadyReason | undefined): void {
     const { capability } = this.#target;
     const { logger, metrics } = this.#components;
-    if (obstacle?.detail !== this.#obstacle?.detail) {
-      logger.info({ capability, reason: obstacle?.detail ?? "" }, "push delivery changed");
+    if (reason?.detail !== this.#notReady?.detail) {
+      logger.info({ capability, reason: reason?.detail ?? "" }, "push delivery changed");
     }
-    this.#obstacle = obstacle;
-    if (!this.#closing.signal.aborted) this.#tellObstacle(obstacle);
-    metrics.pushAccepting.set({ capability }, obstacle === undefined ? 1 : 0);
+    this.#notReady = reason;
+    if (!this.#closing.signal.aborted) this.#reportNotReady(reason);
+    metrics.pushAccepting.set({ capability }, reason === undefined ? 1 : 0);
   }
 
-  #stopPulling(obstacle: ApplicationObstacle): void {
-    this.#setObstacle(obstacle);
+  #stopPulling(reason: NotReadyReason): void {
+    this.#setNotReady(reason);
     this.#accepting.abort();
   }
 
@@ -241,7 +241,7 @@ export class PushDelivery {
       const slots = this.#missingRoute === undefined ? concurrency : 1;
       const free = slots - this.#deliveries.size;
       if (presence === undefined || free <= 0) {
-        await (free <= 0 ? this.#anyDelivery(stop) : this.#pause(1_000));
+        await (free <= 0 ? this.#untilSlotIsFree(stop) : this.#pause(1_000));
         continue;
       }
       // The size of an item is not known before it is pulled, so the largest one must fit.
@@ -266,7 +266,7 @@ export class PushDelivery {
     const pulled = await node.work.pull(capability, { max, waitMs: pullWaitMs, presence }, stop);
     if (pulled.ok) {
       for (const item of pulled.value) {
-        this.#begin(item);
+        this.#startDelivery(item);
         await turnAfter(item.request);
       }
       return;
@@ -286,13 +286,13 @@ export class PushDelivery {
   }
 
   /** The callbacks must capture only the ticket and the lease, because the request may be large. */
-  #begin(item: PulledItem): void {
+  #startDelivery(item: PulledItem): void {
     const { ticket, lease } = item;
-    const cut = new AbortController();
+    const controller = new AbortController();
     const { requests, responses } = this.#budgets;
     const memory = { request: requests.open(), response: responses.open(apiLimits.jsonBodyBytes) };
-    const work = this.#work(item, { memory, signal: cut.signal });
-    const delivery = this.#settle({ ticket, lease }, work, cut)
+    const work = this.#deliver(item, { memory, signal: controller.signal });
+    const delivery = this.#settle({ ticket, lease }, work, controller)
       .catch((err: unknown) => {
         this.#components.logger.error({ ticket, err }, "a delivery failed by a bug");
       })
@@ -300,34 +300,34 @@ export class PushDelivery {
         memory.request.close();
         memory.response.close();
       });
-    this.#deliveries.set(delivery, cut);
+    this.#deliveries.set(delivery, controller);
     void delivery.then(() => this.#deliveries.delete(delivery));
   }
 
   async #settle(
     { ticket, lease }: Pick<PulledItem, "ticket" | "lease">,
-    work: Promise<LeaseVerb>,
-    cut: AbortController,
+    work: Promise<Settlement>,
+    controller: AbortController,
   ): Promise<void> {
     const { node, metrics, logger } = this.#components;
     // A cancelled item or a lost lease closes the connection.
-    let held = true;
+    let isHeld = true;
     const unsubscribe = node.work.onLeaseEnded(lease, () => {
-      held = false;
-      cut.abort();
+      isHeld = false;
+      controller.abort();
     });
     try {
-      const answered = await work.catch((err: unknown): LeaseVerb => {
+      const proposed = await work.catch((err: unknown): Settlement => {
         logger.error({ ticket, err }, "a delivery failed by a bug");
         return failedByBug;
       });
       // An ended lease holds its slot until it is settled. A result may still be accepted.
-      const verb = held || answered.verb === "complete" ? answered : endedRelease;
-      metrics.pushed.inc({ capability: this.#target.capability, verb: verb.verb });
-      const settled = await node.work.settle(lease, verb);
+      const settlement = isHeld || proposed.verb === "complete" ? proposed : endedRelease;
+      metrics.pushed.inc({ capability: this.#target.capability, verb: settlement.verb });
+      const settled = await node.work.settle(lease, settlement);
       if (!settled.ok) {
         const { code } = settled.refusal;
-        logger.debug({ ticket, verb: verb.verb, code }, "a verb came too late");
+        logger.debug({ ticket, verb: settlement.verb, code }, "a verb came too late");
       }
     } finally {
       unsubscribe();
@@ -335,18 +335,18 @@ export class PushDelivery {
   }
 
   /** Posts the item. It must not await the response itself, which would retain the request. */
-  async #work(item: PulledItem, use: ExchangeUse): Promise<LeaseVerb> {
+  async #deliver(item: PulledItem, context: ExchangeContext): Promise<Settlement> {
     const contract = contractOf(this.#components.node.work, "capability", this.#target.capability);
     if (!contract.ok) return { verb: "release", reason: contract.refusal.detail };
-    const { request, response } = contract.value;
-    const holder = use.memory.request;
+    const { request, response: codec } = contract.value;
+    const holder = context.memory.request;
     const render = () => {
       const json = request.decodeToJson(item.request);
       holder.resize(json.ok ? json.value.length : 0);
       return json;
     };
     // Other Capabilities may have pulled at the same time, and the JSON may be far larger.
-    const body = await holder.withEstimate(item.request.length, render, use.signal);
+    const body = await holder.withEstimate(item.request.length, render, context.signal);
     if (body === undefined) return { verb: "release", reason: "the sidecar is ending" };
     if (!body.ok) {
       const refusal = invalidPayload(body.failure);
@@ -354,60 +354,59 @@ export class PushDelivery {
       const { code } = refusal;
       return { verb: "reject", error: { code, message, retryable: false, details: "" } };
     }
-    const answering = this.#post(item, body.value, response, use);
-    return this.#judge(item.ticket, answering, response);
+    const pending = this.#post(item, body.value, codec, context);
+    return this.#toSettlement(item.ticket, pending, codec);
   }
 
-  async #judge(
+  async #toSettlement(
     ticket: string,
-    answering: Promise<PushAnswer>,
-    response: PayloadCodec,
-  ): Promise<LeaseVerb> {
-    const answer = await answering;
-    if (answer.kind === "aborted") return { verb: "release", reason: "the sidecar is ending" };
-    if (!this.#routeWorked && isMissingRoute(answer)) {
-      this.#missingRoute = noRoute(this.#target, answer.status);
+    pending: Promise<PushResponse>,
+    codec: PayloadCodec,
+  ): Promise<Settlement> {
+    const response = await pending;
+    if (response.kind === "aborted") return { verb: "release", reason: "the sidecar is ending" };
+    if (!this.#routeWorked && isMissingRoute(response)) {
+      this.#missingRoute = noRoute(this.#target, response.status);
       this.#stopPulling(this.#missingRoute);
-      return this.#putBack(ticket, this.#missingRoute.detail);
+      return this.#releaseForMissingRoute(ticket, this.#missingRoute.detail);
     }
-    if (answer.kind === "refused") this.#stopPulling(notListening(this.#target.port));
-    else this.#routeAnswered(answer);
-    return verbOfAnswer(answer, response, this.#components.wallClock.nowEpochMs());
+    if (response.kind === "refused") this.#stopPulling(notListening(this.#target.port));
+    else this.#onResponse(response);
+    return settlementOfResponse(response, codec, this.#components.wallClock.nowEpochMs());
   }
 
   /**
    * Releases an item for other workers. If it comes straight back, it is delayed behind the others.
    */
-  #putBack(ticket: string, reason: string): LeaseVerb {
-    const cameBack = this.#lastPutBack === ticket;
-    this.#lastPutBack = ticket;
+  #releaseForMissingRoute(ticket: string, reason: string): Settlement {
+    const cameBack = this.#lastReleased === ticket;
+    this.#lastReleased = ticket;
     if (!cameBack) return { verb: "release", reason };
-    const { delayOfEachMs, minDelayMs, maxDelayMs } = missingRoute;
-    const delayMs = Math.min(maxDelayMs, Math.max(minDelayMs, delayOfEachMs * this.#failures));
+    const { delayPerTryMs, minDelayMs, maxDelayMs } = missingRoute;
+    const delayMs = Math.min(maxDelayMs, Math.max(minDelayMs, delayPerTryMs * this.#failures));
     return { verb: "release", reason, delayMs };
   }
 
-  #routeAnswered(answer: PushAnswer): void {
+  #onResponse(response: PushResponse): void {
     this.#failures = 0;
-    this.#routeWorked ||= "status" in answer && answer.status < 300;
-    if (this.#missingRoute === undefined || answer.kind === "lost") return;
+    this.#routeWorked ||= "status" in response && response.status < 300;
+    if (this.#missingRoute === undefined || response.kind === "lost") return;
     this.#missingRoute = undefined;
-    this.#setObstacle(undefined);
+    this.#setNotReady(undefined);
   }
 
   #post(
     item: PulledItem,
     body: Buffer,
-    response: PayloadCodec,
-    use: ExchangeUse,
-  ): Promise<PushAnswer> {
+    codec: PayloadCodec,
+    context: ExchangeContext,
+  ): Promise<PushResponse> {
     const { port, path } = this.#target;
     const { ticket, lease, attempt, deadlineMs, traceparent } = item;
     const headers = {
       "content-type": jsonMediaType,
       "content-length": String(body.length),
-      accept:
-        response.encoding === "json" ? jsonMediaType : `${jsonMediaType}, ${protobufMediaType}`,
+      accept: codec.encoding === "json" ? jsonMediaType : `${jsonMediaType}, ${protobufMediaType}`,
       connection: "close",
       "spillway-ticket": ticket,
       "spillway-lease": lease,
@@ -422,14 +421,14 @@ export class PushDelivery {
       headers,
       body,
       maxBodyBytes: apiLimits.jsonBodyBytes,
-      ...use,
+      ...context,
       ...this.#trust,
     } as const;
     return exchange(push, this.#components.timers);
   }
 
   /** Waits for a free slot. */
-  async #anyDelivery(stop: AbortSignal): Promise<void> {
+  async #untilSlotIsFree(stop: AbortSignal): Promise<void> {
     const stopped = Promise.withResolvers<void>();
     const resolve = (): void => {
       stopped.resolve();

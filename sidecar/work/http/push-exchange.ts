@@ -33,10 +33,10 @@ export interface PushRequest {
   /**
    * Checks the owner of the listener before the request is sent. @default every listener is trusted
    */
-  readonly mayHave?: (socket: Socket) => Promise<boolean>;
+  readonly isTrusted?: (socket: Socket) => Promise<boolean>;
 }
 
-export type PushAnswer =
+export type PushResponse =
   | {
       readonly kind: "answered";
       readonly status: number;
@@ -58,10 +58,10 @@ export type PushAnswer =
 const connectTimeoutMs = 2_000;
 
 /** Runs one exchange, and never rejects. The response has no timeout other than the signal. */
-export function exchange(push: PushRequest, timers: Timers): Promise<PushAnswer> {
-  const { promise, resolve } = Promise.withResolvers<PushAnswer>();
+export function exchange(push: PushRequest, timers: Timers): Promise<PushResponse> {
+  const { promise, resolve } = Promise.withResolvers<PushResponse>();
   // No callback may capture `push`, which would retain the body until the response arrives.
-  const { method, port, path, headers, signal, maxBodyBytes, memory, mayHave } = push;
+  const { method, port, path, headers, signal, maxBodyBytes, memory, isTrusted } = push;
   if (signal.aborted) return Promise.resolve({ kind: "aborted" });
   let client: ClientRequest;
   try {
@@ -78,10 +78,10 @@ export function exchange(push: PushRequest, timers: Timers): Promise<PushAnswer>
     finish({ kind: "aborted" });
     client.destroy();
   };
-  const finish = (answer: PushAnswer): void => {
+  const finish = (result: PushResponse): void => {
     cancelTimeout();
     signal.removeEventListener("abort", abort);
-    resolve(answer);
+    resolve(result);
   };
   signal.addEventListener("abort", abort, { once: true });
   client.once("socket", (socket) => {
@@ -98,17 +98,17 @@ export function exchange(push: PushRequest, timers: Timers): Promise<PushAnswer>
     socket.destroy();
   });
   client.once("response", (response) => {
-    void readAnswer(response, maxBodyBytes, memory?.response).then((answer) => {
-      finish(answer);
+    void readResponse(response, maxBodyBytes, memory?.response).then((result) => {
+      finish(result);
       client.destroy();
     });
   });
   client.once("finish", () => memory?.request.close());
-  if (mayHave === undefined) {
+  if (isTrusted === undefined) {
     client.end(push.body);
     return promise;
   }
-  sendWhenTrusted(client, push.body, mayHave, () => {
+  sendWhenTrusted(client, push.body, isTrusted, () => {
     finish({ kind: "refused", reason: "a program of another user listens there" });
     client.destroy();
   });
@@ -118,24 +118,24 @@ export function exchange(push: PushRequest, timers: Timers): Promise<PushAnswer>
 function sendWhenTrusted(
   client: ClientRequest,
   body: Uint8Array | undefined,
-  mayHave: NonNullable<PushRequest["mayHave"]>,
+  isTrusted: NonNullable<PushRequest["isTrusted"]>,
   refuse: () => void,
 ): void {
   client.once("socket", (socket) => {
     socket.once("connect", () => {
-      void mayHave(socket).then((isTrusted) => {
-        if (isTrusted) client.end(body);
+      void isTrusted(socket).then((trusted) => {
+        if (trusted) client.end(body);
         else refuse();
       });
     });
   });
 }
 
-async function readAnswer(
+async function readResponse(
   response: IncomingMessage,
   limitBytes: number,
   holder: ByteHolder | undefined,
-): Promise<PushAnswer> {
+): Promise<PushResponse> {
   const status = response.statusCode ?? 0;
   try {
     const body = await readBody(response, { holder, limitBytes });

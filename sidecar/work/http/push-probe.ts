@@ -1,6 +1,6 @@
 import { connect } from "node:net";
 import type { Timers } from "../../../runtime/index.ts";
-import type { ApplicationObstacle } from "../work-service.ts";
+import type { NotReadyReason } from "../work-service.ts";
 import { exchange, type PushRequest } from "./push-exchange.ts";
 
 /** A readiness probe of the application's port. */
@@ -12,7 +12,7 @@ export interface PushProbe {
    */
   readonly readyPath: string;
   readonly signal: AbortSignal;
-  readonly mayHave?: PushRequest["mayHave"];
+  readonly isTrusted?: PushRequest["isTrusted"];
 }
 
 const probeTimeoutMs = 2_000;
@@ -21,12 +21,12 @@ const probeTimeoutMs = 2_000;
 export async function probePort(
   probe: PushProbe,
   timers: Timers,
-): Promise<ApplicationObstacle | undefined> {
-  const late = new AbortController();
+): Promise<NotReadyReason | undefined> {
+  const timeout = new AbortController();
   const cancel = timers.after(probeTimeoutMs, () => {
-    late.abort();
+    timeout.abort();
   });
-  const signal = AbortSignal.any([probe.signal, late.signal]);
+  const signal = AbortSignal.any([probe.signal, timeout.signal]);
   try {
     return await (probe.readyPath === ""
       ? probeTcp({ ...probe, signal })
@@ -36,20 +36,20 @@ export async function probePort(
   }
 }
 
-function probeTcp({ port, signal, mayHave }: PushProbe): Promise<ApplicationObstacle | undefined> {
-  const { promise, resolve } = Promise.withResolvers<ApplicationObstacle | undefined>();
+function probeTcp({ port, signal, isTrusted }: PushProbe): Promise<NotReadyReason | undefined> {
+  const { promise, resolve } = Promise.withResolvers<NotReadyReason | undefined>();
   const socket = connect({ host: "127.0.0.1", port });
-  const finish = (refusal: ApplicationObstacle | undefined): void => {
+  const finish = (reason: NotReadyReason | undefined): void => {
     signal.removeEventListener("abort", refuse);
     socket.destroy();
-    resolve(refusal);
+    resolve(reason);
   };
   const refuse = (): void => {
     finish(notListening(port));
   };
   socket.once("connect", () => {
-    if (mayHave === undefined) finish(undefined);
-    else void mayHave(socket).then((isOwn) => finish(isOwn ? undefined : anothersProgram(port)));
+    if (isTrusted === undefined) finish(undefined);
+    else void isTrusted(socket).then((isOwn) => finish(isOwn ? undefined : foreignListener(port)));
   });
   socket.on("error", refuse);
   signal.addEventListener("abort", refuse, { once: true });
@@ -57,23 +57,23 @@ function probeTcp({ port, signal, mayHave }: PushProbe): Promise<ApplicationObst
 }
 
 async function probeHttp(
-  { port, readyPath, mayHave }: PushProbe,
+  { port, readyPath, isTrusted }: PushProbe,
   signal: AbortSignal,
   timers: Timers,
-): Promise<ApplicationObstacle | undefined> {
+): Promise<NotReadyReason | undefined> {
   const headers = { connection: "close" };
   const maxBodyBytes = 64 * 1024;
   const asked = { method: "GET", port, path: readyPath, headers, body: undefined } as const;
-  const question = { ...asked, ...(mayHave && { mayHave }) };
-  const answer = await exchange({ ...question, maxBodyBytes, memory: undefined, signal }, timers);
-  if (answer.kind !== "answered") return notListening(port);
-  const { status } = answer;
+  const question = { ...asked, ...(isTrusted && { isTrusted }) };
+  const response = await exchange({ ...question, maxBodyBytes, memory: undefined, signal }, timers);
+  if (response.kind !== "answered") return notListening(port);
+  const { status } = response;
   return status >= 200 && status < 300
     ? undefined
     : notReady(port, `application not ready: ${readyPath} answers ${String(status)}`);
 }
 
-export function notListening(port: number): ApplicationObstacle {
+export function notListening(port: number): NotReadyReason {
   const detail =
     `application not listening on port ${String(port)}; let it listen there, at 127.0.0.1, or ` +
     "correct deliver.port of the Capability";
@@ -81,7 +81,7 @@ export function notListening(port: number): ApplicationObstacle {
 }
 
 /** The listener belongs to another user, and must not get the items. */
-function anothersProgram(port: number): ApplicationObstacle {
+function foreignListener(port: number): NotReadyReason {
   const detail =
     `a program of another user listens on port ${String(port)}; stop it, or give yours ` +
     "another port";
@@ -89,7 +89,7 @@ function anothersProgram(port: number): ApplicationObstacle {
 }
 
 /** The application says that it is not ready, or has not been probed yet. */
-export function notReady(port: number, detail: string): ApplicationObstacle {
+export function notReady(port: number, detail: string): NotReadyReason {
   return { kind: "notReady", port, detail };
 }
 
@@ -97,7 +97,7 @@ export function notReady(port: number, detail: string): ApplicationObstacle {
 export function noRoute(
   target: { readonly port: number; readonly path: string },
   status: number,
-): ApplicationObstacle {
+): NotReadyReason {
   const { port, path } = target;
   const route = `POST ${path === "" ? "/" : path} on port ${String(port)}`;
   const remedy = "correct deliver.path of the Capability, or add the route to the application";

@@ -21,9 +21,9 @@ import { problemBody, type ProblemBody } from "../../http/problem.ts";
 import type { Result } from "../../http/refusal.ts";
 import { afterOtherRequests } from "../../http/request-batching.ts";
 import { closedObject } from "../../http/schemas.ts";
-import type { ApplicationErrorView, LeaseVerb, VerbResult } from "../work-service.ts";
+import type { ApplicationErrorView, Settlement, SettlementResult } from "../work-service.ts";
 import { applicationErrorSchema, itemStateSchema } from "./item-schemas.ts";
-import type { PresenceBook } from "./presence-book.ts";
+import type { PresenceRegistry } from "./presence-registry.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
 
 /** Leases are opaque to clients. */
@@ -79,7 +79,7 @@ export type SettleEntry = { readonly lease: string; readonly complete?: Uint8Arr
 };
 
 /** The response to an entry of `settle`. */
-export type SettleResponse = VerbResult | { readonly problem: ProblemBody };
+export type SettleResponse = SettlementResult | { readonly problem: ProblemBody };
 
 const entryNames = ["complete", "fail", "reject", "release", "heartbeat"] as const;
 
@@ -139,9 +139,9 @@ export function bodyWithSettle(
 /** Passes the settlements of HTTP workers to the work service. */
 export class Settler {
   readonly #node: WorkContext["node"];
-  readonly #presences: PresenceBook;
+  readonly #presences: PresenceRegistry;
 
-  constructor(node: WorkContext["node"], presences: PresenceBook) {
+  constructor(node: WorkContext["node"], presences: PresenceRegistry) {
     this.#node = node;
     this.#presences = presences;
   }
@@ -150,7 +150,7 @@ export class Settler {
   complete(
     lease: string,
     encode: (codec: PayloadCodec) => Result<Uint8Array>,
-  ): Promise<Result<VerbResult>> {
+  ): Promise<Result<SettlementResult>> {
     const { work } = this.#node;
     const capability = work.capabilityOfLease(lease);
     // No Capability holds the lease, so the service refuses any settlement and says why.
@@ -159,7 +159,7 @@ export class Settler {
     if (!contract.ok) return Promise.resolve(contract);
     const result = encode(contract.value.response);
     if (result.ok) return this.#send(lease, { verb: "complete", result: result.value });
-    work.tellRefusedResult(lease, withoutQuotation(result.refusal));
+    work.reportRefusedResult(lease, withoutQuotation(result.refusal));
     return Promise.resolve(result);
   }
 
@@ -169,9 +169,9 @@ export class Settler {
     name: SettlementName,
     body: SettlementBody,
     at = "",
-  ): Promise<Result<VerbResult>> {
-    const verb = verbOf(name, body, at);
-    return verb.ok ? this.#send(lease, verb.value) : Promise.resolve(verb);
+  ): Promise<Result<SettlementResult>> {
+    const parsed = parseSettlement(name, body, at);
+    return parsed.ok ? this.#send(lease, parsed.value) : Promise.resolve(parsed);
   }
 
   /**
@@ -186,7 +186,11 @@ export class Settler {
     return results.map((it) => (it.ok ? it.value : { problem: problemBody(it.refusal) }));
   }
 
-  #entry(request: FastifyRequest, entry: SettleEntry, index: number): Promise<Result<VerbResult>> {
+  #entry(
+    request: FastifyRequest,
+    entry: SettleEntry,
+    index: number,
+  ): Promise<Result<SettlementResult>> {
     const refusal = checkBodyPart(request, entrySchema, entry, `/settle/${index}`);
     if (refusal !== undefined) return Promise.resolve({ ok: false, refusal });
     const at = `settle[${index}]`;
@@ -204,7 +208,7 @@ export class Settler {
       : this.settle(lease, name, entry[name] ?? {}, `${at}.${name}.`);
   }
 
-  async #send(lease: string, verb: LeaseVerb): Promise<Result<VerbResult>> {
+  async #send(lease: string, verb: Settlement): Promise<Result<SettlementResult>> {
     await afterOtherRequests();
     const settled = await this.#node.work.settle(lease, verb);
     if (verb.verb !== "heartbeat" && settled.ok) this.#presences.settled(lease);
@@ -212,7 +216,11 @@ export class Settler {
   }
 }
 
-function verbOf(verb: SettlementName, body: SettlementBody, at: string): Result<LeaseVerb> {
+function parseSettlement(
+  verb: SettlementName,
+  body: SettlementBody,
+  at: string,
+): Result<Settlement> {
   const { retryable = true, reason = "the application released it", progress } = body;
   if (verb === "release") return { ok: true, value: { verb, reason } };
   if (verb === "heartbeat") return { ok: true, value: { verb, progress } };

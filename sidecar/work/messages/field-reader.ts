@@ -10,15 +10,15 @@ const noBytes = new Uint8Array(0);
  */
 export class FieldReader {
   readonly #bytes: Uint8Array;
-  readonly #room: SlabAllocator | undefined;
+  readonly #slabs: SlabAllocator | undefined;
   readonly #size: number;
   at = 0;
   end: number;
 
   /** @param slabs receives a copy of each payload. Without it, payloads are views of `bytes`. */
-  constructor(bytes: Uint8Array, room?: SlabAllocator) {
+  constructor(bytes: Uint8Array, slabs?: SlabAllocator) {
     this.#bytes = bytes;
-    this.#room = room;
+    this.#slabs = slabs;
     this.#size = bytes.length;
     this.end = bytes.length;
   }
@@ -49,10 +49,10 @@ export class FieldReader {
   }
 
   /** @param min smaller values stay unread, because the writer never writes a default value. */
-  number(tag: number, least = 1): number {
+  number(tag: number, min = 1): number {
     if (this.next !== tag) return 0;
     const value = readVarint(this.#bytes, this.at + varintSize(tag), this.end);
-    if (value < least) return 0;
+    if (value < min) return 0;
     this.at += varintSize(tag) + varintSize(value);
     return value;
   }
@@ -72,22 +72,22 @@ export class FieldReader {
 
   payload(tag: number): Uint8Array {
     const { end } = this;
-    return this.#filled(tag) ? this.#rest(end) : noBytes;
+    return this.#nonEmptyChunk(tag) ? this.#readRest(end) : noBytes;
   }
 
   /** A member of a oneof, which may be empty. */
   oneofPayload(tag: number): Uint8Array | undefined {
     const { end } = this;
-    return this.chunk(tag) ? this.#rest(end) : undefined;
+    return this.chunk(tag) ? this.#readRest(end) : undefined;
   }
 
   /**
    * Reads the rest of the entered field, and returns to the enclosing message, which ends at `end`.
    */
-  #rest(end: number): Uint8Array {
+  #readRest(end: number): Uint8Array {
     const bytes = this.#bytes;
     const payload =
-      this.#room?.copy(bytes, this.at, this.end) ??
+      this.#slabs?.copy(bytes, this.at, this.end) ??
       new Uint8Array(bytes.buffer, bytes.byteOffset + this.at, this.end - this.at);
     this.at = this.end;
     this.end = end;
@@ -96,7 +96,7 @@ export class FieldReader {
 
   ascii(tag: number): string {
     const { at, end } = this;
-    if (!this.#filled(tag)) return "";
+    if (!this.#nonEmptyChunk(tag)) return "";
     const bytes = this.#bytes;
     for (let index = this.at; index < this.end; index += 1) {
       if ((bytes[index] ?? 0) >= 0x80) {
@@ -112,7 +112,7 @@ export class FieldReader {
   }
 
   /** Like `chunk`, but an empty field stays unread, because the writer never writes one. */
-  #filled(tag: number): boolean {
+  #nonEmptyChunk(tag: number): boolean {
     const { at, end } = this;
     if (!this.chunk(tag)) return false;
     if (this.at < this.end) return true;
@@ -123,10 +123,10 @@ export class FieldReader {
 }
 
 /** Up to this length, building a string from single characters is faster than using a Buffer. */
-const shortText = 12;
+const maxShortLength = 12;
 
 function latin1(bytes: Uint8Array, start: number, end: number): string {
-  if (end - start > shortText) {
+  if (end - start > maxShortLength) {
     return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
   }
   let text = "";

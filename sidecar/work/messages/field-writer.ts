@@ -11,7 +11,7 @@ export class FieldWriter {
   #at = 0;
 
   constructor(sizeBytes: number) {
-    this.bytes = takeRoom(sizeBytes);
+    this.bytes = allocate(sizeBytes);
   }
 
   /** Writes a tag and a number or length, even if that is 0. */
@@ -53,19 +53,19 @@ export class FieldWriter {
 }
 
 /** Small messages share a slab, because allocating a buffer takes longer than filling it. */
-const roomBytes = 8 * 1024;
-let room = new ArrayBuffer(0);
-let roomUsed = 0;
+const slabBytes = 8 * 1024;
+let slab = new ArrayBuffer(0);
+let slabUsed = 0;
 
 /** @returns zeroed bytes that are never handed out again. */
-function takeRoom(sizeBytes: number): Uint8Array {
-  if (sizeBytes > roomBytes / 8) return new Uint8Array(sizeBytes);
-  if (roomUsed + sizeBytes > room.byteLength) {
-    room = new ArrayBuffer(roomBytes);
-    roomUsed = 0;
+function allocate(sizeBytes: number): Uint8Array {
+  if (sizeBytes > slabBytes / 8) return new Uint8Array(sizeBytes);
+  if (slabUsed + sizeBytes > slab.byteLength) {
+    slab = new ArrayBuffer(slabBytes);
+    slabUsed = 0;
   }
-  const bytes = new Uint8Array(room, roomUsed, sizeBytes);
-  roomUsed += sizeBytes;
+  const bytes = new Uint8Array(slab, slabUsed, sizeBytes);
+  slabUsed += sizeBytes;
   return bytes;
 }
 

@@ -4,7 +4,7 @@ import { type Item, ItemSchema } from "../../../proto/gen/spillway/queues/v1/que
 import { itemStates, outcomeOfRecord, outcomeRecord } from "../engine/index.ts";
 import type { ItemView } from "../work-service.ts";
 
-const nothing: Uint8Array = new Uint8Array();
+const noBytes: Uint8Array = new Uint8Array();
 
 /** @param nowEpochMs the time of this node's wall clock. */
 export function itemMessageOf(item: ItemView, nowEpochMs: number): Item {
@@ -16,7 +16,7 @@ export function itemMessageOf(item: ItemView, nowEpochMs: number): Item {
     provider: item.provider,
     progress: progress && { text: progress.text, saidMsAgo: progress.ageSeconds * 1_000 },
     outcome: outcome && outcomeRecord(outcome),
-    request: deadLetter?.request ?? nothing,
+    request: deadLetter?.request ?? noBytes,
     errors: deadLetter?.errors.map(({ code, message }) => ({ code, message })) ?? [],
   });
 }

@@ -17,80 +17,80 @@ import { maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import { itemStates, largestPayloadBytes, mostWords, isTicket, wordsOf } from "../engine/index.ts";
 import { reasonCodes } from "../http/reason-code.ts";
 import type { ExplanationView } from "../work-service.ts";
-import { messageOfBytes } from "./message-of-bytes.ts";
-import { decodeCall, encodeHotRecords } from "./record-codec.ts";
+import { tryDecode } from "./try-decode.ts";
+import { decodeToQueue, encodeHotRecords } from "./record-codec.ts";
 import { workMessageLimits } from "./work-messages.ts";
 
 /** A request, without its number. */
-export type QueueCall = NonNullable<MessageInitShape<typeof ToQueueSchema>["kind"]>;
+export type QueueRequest = NonNullable<MessageInitShape<typeof ToQueueSchema>["kind"]>;
 
 /** A response, without the number of its request. */
-export type QueueAnswer = NonNullable<MessageInitShape<typeof FromQueueSchema>["kind"]>;
+export type QueueResponse = NonNullable<MessageInitShape<typeof FromQueueSchema>["kind"]>;
 
 /** @returns bytes that the caller owns. */
-export function bytesOfCall(call: number, kind: QueueCall): Uint8Array {
+export function encodeRequest(call: number, kind: QueueRequest): Uint8Array {
   const message = create(ToQueueSchema, { call: BigInt(call), kind });
   return encodeHotRecords(message) ?? toBinary(ToQueueSchema, message);
 }
 
 /** @returns bytes that the caller owns. */
-export function bytesOfAnswer(call: bigint, kind: QueueAnswer): Uint8Array {
+export function encodeResponse(call: bigint, kind: QueueResponse): Uint8Array {
   return toBinary(FromQueueSchema, create(FromQueueSchema, { call, kind }));
 }
 
 /** @returns undefined if the request is malformed or has values out of range. */
-export function callOfBytes(bytes: Uint8Array): ToQueue | undefined {
-  const message = decodeCall(bytes);
+export function decodeRequest(bytes: Uint8Array): ToQueue | undefined {
+  const message = decodeToQueue(bytes);
   const { kind } = message ?? {};
-  const isSane =
-    (kind?.case !== "records" || kind.value.records.every(isSaneRecord)) &&
-    (kind?.case !== "give" || kind.value.leases.every(isSaneLease));
-  return isSane ? message : undefined;
+  const isValid =
+    (kind?.case !== "records" || kind.value.records.every(isValidRecord)) &&
+    (kind?.case !== "give" || kind.value.leases.every(isValidLease));
+  return isValid ? message : undefined;
 }
 
 /** Longer than any item lives: 300 years. */
-const longestMs = 1e13;
+const maxTimeMs = 1e13;
 /** No real item has this many deliveries or attempts. */
-const mostCounted = 2 ** 31;
+const maxCount = 2 ** 31;
 /** The limit of an item's other strings, in characters. */
 const maxTextLength = 256;
 
 function isTime(ms: number): boolean {
-  return Math.abs(ms) < longestMs;
+  return Math.abs(ms) < maxTimeMs;
 }
 
 /** A larger value is rounded when it becomes a number, and may then no longer fit its field. */
-function isSafe(told: bigint): boolean {
+function isSafeInteger(told: bigint): boolean {
   return told <= BigInt(Number.MAX_SAFE_INTEGER);
 }
 
-function isSaneLease({ nodeId, incarnation, capability, runningMs = 0 }: RunningLease): boolean {
+function isValidLease({ nodeId, incarnation, capability, runningMs = 0 }: RunningLease): boolean {
   const isShort = Math.max(nodeId.length, capability.length) <= workMessageLimits.nameLength;
-  return isShort && isSafe(incarnation) && isTime(runningMs);
+  return isShort && isSafeInteger(incarnation) && isTime(runningMs);
 }
 
-function isSaneReceipt({ number, ticket }: Receipt): boolean {
+function isValidReceipt({ number, ticket }: Receipt): boolean {
   return Number.isSafeInteger(number) && isTicket(ticket);
 }
 
-function isSaneRecord({ sequence, item }: QueueRecord): boolean {
-  return isSafe(sequence) && (item === undefined || isSaneItem(item));
+function isValidRecord({ sequence, item }: QueueRecord): boolean {
+  return isSafeInteger(sequence) && (item === undefined || isValidItem(item));
 }
 
 /**
  * Whether the item can be sent on to other pods and to workers. There, an oversized message would
  * close the connection, and an invalid ticket the channel.
  */
-function canBeTold(item: Item): boolean {
+function canBeForwarded(item: Item): boolean {
   const { ticket, state, digest, traceparent, submitter, orderingKey, idempotencyKey } = item;
-  const texts = [state, digest, traceparent, item.producerId];
+  const strings = [state, digest, traceparent, item.producerId];
   const keys = [submitter, orderingKey, idempotencyKey];
   const { kind } = item.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
     isTicket(ticket) &&
     (item.receiptFor === "" || isTicket(item.receiptFor)) &&
-    texts.every((text = "") => text.length <= maxTextLength) &&
+    strings.every((text = "") => text.length <= maxTextLength) &&
     // A character may be a surrogate pair.
     keys.every((key = "") => key.length <= 2 * maxKeyLength) &&
     wordsOf(item) <= mostWords &&
@@ -101,33 +101,34 @@ function canBeTold(item: Item): boolean {
 /**
  * The engine needs times that can be reached and counters that can grow. The API needs valid dates.
  */
-function isSaneItem(item: Item): boolean {
+function isValidItem(item: Item): boolean {
   const { createdMsAgo, readyInMs, readyMsAgo, deadlineInMs = 0, lifetimeMs = 0 } = item;
   const saidMsAgo = item.progress?.saidMsAgo ?? 0;
   const times = [createdMsAgo, readyInMs, readyMsAgo, deadlineInMs, lifetimeMs, saidMsAgo];
   const counts = [item.delivery, item.acquired, item.failed, item.interrupted, item.run];
-  const areNumbersSane =
+  const areNumbersValid =
     times.every(isTime) &&
-    counts.every((it) => it < mostCounted) &&
+    counts.every((it) => it < maxCount) &&
     Number.isSafeInteger(item.position) &&
     Number.isSafeInteger(item.addNumber);
-  return areNumbersSane && canBeTold(item);
+  return areNumbersValid && canBeForwarded(item);
 }
 
 /** @returns undefined if the response is malformed or has values out of range. */
-export function answerOfBytes(bytes: Uint8Array): FromQueue | undefined {
-  const message = messageOfBytes(FromQueueSchema, bytes.slice());
+export function decodeResponse(bytes: Uint8Array): FromQueue | undefined {
+  const message = tryDecode(FromQueueSchema, bytes.slice());
   const { kind } = message ?? {};
-  const isSane =
-    (kind?.case !== "item" || isSaneItem(kind.value)) &&
-    (kind?.case !== "page" || kind.value.items.every(isSaneItem)) &&
-    (kind?.case !== "receipts" || kind.value.receipts.every(isSaneReceipt)) &&
+  const isValid =
+    (kind?.case !== "item" || isValidItem(kind.value)) &&
+    (kind?.case !== "page" || kind.value.items.every(isValidItem)) &&
+    (kind?.case !== "receipts" || kind.value.receipts.every(isValidReceipt)) &&
     (kind?.case !== "offered" || isTime(kind.value.runningMs)) &&
-    (kind?.case !== "taken" || kind.value.leases.every(({ toSequence }) => isSafe(toSequence)));
-  return isSane ? message : undefined;
+    (kind?.case !== "taken" ||
+      kind.value.leases.every(({ toSequence }) => isSafeInteger(toSequence)));
+  return isValid ? message : undefined;
 }
 
-export function explainedOf({ state, reasons }: ExplanationView): QueueAnswer {
+export function explanationResponse({ state, reasons }: ExplanationView): QueueResponse {
   const told = reasons.map(({ code, message, facts }) => ({ code, message, facts: { ...facts } }));
   return { case: "explained", value: { state, reasons: told } };
 }
@@ -138,12 +139,12 @@ export function explanationOf({ state, reasons }: Explained): ExplanationView | 
   if (known === undefined) return undefined;
   const told = reasons.flatMap(({ code, message, facts = {} }) => {
     const knownCode = reasonCodes.find((it) => it === code);
-    return knownCode === undefined ? [] : [{ code: knownCode, message, facts: plain(facts) }];
+    return knownCode === undefined ? [] : [{ code: knownCode, message, facts: scalarFacts(facts) }];
   });
   return { state: known, reasons: told };
 }
 
-function plain(facts: JsonObject): ExplanationView["reasons"][number]["facts"] {
+function scalarFacts(facts: JsonObject): ExplanationView["reasons"][number]["facts"] {
   const entries = Object.entries(facts).flatMap(([name, fact]) =>
     fact === null || typeof fact === "object" ? [] : [[name, fact] as const],
   );

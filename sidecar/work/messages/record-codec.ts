@@ -17,7 +17,7 @@ import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import { varintSize } from "../../peers/transport/frames/frame.ts";
 import { FieldReader } from "./field-reader.ts";
 import { FieldWriter, isAscii, isUint32 } from "./field-writer.ts";
-import { messageOfBytes } from "./message-of-bytes.ts";
+import { tryDecode } from "./try-decode.ts";
 import { maxEntries } from "./work-decode.ts";
 
 /** Tags of proto/spillway/queues/v1/queues.proto. */
@@ -82,7 +82,7 @@ class FieldSizes implements Fields {
 }
 
 /** Encodes any item, with the generated codec if necessary. */
-export function bytesOfItem(item: Item): Uint8Array {
+export function encodeItem(item: Item): Uint8Array {
   const sizeBytes = itemSize(item);
   if (Number.isNaN(sizeBytes)) return toBinary(ItemSchema, item);
   const writer = new FieldWriter(sizeBytes);
@@ -178,18 +178,18 @@ function writeResult(to: Fields, run: number, result: Uint8Array): void {
 /**
  * All replicas share these slabs, because their payloads are freed in about the order of arrival.
  */
-const room = new SlabAllocator();
+const slabs = new SlabAllocator();
 
 /**
  * Decodes any request. Payloads are copied, because a view would keep the whole message in memory.
  * @returns undefined if the bytes are malformed.
  */
-export function decodeCall(bytes: Uint8Array): ToQueue | undefined {
+export function decodeToQueue(bytes: Uint8Array): ToQueue | undefined {
   const hot = decodeHotRecords(bytes);
   if (hot !== undefined) return hot;
-  const message = messageOfBytes(ToQueueSchema, bytes);
+  const message = tryDecode(ToQueueSchema, bytes);
   if (message?.kind.case !== "records") return message;
-  const copyOf = (view: Uint8Array): Uint8Array => room.copy(view, 0, view.length);
+  const copyOf = (view: Uint8Array): Uint8Array => slabs.copy(view, 0, view.length);
   for (const { item } of message.kind.value.records) {
     if (item === undefined) continue;
     item.request = copyOf(item.request);
@@ -201,7 +201,7 @@ export function decodeCall(bytes: Uint8Array): ToQueue | undefined {
 
 /** @returns undefined if the message needs the generated codec. Payloads are copied. */
 export function decodeHotRecords(bytes: Uint8Array): ToQueue | undefined {
-  const reader = new FieldReader(bytes, room);
+  const reader = new FieldReader(bytes, slabs);
   const call = BigInt(reader.number(callTag.call));
   if (!reader.chunk(callTag.records)) return undefined;
   const { end } = reader;

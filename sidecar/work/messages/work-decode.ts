@@ -21,8 +21,8 @@ import { workTag } from "./work-encode.ts";
 export const maxEntries = 1_000;
 
 /** @returns undefined if the message needs the generated codec. Payloads are copied to `slabs`. */
-export function decodeHotToDemand(bytes: Uint8Array, room: SlabAllocator): ToDemand | undefined {
-  const reader = new FieldReader(bytes, room);
+export function decodeHotToDemand(bytes: Uint8Array, slabs: SlabAllocator): ToDemand | undefined {
+  const reader = new FieldReader(bytes, slabs);
   let kind: ToDemand["kind"] | undefined;
   if (reader.chunk(workTag.toDemand.started)) kind = readStarted(reader);
   else if (reader.chunk(workTag.toDemand.complete)) kind = readComplete(reader);
@@ -34,9 +34,9 @@ export function decodeHotToDemand(bytes: Uint8Array, room: SlabAllocator): ToDem
 /** @returns undefined if the message needs the generated codec. Payloads are copied to `slabs`. */
 export function decodeHotToProvider(
   bytes: Uint8Array,
-  room: SlabAllocator,
+  slabs: SlabAllocator,
 ): ToProvider | undefined {
-  const reader = new FieldReader(bytes, room);
+  const reader = new FieldReader(bytes, slabs);
   let kind: ToProvider["kind"] | undefined;
   if (reader.chunk(workTag.toProvider.settled)) kind = readSettled(reader);
   else if (reader.chunk(workTag.toProvider.deliver)) kind = readDeliver(reader);

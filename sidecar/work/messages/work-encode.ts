@@ -97,8 +97,8 @@ function encodeComplete({ lease, result, $unknown }: Complete): Uint8Array | und
 }
 
 function encodeSettled({ leases, status, state, $unknown }: Settled): Uint8Array | undefined {
-  const odd = $unknown !== undefined || !leases.every(isPlainLease) || !isUint32(status);
-  if (odd || !isAscii(state)) return undefined;
+  const isUnusual = $unknown !== undefined || !leases.every(isPlainLease) || !isUint32(status);
+  if (isUnusual || !isAscii(state)) return undefined;
   const writer = writerOf(
     workTag.toProvider.settled,
     leasesSize(leases) + numberFieldSize(status) + chunkFieldSize(state.length),
@@ -130,8 +130,9 @@ function encodeDeliver({ items, $unknown }: Deliver): Uint8Array | undefined {
 /** @returns the size without tag and length, or undefined if the item needs the generated codec. */
 function deliverySize(item: Delivery): number | undefined {
   const { lease, ticket, request, attempt, deadlineMs = 0, traceparent, contractTag } = item;
-  const odd = item.$unknown !== undefined || !isPlainLease(lease) || !isUint32(attempt);
-  if (odd || !isUint32(deadlineMs) || !isAscii(ticket) || !isAscii(traceparent)) return undefined;
+  const isUnusual = item.$unknown !== undefined || !isPlainLease(lease) || !isUint32(attempt);
+  if (isUnusual || !isUint32(deadlineMs) || !isAscii(ticket) || !isAscii(traceparent))
+    return undefined;
   if (!isUint32(contractTag)) return undefined;
   const deadlineSize = item.deadlineMs === undefined ? 0 : 1 + varintSize(deadlineMs);
   return (

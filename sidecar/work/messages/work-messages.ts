@@ -54,12 +54,12 @@ export function encodeToProvider(message: ToProvider): Uint8Array {
  */
 export function decodeToDemand(
   bytes: Uint8Array,
-  room: SlabAllocator = new SlabAllocator(),
+  slabs: SlabAllocator = new SlabAllocator(),
 ): WorkDecodeResult<ToDemand> {
-  const hot = decodeHotToDemand(bytes, room);
+  const hot = decodeHotToDemand(bytes, slabs);
   return hot === undefined
-    ? decode(bytes, (copy) => readMessage(ToDemandSchema, copy), breachOfToDemand)
-    : bounded(hot, breachOfToDemand);
+    ? decode(bytes, (copy) => readMessage(ToDemandSchema, copy), validateToDemand)
+    : validated(hot, validateToDemand);
 }
 
 /**
@@ -68,18 +68,18 @@ export function decodeToDemand(
  */
 export function decodeToProvider(
   bytes: Uint8Array,
-  room: SlabAllocator = new SlabAllocator(),
+  slabs: SlabAllocator = new SlabAllocator(),
 ): WorkDecodeResult<ToProvider> {
-  const hot = decodeHotToProvider(bytes, room);
+  const hot = decodeHotToProvider(bytes, slabs);
   return hot === undefined
-    ? decode(bytes, (copy) => readMessage(ToProviderSchema, copy), breachOfToProvider)
-    : bounded(hot, breachOfToProvider);
+    ? decode(bytes, (copy) => readMessage(ToProviderSchema, copy), validateToProvider)
+    : validated(hot, validateToProvider);
 }
 
 function decode<M extends { kind: { case?: string | undefined } }>(
   bytes: Uint8Array,
   parse: (copy: Uint8Array) => M,
-  breachOf: (message: M) => string | undefined,
+  validate: (message: M) => string | undefined,
 ): WorkDecodeResult<M> {
   let value: M;
   try {
@@ -90,15 +90,15 @@ function decode<M extends { kind: { case?: string | undefined } }>(
     return { ok: false, reason: `the work message cannot be read: ${reason}` };
   }
   // A message type from a newer version is not an error. The engines ignore it.
-  return bounded(value, breachOf);
+  return validated(value, validate);
 }
 
-function bounded<M>(value: M, breachOf: (message: M) => string | undefined): WorkDecodeResult<M> {
-  const breach = breachOf(value);
-  return breach === undefined ? { ok: true, value } : { ok: false, reason: breach };
+function validated<M>(value: M, validate: (message: M) => string | undefined): WorkDecodeResult<M> {
+  const violation = validate(value);
+  return violation === undefined ? { ok: true, value } : { ok: false, reason: violation };
 }
 
-function breachOfToDemand(message: ToDemand): string | undefined {
+function validateToDemand(message: ToDemand): string | undefined {
   const kind = message.kind;
   switch (kind.case) {
     case "hello":
@@ -138,7 +138,7 @@ function breachOfToDemand(message: ToDemand): string | undefined {
   }
 }
 
-function breachOfToProvider(message: ToProvider): string | undefined {
+function validateToProvider(message: ToProvider): string | undefined {
   const kind = message.kind;
   switch (kind.case) {
     case "deliver":
@@ -146,18 +146,18 @@ function breachOfToProvider(message: ToProvider): string | undefined {
         tooMany("items", kind.value.items.length, workMessageLimits.deliveries) ??
         kind.value.items
           .map((item) => tooLong("ticket", item.ticket, workMessageLimits.nameLength))
-          .find((breach) => breach !== undefined)
+          .find((violation) => violation !== undefined)
       );
     case "admit":
       return (
         tooMany("kept leases", kind.value.kept.length, workMessageLimits.leases) ??
-        incarnationBreach(kind.value.incarnation)
+        validateIncarnation(kind.value.incarnation)
       );
     case "moved":
       return (
         tooMany("leases", kind.value.leases.length, workMessageLimits.leases) ??
         tooLong("node", kind.value.nodeId, workMessageLimits.nameLength) ??
-        incarnationBreach(kind.value.incarnation)
+        validateIncarnation(kind.value.incarnation)
       );
     case "settled":
       return (
@@ -174,7 +174,7 @@ function breachOfToProvider(message: ToProvider): string | undefined {
 }
 
 /** The incarnation is sent back in Hello, so it must fit a number exactly. */
-function incarnationBreach(incarnation: bigint): string | undefined {
+function validateIncarnation(incarnation: bigint): string | undefined {
   return incarnation > BigInt(Number.MAX_SAFE_INTEGER)
     ? `the incarnation is ${String(incarnation)}; allowed: ${String(Number.MAX_SAFE_INTEGER)}`
     : undefined;

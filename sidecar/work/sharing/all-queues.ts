@@ -10,25 +10,25 @@ import type { Demands } from "../demands.ts";
 import { mergePages } from "../item-pages.ts";
 import { itemViewOfMessage } from "../messages/item-messages.ts";
 import type { DeadItemsQuery, DeadItemsResult, ItemsPage, ItemsQuery } from "../work-service.ts";
-import type { QueueCalls } from "./queue-calls.ts";
+import type { QueueClient } from "./queue-client.ts";
 import type { OtherQueue, QueueDirectory } from "./queue-directory.ts";
 
 export interface AllQueuesComponents {
   readonly self: { readonly nodeId: NodeId };
   readonly wallClock: WallClock;
   readonly directory: Pick<QueueDirectory, "queuesOf">;
-  readonly callsTo: (queue: OtherQueue) => QueueCalls;
+  readonly clientFor: (queue: OtherQueue) => QueueClient;
 }
 
 type Action = "redrive" | "discard";
 
 /** Sends a call to this pod's queue and to all others, and merges the responses. */
 export class AllQueues {
-  readonly #own: Demands;
+  readonly #local: Demands;
   readonly #components: AllQueuesComponents;
 
-  constructor(own: Demands, components: AllQueuesComponents) {
-    this.#own = own;
+  constructor(local: Demands, components: AllQueuesComponents) {
+    this.#local = local;
     this.#components = components;
   }
 
@@ -36,14 +36,14 @@ export class AllQueues {
    * Every queue sends its page after the cursor. Pages are merged as they arrive, to limit memory.
    */
   async items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>> {
-    const own = this.#own.items(demand, query);
-    if (!own.ok) return own;
+    const local = this.#local.items(demand, query);
+    if (!local.ok) return local;
     const { self, directory } = this.#components;
     const { present, missing } = directory.queuesOf(demand);
     // After a hand-over, this pod's items are out of date.
-    const isGiven = this.#own.hosts.get(demand)?.isGiven === true;
-    const unavailable = isGiven ? [...missing, self.nodeId] : [...missing];
-    let merged: ItemsPage = isGiven ? { items: [], more: false } : own.value;
+    const isHandedOver = this.#local.hosts.get(demand)?.isHandedOver === true;
+    const unavailable = isHandedOver ? [...missing, self.nodeId] : [...missing];
+    let merged: ItemsPage = isHandedOver ? { items: [], more: false } : local.value;
     await Promise.all(
       present.map(async (nodeId) => {
         const page = await this.#pageOf({ demand, nodeId }, query);
@@ -51,7 +51,7 @@ export class AllQueues {
         else merged = mergePages(merged, page, query.limit);
       }),
     );
-    return { ok: true, value: { ...merged, ...named(unavailable) } };
+    return { ok: true, value: { ...merged, ...unavailablePodsOf(unavailable) } };
   }
 
   /**
@@ -64,31 +64,31 @@ export class AllQueues {
     action: Action,
     query: DeadItemsQuery,
   ): Promise<Result<DeadItemsResult>> {
-    const own = await this.#own.deadItems(demand, action, query);
-    if (!own.ok) return own;
+    const local = await this.#local.deadItems(demand, action, query);
+    if (!local.ok) return local;
     const { present, missing } = this.#components.directory.queuesOf(demand);
-    const ask = (nodeId: NodeId, limit: number) =>
+    const request = (nodeId: NodeId, limit: number) =>
       this.#deadItemsOf({ demand, nodeId }, action, { ...query, limit });
-    const counts = await Promise.all(present.map((nodeId) => ask(nodeId, 0)));
+    const counts = await Promise.all(present.map((nodeId) => request(nodeId, 0)));
     const unavailable = [...missing];
-    let { done, left } = own.value;
+    let { done, left } = local.value;
     let allowed = query.limit - done;
     for (const [index, nodeId] of present.entries()) {
       const counted = counts[index];
       const limit = Math.min(allowed, counted?.left ?? 0);
-      const result = limit === 0 ? counted : await ask(nodeId, limit);
+      const result = limit === 0 ? counted : await request(nodeId, limit);
       // A call without a response may have been carried out.
       allowed -= Math.min(limit, result?.done ?? limit);
       if (result === undefined) unavailable.push(nodeId);
       done += result?.done ?? 0;
       left += result?.left ?? 0;
     }
-    return { ok: true, value: { done, left, ...named(unavailable) } };
+    return { ok: true, value: { done, left, ...unavailablePodsOf(unavailable) } };
   }
 
   async #pageOf(queue: OtherQueue, query: ItemsQuery): Promise<ItemsPage | undefined> {
-    const { callsTo, wallClock } = this.#components;
-    const response = await callsTo(queue).ask({ case: "list", value: query });
+    const { clientFor, wallClock } = this.#components;
+    const response = await clientFor(queue).request({ case: "list", value: query });
     if (response?.case !== "page") return undefined;
     const nowEpochMs = wallClock.nowEpochMs();
     const items = response.value.items.flatMap((message) => {
@@ -105,11 +105,11 @@ export class AllQueues {
     { tickets = [], ...query }: DeadItemsQuery,
   ): Promise<DeadItemsResult | undefined> {
     const value = { ...query, tickets: [...tickets], discard: action === "discard" };
-    const response = await this.#components.callsTo(queue).ask({ case: "deadItems", value });
+    const response = await this.#components.clientFor(queue).request({ case: "deadItems", value });
     return response?.case === "deadItemsDone" ? response.value : undefined;
   }
 }
 
-function named(nodeIds: readonly NodeId[]): Pick<ItemsPage, "unavailablePods"> {
+function unavailablePodsOf(nodeIds: readonly NodeId[]): Pick<ItemsPage, "unavailablePods"> {
   return nodeIds.length === 0 ? {} : { unavailablePods: [...new Set(nodeIds)].sort() };
 }

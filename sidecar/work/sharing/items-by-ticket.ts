@@ -6,7 +6,7 @@
  * hand-over, a failover, or with its disk.
  *
  * **Search.** A pod looks in its own queue first, then asks the issuer, then all other pods in
- * parallel (queue-calls.ts). They respond from their own queue and never forward the request
+ * parallel (queue-client.ts). They respond from their own queue and never forward the request
  * (queue-responder.ts). The result is the first of these that applies:
  * - `UNKNOWN_DEMAND`: this pod does not have the Demand, so it cannot ask other pods.
  * - A pod has the item, and its response is passed on.
@@ -34,25 +34,25 @@ import { droppedOutcome, parseTicket, type TicketParts } from "../engine/index.t
 import { itemViewOfMessage } from "../messages/item-messages.ts";
 import { explanationOf, refusalOf } from "../messages/queue-messages.ts";
 import type { ExplanationView, ItemView, ProducerService } from "../work-service.ts";
-import { longestWaitMs } from "./queue-answers.ts";
+import { maxWaitMs } from "./queue-responder.ts";
 import { awayAt, doubtOf, inOtherProject, inTransit } from "./queue-away.ts";
-import type { Answered, QueueCalls } from "./queue-calls.ts";
-import { hearsOfOthersMs, type OtherQueue, type QueueDirectory } from "./queue-directory.ts";
+import type { CallResult, QueueClient } from "./queue-client.ts";
+import { discoveryDelayMs, type OtherQueue, type QueueDirectory } from "./queue-directory.ts";
 
 export interface ItemsByTicketComponents {
   readonly clock: Clock;
   readonly wallClock: WallClock;
   readonly timers: Timers;
   readonly directory: Pick<QueueDirectory, "queuesOf" | "checkIssuer">;
-  readonly callsTo: (queue: OtherQueue) => QueueCalls;
+  readonly clientFor: (queue: OtherQueue) => QueueClient;
 }
 
 /** A request about an item, and how to read its response. */
-interface Wish<T> {
+interface ItemRequest<T> {
   readonly verb: ItemVerb;
   readonly waitMs?: number;
   /** @returns undefined if the response is missing or has an unexpected type. */
-  readonly read: (answer: Answered, queue: OtherQueue) => T | undefined;
+  readonly read: (response: CallResult, queue: OtherQueue) => T | undefined;
 }
 
 /** The responses of the pods that do not have the item. */
@@ -65,13 +65,13 @@ interface Misses {
 type ByTicket = Pick<ProducerService, "item" | "explain" | "waitForItem" | "cancel" | "redrive">;
 
 /** The delay before a waiting call repeats its search. */
-const lookAgainMs = 500;
+const retryDelayMs = 500;
 
 /**
  * Limits concurrent searches, and how long a further one waits. Each issuer has its own semaphore,
  * so that an unavailable pod does not delay the tickets of others.
  */
-const searches = { permits: 1_000, maxWaitMs: 10_000 } as const;
+const searchLimits = { permits: 1_000, maxWaitMs: 10_000 } as const;
 
 /** The limit of concurrent waits at other pods. Further callers poll instead. */
 const maxWaits = 900;
@@ -79,45 +79,54 @@ const maxWaits = 900;
 const tooMany: Refusal = {
   code: "TOO_MANY_WAITERS",
   detail:
-    `Other pods are being asked for ${searches.permits} tickets at once, and this one has waited ` +
-    `for ${searches.maxWaitMs / 1_000} s. Try again later.`,
+    `Other pods are being asked for ${searchLimits.permits} tickets at once, and this one has waited ` +
+    `for ${searchLimits.maxWaitMs / 1_000} s. Try again later.`,
   retryAfterMs: 1_000,
 };
 
 /** Looks up, explains, cancels and redrives items, whichever pod has them. */
 export class ItemsByTicket implements ByTicket {
-  readonly #own: Demands;
+  readonly #local: Demands;
   readonly #components: ItemsByTicketComponents;
   readonly #startedMs: number;
   /** Keyed by issuer. Searches at all other pods share the empty key. */
   readonly #searches: KeyedSemaphore;
   #waits = 0;
 
-  constructor(own: Demands, components: ItemsByTicketComponents) {
-    this.#own = own;
+  constructor(local: Demands, components: ItemsByTicketComponents) {
+    this.#local = local;
     this.#components = components;
-    const deadline = { maxWaitMs: searches.maxWaitMs, timers: components.timers };
-    this.#searches = new KeyedSemaphore({ permits: searches.permits, deadline });
+    const deadline = { maxWaitMs: searchLimits.maxWaitMs, timers: components.timers };
+    this.#searches = new KeyedSemaphore({ permits: searchLimits.permits, deadline });
     this.#startedMs = components.clock.nowMs();
   }
 
   async item(ticket: string): Promise<Result<ItemView>> {
-    return this.#orElsewhere(ticket, this.#own.item(ticket), this.#wish(ItemVerb.LOOK));
+    return this.#localOrSearch(ticket, this.#local.item(ticket), this.#viewRequest(ItemVerb.LOOK));
   }
 
   async explain(ticket: string): Promise<Result<ExplanationView>> {
-    return this.#orElsewhere(ticket, this.#own.explain(ticket), {
+    return this.#localOrSearch(ticket, this.#local.explain(ticket), {
       verb: ItemVerb.EXPLAIN,
-      read: (answer) => (answer?.case === "explained" ? explanationOf(answer.value) : undefined),
+      read: (response) =>
+        response?.case === "explained" ? explanationOf(response.value) : undefined,
     });
   }
 
   async cancel(ticket: string): Promise<Result<ItemView>> {
-    return this.#orElsewhere(ticket, await this.#own.cancel(ticket), this.#wish(ItemVerb.CANCEL));
+    return this.#localOrSearch(
+      ticket,
+      await this.#local.cancel(ticket),
+      this.#viewRequest(ItemVerb.CANCEL),
+    );
   }
 
   async redrive(ticket: string): Promise<Result<ItemView>> {
-    return this.#orElsewhere(ticket, await this.#own.redrive(ticket), this.#wish(ItemVerb.REDRIVE));
+    return this.#localOrSearch(
+      ticket,
+      await this.#local.redrive(ticket),
+      this.#viewRequest(ItemVerb.REDRIVE),
+    );
   }
 
   /** During the wait, the item may move to any pod, including this one. */
@@ -128,40 +137,40 @@ export class ItemsByTicket implements ByTicket {
   ): Promise<Result<ItemView>> {
     const { clock } = this.#components;
     const untilMs = clock.nowMs() + waitMs;
-    const leftMs = (): number => Math.max(0, untilMs - clock.nowMs());
+    const remainingMs = (): number => Math.max(0, untilMs - clock.nowMs());
     for (;;) {
-      const beganMs = clock.nowMs();
-      const own = await this.#own.waitForItem(ticket, leftMs(), signal);
-      const found = await this.#waitElsewhere(ticket, own, Math.min(leftMs(), longestWaitMs));
-      const isOver = leftMs() === 0 || signal?.aborted === true || this.#own.isClosed;
+      const startedMs = clock.nowMs();
+      const local = await this.#local.waitForItem(ticket, remainingMs(), signal);
+      const found = await this.#waitAtOtherPods(ticket, local, Math.min(remainingMs(), maxWaitMs));
+      const isOver = remainingMs() === 0 || signal?.aborted === true || this.#local.isClosed;
       if (isOver || (found.ok && found.value.outcome !== undefined)) return found;
       if (!found.ok && found.refusal.code !== "QUEUE_AWAY") return found;
       // Another pod may respond at once, whatever wait was requested.
-      if (clock.nowMs() < beganMs + lookAgainMs) await this.#pause(lookAgainMs);
+      if (clock.nowMs() < startedMs + retryDelayMs) await this.#pause(retryDelayMs);
     }
   }
 
-  async #waitElsewhere(
+  async #waitAtOtherPods(
     ticket: string,
-    own: Result<ItemView>,
+    local: Result<ItemView>,
     waitMs: number,
   ): Promise<Result<ItemView>> {
-    if (!isLost(own)) return own;
-    const wish = this.#wish(ItemVerb.LOOK);
-    if (this.#waits >= maxWaits) return this.#orElsewhere(ticket, own, wish);
+    if (!isLost(local)) return local;
+    const request = this.#viewRequest(ItemVerb.LOOK);
+    if (this.#waits >= maxWaits) return this.#localOrSearch(ticket, local, request);
     this.#waits += 1;
     try {
-      return (await this.#search(ticket, { ...wish, waitMs })) ?? own;
+      return (await this.#search(ticket, { ...request, waitMs })) ?? local;
     } finally {
       this.#waits -= 1;
     }
   }
 
-  #wish(verb: ItemVerb): Wish<ItemView> {
+  #viewRequest(verb: ItemVerb): ItemRequest<ItemView> {
     return {
       verb,
-      read: (answer, { demand }) =>
-        answer?.case === "item" ? this.#viewOf(answer.value, demand) : undefined,
+      read: (response, { demand }) =>
+        response?.case === "item" ? this.#viewOf(response.value, demand) : undefined,
     };
   }
 
@@ -169,33 +178,37 @@ export class ItemsByTicket implements ByTicket {
     return itemViewOfMessage(item, demand, this.#components.wallClock.nowEpochMs());
   }
 
-  async #orElsewhere<T>(ticket: string, own: Result<T>, wish: Wish<T>): Promise<Result<T>> {
-    return isLost(own) ? ((await this.#search(ticket, wish)) ?? own) : own;
+  async #localOrSearch<T>(
+    ticket: string,
+    local: Result<T>,
+    request: ItemRequest<T>,
+  ): Promise<Result<T>> {
+    return isLost(local) ? ((await this.#search(ticket, request)) ?? local) : local;
   }
 
   /** Asks the issuer of the ticket, then all other pods. @returns undefined if the item is lost. */
-  async #search<T>(ticket: string, wish: Wish<T>): Promise<Result<T> | undefined> {
+  async #search<T>(ticket: string, request: ItemRequest<T>): Promise<Result<T> | undefined> {
     const parts = parseTicket(ticket);
     if (parts === undefined) return undefined;
     const { demand, nodeId: issuer } = parts;
     const { present } = this.#components.directory.queuesOf(demand);
     const misses: Misses = { responded: new Set(), refusals: [] };
-    const ask = (nodeId: NodeId) => this.#ask({ demand, nodeId }, ticket, wish, misses);
+    const query = (nodeId: NodeId) => this.#query({ demand, nodeId }, ticket, request, misses);
     const issuers = present.filter((nodeId) => nodeId === issuer);
     const others = present.filter((nodeId) => nodeId !== issuer);
-    for (const [name, some] of [[issuer, issuers] as const, ["", others] as const]) {
-      if (some.length === 0) continue;
-      const search = () => firstOf(some.map(ask));
+    for (const [name, pods] of [[issuer, issuers] as const, ["", others] as const]) {
+      if (pods.length === 0) continue;
+      const search = () => firstDefined(pods.map(query));
       // Waits have their own limit, `maxWaits`.
       const found: SemaphoreResult<Result<T> | undefined> =
-        wish.waitMs === undefined
+        request.waitMs === undefined
           ? await this.#searches.run(name, search)
           : { type: "done", value: await search() };
       if (found.type !== "done") return { ok: false, refusal: tooMany };
       if (found.value !== undefined) return found.value;
     }
     // The item may have moved to this pod during the search.
-    const refusal = isLost(this.#own.item(ticket)) ? this.#whyNotLost(parts, misses) : inTransit;
+    const refusal = isLost(this.#local.item(ticket)) ? this.#whyNotLost(parts, misses) : inTransit;
     return refusal && { ok: false, refusal };
   }
 
@@ -204,7 +217,7 @@ export class ItemsByTicket implements ByTicket {
    */
   #whyNotLost(ticket: TicketParts, { responded, refusals }: Misses): Refusal | undefined {
     const { clock, directory } = this.#components;
-    const host = this.#own.hosts.get(ticket.demand);
+    const host = this.#local.hosts.get(ticket.demand);
     if (host === undefined) return inTransit;
     if (host.hasDropped(ticket) || refusals.some(({ code }) => code === "OUTCOME_DROPPED")) {
       return droppedOutcome();
@@ -214,30 +227,30 @@ export class ItemsByTicket implements ByTicket {
     const issuer = directory.checkIssuer(ticket.nodeId, queues);
     if (issuer === "missing") return awayAt([ticket.nodeId]);
     if (issuer === "otherProject") return inOtherProject;
-    const silent = queues.present.filter((nodeId) => !responded.has(nodeId));
-    const isNew = !queues.hasRoster && clock.nowMs() < this.#startedMs + hearsOfOthersMs;
-    const missing = [...queues.missing, ...silent];
+    const unresponsive = queues.present.filter((nodeId) => !responded.has(nodeId));
+    const isNew = !queues.hasRoster && clock.nowMs() < this.#startedMs + discoveryDelayMs;
+    const missing = [...queues.missing, ...unresponsive];
     return doubtOf(host, { ...queues, missing }) ?? refusals[0] ?? (isNew ? inTransit : undefined);
   }
 
   /** @returns undefined if the pod does not return the item. `misses` then records its response. */
-  async #ask<T>(
+  async #query<T>(
     queue: OtherQueue,
     ticket: string,
-    { verb, waitMs = 0, read }: Wish<T>,
+    { verb, waitMs = 0, read }: ItemRequest<T>,
     misses: Misses,
   ): Promise<Result<T> | undefined> {
     // The remaining time is usually fractional, and the field is an integer.
     const value = { ticket, verb, waitMs: Math.ceil(waitMs) };
-    const calls = this.#components.callsTo(queue);
+    const client = this.#components.clientFor(queue);
     // One request is already probing the pod. More would only hold permits until they time out.
-    if (calls.isSilent) return undefined;
-    const answer = await calls.ask({ case: "item", value }, waitMs);
-    if (answer?.case !== "refused") {
-      const found = read(answer, queue);
+    if (client.isUnresponsive) return undefined;
+    const response = await client.request({ case: "item", value }, waitMs);
+    if (response?.case !== "refused") {
+      const found = read(response, queue);
       return found === undefined ? undefined : { ok: true, value: found };
     }
-    const refusal = refusalOf(answer.value);
+    const refusal = refusalOf(response.value);
     // The Demand has just been removed from that pod, which may still retain its items.
     if (refusal?.code === "UNKNOWN_DEMAND") return undefined;
     const isMiss = refusal?.code === "QUEUE_AWAY" || refusal?.code === "OUTCOME_DROPPED";
@@ -254,19 +267,19 @@ export class ItemsByTicket implements ByTicket {
   }
 }
 
-function isLost(own: Result<unknown>): boolean {
-  return !own.ok && own.refusal.code === "QUEUE_LOST";
+function isLost(local: Result<unknown>): boolean {
+  return !local.ok && local.refusal.code === "QUEUE_LOST";
 }
 
 /** Resolves to the first defined result, or to undefined if there is none. */
-function firstOf<T>(answers: readonly Promise<T | undefined>[]): Promise<T | undefined> {
+function firstDefined<T>(responses: readonly Promise<T | undefined>[]): Promise<T | undefined> {
   return new Promise((resolve) => {
-    let left = answers.length;
-    if (left === 0) resolve(undefined);
-    for (const answer of answers) {
-      void answer.then((value) => {
-        left -= 1;
-        if (value !== undefined || left === 0) resolve(value);
+    let pending = responses.length;
+    if (pending === 0) resolve(undefined);
+    for (const response of responses) {
+      void response.then((value) => {
+        pending -= 1;
+        if (value !== undefined || pending === 0) resolve(value);
       });
     }
   });

@@ -5,7 +5,7 @@ import type { DemandHost } from "../demand-host.ts";
 import type { QueuesOfDemand } from "./queue-directory.ts";
 
 /** The maximum number of pods that one refusal lists. */
-const maxNamed = 5;
+const maxListedPods = 5;
 
 function away(detail: string): Refusal {
   return { code: "QUEUE_AWAY", detail, retryAfterMs: 1_000 };
@@ -31,9 +31,9 @@ const onUnknownClaim = away(
 
 /** The refusal if these unreachable pods may have the item. */
 export function awayAt(nodeIds: readonly NodeId[]): Refusal {
-  const more = nodeIds.length > maxNamed ? ` and ${nodeIds.length - maxNamed} more` : "";
+  const more = nodeIds.length > maxListedPods ? ` and ${nodeIds.length - maxListedPods} more` : "";
   return away(
-    `The item may be in a queue that does not respond: ${nodeIds.slice(0, maxNamed).join(", ")}` +
+    `The item may be in a queue that does not respond: ${nodeIds.slice(0, maxListedPods).join(", ")}` +
       `${more}. Try again. If this lasts, run \`spillway status\`.`,
   );
 }

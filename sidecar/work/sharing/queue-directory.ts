@@ -43,10 +43,10 @@ export interface QueuesOfDemand {
  * A pod that has just started may need this long to discover the others, by their next
  * announcement.
  */
-export const hearsOfOthersMs = 7_000;
+export const discoveryDelayMs = 7_000;
 
 /** The limits of the remembered pods. Beyond them, the oldest entry is evicted. */
-const remembered = { departed: 10_000, issuers: 32, terminated: 10_000 } as const;
+const limits = { departed: 10_000, issuers: 32, terminated: 10_000 } as const;
 
 /** Knows the other queues of each Demand of this pod. */
 export class QueueDirectory {
@@ -54,10 +54,10 @@ export class QueueDirectory {
   readonly #discovered: () => ReadonlyMap<string, readonly OtherPod[]>;
   #rosters: ReadonlyMap<string, QueueRoster | undefined> = new Map();
   readonly #present = new Map<string, ReadonlySet<NodeId>>();
-  readonly #departed = new RecentMap<string, OtherQueue>(remembered.departed);
+  readonly #departed = new RecentMap<string, OtherQueue>(limits.departed);
   /** The unknown issuers of requested tickets. Visitors can invent any number of them. */
-  readonly #issuers = new RecentMap<NodeId, true>(remembered.issuers);
-  readonly #terminated = new RecentMap<NodeId, true>(remembered.terminated);
+  readonly #issuers = new RecentMap<NodeId, true>(limits.issuers);
+  readonly #terminated = new RecentMap<NodeId, true>(limits.terminated);
 
   /** @param discovered the other pods of each Demand, as discovery lists them now. */
   constructor(self: NodeId, discovered: () => ReadonlyMap<string, readonly OtherPod[]>) {

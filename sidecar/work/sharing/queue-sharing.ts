@@ -5,12 +5,12 @@ import { NamedLinks } from "../../peers/named-links.ts";
 import type { Demands } from "../demands.ts";
 import type { CopyAnswer, CopyRequest, KnownPods, OtherPod } from "../engine/index.ts";
 import type { HostComponents } from "../host-components.ts";
-import { QueueAnswers } from "./queue-answers.ts";
-import { bytesOfAnswer, type QueueAnswer } from "../messages/queue-messages.ts";
+import { QueueResponder } from "./queue-responder.ts";
+import { encodeResponse, type QueueResponse } from "../messages/queue-messages.ts";
 import { AllQueues } from "./all-queues.ts";
 import { ItemsByTicket } from "./items-by-ticket.ts";
-import { hearsOfOthersMs, type OtherQueue, QueueDirectory } from "./queue-directory.ts";
-import { type Answered, QueueCalls, queuesService } from "./queue-calls.ts";
+import { discoveryDelayMs, type OtherQueue, QueueDirectory } from "./queue-directory.ts";
+import { type CallResult, QueueClient, queuesService } from "./queue-client.ts";
 
 export interface QueueSharingComponents
   extends Pick<HostComponents, "self" | "clock" | "wallClock" | "timers" | "logger" | "memory"> {
@@ -20,15 +20,15 @@ export interface QueueSharingComponents
 }
 
 /** A client that has been idle for this long is closed. */
-const idleMs = 30_000;
+const idleTimeoutMs = 30_000;
 
 /**
  * How long a pod may keep its channels after it has left the Demand. A pod that was deleted by
  * force still runs for a while, and its backup must get these last changes.
  */
-const leavingMs = 30_000;
+const leaveGraceMs = 30_000;
 
-const ending: QueueAnswer = { case: "ending", value: {} };
+const ending: QueueResponse = { case: "ending", value: {} };
 
 /**
  * Connects this pod's queues with the queues that other pods have for the same Demands. It owns the
@@ -42,9 +42,12 @@ export class QueueSharing {
   readonly #demands: Demands;
   readonly #components: QueueSharingComponents;
   readonly #served: NamedLinks;
-  readonly #calls = new Map<string, { readonly queue: OtherQueue; readonly calls: QueueCalls }>();
+  readonly #clients = new Map<
+    string,
+    { readonly queue: OtherQueue; readonly client: QueueClient }
+  >();
   /** The incoming channels, by Demand. */
-  readonly #links = new Map<string, Map<LinkId, NodeId>>();
+  readonly #channels = new Map<string, Map<LinkId, NodeId>>();
   /**
    * Pods that left the Demand with an open channel, each with a function that cancels its timer.
    */
@@ -52,7 +55,7 @@ export class QueueSharing {
   /** The other pods of each Demand, as last reported to its host. */
   readonly #pods = new Map<string, readonly OtherPod[]>();
   readonly #startedMs: number;
-  #cancelLook: (() => void) | undefined;
+  #cancelSweep: (() => void) | undefined;
   readonly #stopSamples: (() => void) | undefined;
 
   constructor(demands: Demands, components: QueueSharingComponents) {
@@ -60,18 +63,18 @@ export class QueueSharing {
     this.#components = components;
     this.#startedMs = components.clock.nowMs();
     this.#stopSamples = components.memory?.listen(({ level, excessBytes }) => {
-      if (level === "critical" && excessBytes > 0) this.#dropCopies();
+      if (level === "critical" && excessBytes > 0) this.#dropReplicas();
     });
     this.#served = new NamedLinks(components.neighbourhood.links, queuesService);
     this.directory = new QueueDirectory(components.self.nodeId, components.queues);
-    const callsTo = (queue: OtherQueue): QueueCalls => this.#callsTo(queue);
-    const withOthers = { ...components, directory: this.directory, callsTo };
+    const clientFor = (queue: OtherQueue): QueueClient => this.#clientFor(queue);
+    const withOthers = { ...components, directory: this.directory, clientFor };
     this.items = new ItemsByTicket(demands, withOthers);
     this.allQueues = new AllQueues(demands, withOthers);
   }
 
   /** Call it when a queue of this pod or of another pod has appeared or disappeared. */
-  review(): void {
+  refresh(): void {
     const queues = this.#components.queues();
     for (const name of this.#pods.keys()) {
       if (queues.has(name)) continue;
@@ -79,7 +82,7 @@ export class QueueSharing {
       this.#served.serve(name, undefined);
     }
     for (const [name, pods] of queues) {
-      if (isSame(this.#pods.get(name), pods)) continue;
+      if (isSamePods(this.#pods.get(name), pods)) continue;
       this.directory.update(name, pods);
       this.#noteLeaving(name, pods);
       this.#pods.set(name, pods);
@@ -94,33 +97,33 @@ export class QueueSharing {
    */
   knownPods(demand: string, expectsPods: boolean): KnownPods {
     const { present, missing, hasRoster } = this.directory.queuesOf(demand);
-    const isNew = this.#components.clock.nowMs() < this.#startedMs + hearsOfOthersMs;
+    const isNew = this.#components.clock.nowMs() < this.#startedMs + discoveryDelayMs;
     const isEarly = isNew && expectsPods && !hasRoster;
     // A stranded disk is from an earlier run of `spillway up`, whose producers have ended.
-    const isSilent = missing.some((nodeId) => !this.directory.isStranded(demand, nodeId));
-    return { present, isComplete: !isEarly && !isSilent };
+    const hasMissing = missing.some((nodeId) => !this.directory.isStranded(demand, nodeId));
+    return { present, isComplete: !isEarly && !hasMissing };
   }
 
   /** See `DemandHostEvents`. */
-  async askPod(queue: OtherQueue, request: CopyRequest): Promise<CopyAnswer | undefined> {
-    const answer = await this.#asked(queue, request);
-    switch (answer?.case) {
+  async requestPod(queue: OtherQueue, request: CopyRequest): Promise<CopyAnswer | undefined> {
+    const response = await this.#request(queue, request);
+    switch (response?.case) {
       case "offered":
       case "kept":
       case "taken":
       case "claimed":
       case "receipts":
       case "refused":
-        return answer;
+        return response;
       default:
         return undefined;
     }
   }
 
   /** A request that cannot be encoded gets no response, and does not end the process. */
-  async #asked(queue: OtherQueue, request: CopyRequest): Promise<Answered> {
+  async #request(queue: OtherQueue, request: CopyRequest): Promise<CallResult> {
     try {
-      return await this.#callsTo(queue).ask(request);
+      return await this.#clientFor(queue).request(request);
     } catch (error) {
       const { demand, nodeId } = queue;
       this.#components.logger.error({ err: error, demand, nodeId }, "cannot ask another pod");
@@ -129,19 +132,19 @@ export class QueueSharing {
   }
 
   /** See `DemandHostEvents`. */
-  tellEnding(demand: string): void {
-    for (const link of this.#links.get(demand)?.keys() ?? []) {
-      this.#components.neighbourhood.links.send(link, bytesOfAnswer(0n, ending));
+  announceShutdown(demand: string): void {
+    for (const channel of this.#channels.get(demand)?.keys() ?? []) {
+      this.#components.neighbourhood.links.send(channel, encodeResponse(0n, ending));
     }
   }
 
   #noteLeaving(demand: string, staying: readonly OtherPod[]): void {
-    const linked = new Set(this.#links.get(demand)?.values());
-    for (const { nodeId } of staying) linked.delete(nodeId);
+    const connected = new Set(this.#channels.get(demand)?.values());
+    for (const { nodeId } of staying) connected.delete(nodeId);
     for (const { nodeId } of this.#pods.get(demand) ?? []) {
-      if (!linked.has(nodeId)) continue;
+      if (!connected.has(nodeId)) continue;
       const queue = { demand, nodeId };
-      const cancel = this.#components.timers.after(leavingMs, () => {
+      const cancel = this.#components.timers.after(leaveGraceMs, () => {
         this.#leaving.delete(queue);
         this.#serve(demand);
       });
@@ -155,92 +158,97 @@ export class QueueSharing {
     const leaving = [...this.#leaving.keys()].filter(({ demand }) => demand === name);
     this.#served.serve(name, {
       from: new Set([...pods, ...leaving].map(({ nodeId }) => nodeId)),
-      accept: (link, peer) => this.#accept(name, link, peer),
+      accept: (channel, peer) => this.#accept(name, channel, peer),
     });
   }
 
-  #dropCopies(): void {
+  #dropReplicas(): void {
     for (const name of this.#pods.keys()) {
-      if (this.#demands.hosts.get(name)?.dropCopies() !== true) continue;
+      if (this.#demands.hosts.get(name)?.dropReplicas() !== true) continue;
       // Closing its channel tells a primary that its replica is lost, so that it makes a new one.
       this.#served.serve(name, undefined);
       this.#serve(name);
     }
   }
 
-  #accept(demand: string, link: LinkId, pod: LinkPeer): LinkOwner {
+  #accept(demand: string, channel: LinkId, pod: LinkPeer): LinkOwner {
     const { neighbourhood, wallClock, logger } = this.#components;
-    const components = { links: neighbourhood.links, wallClock, logger, directory: this.directory };
-    const answers = new QueueAnswers({ demand, pod }, this.#demands, components);
-    const links = this.#links.get(demand) ?? new Map<LinkId, NodeId>();
-    this.#links.set(demand, links.set(link, pod.nodeId));
+    const components = {
+      channels: neighbourhood.links,
+      wallClock,
+      logger,
+      directory: this.directory,
+    };
+    const responder = new QueueResponder({ demand, pod }, this.#demands, components);
+    const links = this.#channels.get(demand) ?? new Map<LinkId, NodeId>();
+    this.#channels.set(demand, links.set(channel, pod.nodeId));
     return {
       onMessage: (from, message) => {
-        answers.onMessage(from, message);
+        responder.onMessage(from, message);
       },
       onLost: () => {
-        links.delete(link);
-        answers.onLost();
-        this.#demands.hosts.get(demand)?.ownerLost(pod.nodeId);
+        links.delete(channel);
+        responder.onLost();
+        this.#demands.hosts.get(demand)?.primaryLost(pod.nodeId);
       },
     };
   }
 
   close(): void {
-    this.#cancelLook?.();
+    this.#cancelSweep?.();
     this.#stopSamples?.();
     for (const cancel of this.#leaving.values()) cancel();
-    for (const { calls } of this.#calls.values()) calls.close();
-    this.#calls.clear();
+    for (const { client } of this.#clients.values()) client.close();
+    this.#clients.clear();
   }
 
-  #callsTo(queue: OtherQueue): QueueCalls {
+  #clientFor(queue: OtherQueue): QueueClient {
     const key = `${queue.nodeId}/${queue.demand}`;
-    const known = this.#calls.get(key)?.calls;
+    const known = this.#clients.get(key)?.client;
     if (known !== undefined) return known;
     const { neighbourhood, ...components } = this.#components;
     const { nodeId, demand } = queue;
-    const calls = new QueueCalls(
+    const client = new QueueClient(
       queue,
       { ...components, links: neighbourhood.links },
       {
-        ending: () => this.#demands.hosts.get(demand)?.podEnding(nodeId),
+        stopping: () => this.#demands.hosts.get(demand)?.podStopping(nodeId),
         lost: () => this.#demands.hosts.get(demand)?.podLost(nodeId),
       },
     );
-    this.#calls.set(key, { queue, calls });
-    this.#want();
-    this.#lookLater();
-    return calls;
+    this.#clients.set(key, { queue, client });
+    this.#updateWanted();
+    this.#scheduleSweep();
+    return client;
   }
 
-  #want(): void {
-    const nodeIds = new Set([...this.#calls.values()].map(({ queue }) => queue.nodeId));
+  #updateWanted(): void {
+    const nodeIds = new Set([...this.#clients.values()].map(({ queue }) => queue.nodeId));
     this.#components.neighbourhood.want(queuesService, nodeIds);
   }
 
-  #lookLater(): void {
-    this.#cancelLook ??= this.#components.timers.after(idleMs, () => {
-      this.#cancelLook = undefined;
-      const untilMs = this.#components.clock.nowMs() - idleMs;
-      for (const [key, { calls, queue }] of this.#calls) {
+  #scheduleSweep(): void {
+    this.#cancelSweep ??= this.#components.timers.after(idleTimeoutMs, () => {
+      this.#cancelSweep = undefined;
+      const untilMs = this.#components.clock.nowMs() - idleTimeoutMs;
+      for (const [key, { client, queue }] of this.#clients) {
         // The channel to a backup stays open, because the backup announces its shutdown on it.
-        const { copyPods = [] } = this.#demands.hosts.get(queue.demand) ?? {};
-        if (calls.idleSinceMs > untilMs || copyPods.includes(queue.nodeId)) continue;
-        calls.close();
-        this.#calls.delete(key);
+        const { backupPods = [] } = this.#demands.hosts.get(queue.demand) ?? {};
+        if (client.idleSinceMs > untilMs || backupPods.includes(queue.nodeId)) continue;
+        client.close();
+        this.#clients.delete(key);
       }
-      this.#want();
-      if (this.#calls.size > 0) this.#lookLater();
+      this.#updateWanted();
+      if (this.#clients.size > 0) this.#scheduleSweep();
     });
   }
 }
 
-function isSame(before: readonly OtherPod[] | undefined, now: readonly OtherPod[]): boolean {
-  const starts = new Map(before?.map(({ nodeId, incarnation }) => [nodeId, incarnation]));
+function isSamePods(before: readonly OtherPod[] | undefined, now: readonly OtherPod[]): boolean {
+  const incarnations = new Map(before?.map(({ nodeId, incarnation }) => [nodeId, incarnation]));
   return (
     before !== undefined &&
-    starts.size === now.length &&
-    now.every((it) => starts.has(it.nodeId) && starts.get(it.nodeId) === it.incarnation)
+    incarnations.size === now.length &&
+    now.every((it) => incarnations.has(it.nodeId) && incarnations.get(it.nodeId) === it.incarnation)
   );
 }

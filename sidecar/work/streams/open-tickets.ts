@@ -90,9 +90,9 @@ export class OpenTickets {
   /** Cancels an item. For a ticket of this stream, it retries while the queue is unreachable. */
   async cancel(ticket: string): Promise<void> {
     const cancelled = await this.#components.work.cancel(ticket);
-    const isHeard =
+    const isDelivered =
       cancelled.ok || cancelled.refusal.code === "ALREADY_ENDED" || isFinal(cancelled.refusal);
-    if (isHeard || !this.#numbers.has(ticket)) return;
+    if (isDelivered || !this.#numbers.has(ticket)) return;
     this.#toCancel.add(ticket);
     this.#pollLater(ticket);
   }

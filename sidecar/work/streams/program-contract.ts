@@ -69,8 +69,8 @@ export class ProgramContract {
     if (request !== used.request || response !== used.response) {
       const kind = this.#owner === "demand" ? "Demand" : "Capability";
       return (
-        `The contract of the ${kind} ${this.#name} is ${shown({ request, response })}, but this ` +
-        `program uses ${shown(used)}. Change one of them.`
+        `The contract of the ${kind} ${this.#name} is ${formatNames({ request, response })}, but this ` +
+        `program uses ${formatNames(used)}. Change one of them.`
       );
     }
     const { descriptorSet } = contract;
@@ -83,6 +83,6 @@ export class ProgramContract {
   }
 }
 
-function shown(names: ContractNames): string {
+function formatNames(names: ContractNames): string {
   return jsonNameOf(names) === undefined ? `${names.request} and ${names.response}` : names.request;
 }

@@ -45,7 +45,7 @@ import type { Refusal, Result } from "../../http/refusal.ts";
 import { contractOf } from "../http/work-context.ts";
 import type {
   ApplicationErrorView,
-  LeaseVerb,
+  Settlement,
   PulledItem,
   Unsubscribe,
   WorkService,
@@ -285,13 +285,13 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
       this.#submit(delivery, { verb: "complete", result: result.value });
       return;
     }
-    this.#work.tellRefusedResult(delivery.lease, withoutQuotation(result.refusal));
+    this.#work.reportRefusedResult(delivery.lease, withoutQuotation(result.refusal));
     this.#refused(delivery, result.refusal);
   }
 
-  #submit(delivery: Delivery, verb: LeaseVerb): void {
+  #submit(delivery: Delivery, settlement: Settlement): void {
     this.#settlements += 1;
-    void this.#work.settle(delivery.lease, verb).then((settled) => {
+    void this.#work.settle(delivery.lease, settlement).then((settled) => {
       this.#settlements -= 1;
       if (!settled.ok && !delivery.isCancelled) this.#refused(delivery, settled.refusal);
       this.#continueShutdown();

@@ -13,7 +13,7 @@ import { keptStateFolder, nameFolder } from "../../../cli/up/folder-name.ts";
 import { replicaPaths } from "../../../cli/up/state-folder.ts";
 import { ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { silentLogger } from "../../../runtime/index.ts";
-import { QueueLog } from "../../../sidecar/store/queue-log.ts";
+import { WriteAheadLog } from "../../../sidecar/store/write-ahead-log.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { FolderContent } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../support/manifests.ts";
@@ -188,9 +188,9 @@ async function strand(): Promise<void> {
   vi.stubEnv("XDG_STATE_HOME", home);
   const folder = keptStateFolder(join(home, "spillway", nameFolder(places.folder).hash8), "gone-0");
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const log = new QueueLog(folder, silentLogger);
+  const log = new WriteAheadLog(folder, silentLogger);
   const bytes = toBinary(ItemSchema, create(ItemSchema, { state: "ready" }));
-  await log.write("stranded", { items: [{ key: "ticket", bytes }], isWhole: true }, Date.now());
+  await log.write("stranded", { items: [{ key: "ticket", bytes }], isSnapshot: true }, Date.now());
   await log.close();
 }
 

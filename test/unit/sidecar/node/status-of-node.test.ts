@@ -139,7 +139,7 @@ describe("multicast", () => {
     const find = findingsOf(provider, on());
     find(0);
     const sighting = { nodeId: "producer", endpoints: [], ttlMs: 60_000 };
-    provider.node.tell({ type: "sighted", source: "multicast", sighting });
+    provider.node.notify({ type: "sighted", source: "multicast", sighting });
     expect(find(1)).toMatchObject({ reachability: REACHABLE, heard: 1, known: 1 });
   });
 });

@@ -21,7 +21,7 @@ import {
   openSocketPlace,
   takeQueueFolder,
 } from "../../../../sidecar/process/pod-folders.ts";
-import { LateQueueLog } from "../../../../sidecar/store/queue-log.ts";
+import { LazyWriteAheadLog } from "../../../../sidecar/store/write-ahead-log.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
 import { isRoot, skipUnless } from "../../../support/skip-unless.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
@@ -60,8 +60,8 @@ describe("a volume for queues that outlive their pod", () => {
       renameSync(join(volume, "spillway"), join(volume, "away"));
       mkdirSync(join(volume, "spillway"));
       for (const folder of [volume, join(volume, "spillway")]) plant(folder);
-      const queues = new LateQueueLog({ stateFolder, stateBytes: 0n }, silentLogger);
-      await queues.open().write("thumbs", { items: [], isWhole: true }, 0);
+      const queues = new LazyWriteAheadLog({ stateFolder, stateBytes: 0n }, silentLogger);
+      await queues.open().write("thumbs", { items: [], isSnapshot: true }, 0);
       await queues.close();
       expect(readFileSync(join(state, "key"), "utf8")).toBe("secret");
       expect(readdirSync(state)).toEqual(["key"]);

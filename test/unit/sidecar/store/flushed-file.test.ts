@@ -1,32 +1,32 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { flushFile, forgetTornFile } from "../../../../sidecar/store/flushed-file.ts";
+import { flushFile, discardIfTorn } from "../../../../sidecar/store/flushed-file.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 /** A file that was opened for writing when the machine had started as `before`. */
 function written(before: string): string {
   const file = join(temporaryFolder(), "records.mdb");
-  forgetTornFile(file, before);
+  discardIfTorn(file, before);
   writeFileSync(file, "records");
   return file;
 }
 
 test("a process that was killed finds its file again", () => {
   const file = written("Monday");
-  expect(forgetTornFile(file, "Monday")).toBe(false);
+  expect(discardIfTorn(file, "Monday")).toBe(false);
   expect(existsSync(file)).toBe(true);
 });
 
 test("a file that was open when the machine failed is forgotten", () => {
   const file = written("Monday");
-  expect(forgetTornFile(file, "Tuesday")).toBe(true);
+  expect(discardIfTorn(file, "Tuesday")).toBe(true);
   expect(existsSync(file)).toBe(false);
 });
 
 test("a file that was closed before the machine started again is used, once", () => {
   const file = written("Monday");
   flushFile(file);
-  expect(forgetTornFile(file, "Tuesday")).toBe(false);
-  expect(forgetTornFile(file, "Wednesday")).toBe(true);
+  expect(discardIfTorn(file, "Tuesday")).toBe(false);
+  expect(discardIfTorn(file, "Wednesday")).toBe(true);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { LeaseVerb } from "../../../../sidecar/work/work-service.ts";
+import type { Settlement } from "../../../../sidecar/work/work-service.ts";
 import { NodeCluster } from "../../../support/node-cluster.ts";
 
 const half = "\ud83d";
@@ -9,7 +9,7 @@ const error = {
   retryable: false,
   details: `"${half}"`,
 };
-const verbs: readonly LeaseVerb[] = [
+const verbs: readonly Settlement[] = [
   { verb: "fail", error },
   { verb: "reject", error },
 ];
@@ -20,7 +20,7 @@ async function pulled() {
   const both = await cluster.start("both", { demands: echo, capabilities: echo });
   const ticket = await cluster.add(both, "echo");
   const { lease } = await cluster.pull(both, "echo");
-  const settle = (verb: LeaseVerb) =>
+  const settle = (verb: Settlement) =>
     cluster.after(both.node.capabilities.settle(lease, verb), 1_000);
   return { settle, item: () => both.node.demands.item(ticket) };
 }

@@ -97,21 +97,21 @@ describe("explain", () => {
     const detail = "application not listening on port 8080";
     // As push delivery tells it, also before the first link.
     const obstacle = { kind: "notListening", port: 8_080, detail } as const;
-    provider.node.capabilities.tellObstacle("echo", obstacle);
+    provider.node.capabilities.reportNotReady("echo", obstacle);
     const ticket = await cluster.add(producer, "echo");
     await cluster.time.elapse(1_000);
     expect(sentences(producer, ticket)).toEqual([
       expect.stringMatching(/not listening.*8080.*provider provider/),
     ]);
     const notReady = { kind: "notReady", port: 8_080, detail: "/ready answers 503" } as const;
-    provider.node.capabilities.tellObstacle("echo", notReady);
+    provider.node.capabilities.reportNotReady("echo", notReady);
     await cluster.time.elapse(10);
     expect(sentences(producer, ticket)).toEqual([
       expect.stringMatching(/not ready.*provider provider.*\/ready answers 503/),
     ]);
     const view = provider.node.capabilities.capability("echo");
     expect(view.ok && view.value.notDelivering).toBe("/ready answers 503");
-    provider.node.capabilities.tellObstacle("echo", undefined);
+    provider.node.capabilities.reportNotReady("echo", undefined);
     await cluster.time.elapse(10);
     expect(sentences(producer, ticket)).toEqual([expect.stringMatching(/^all providers are busy/)]);
   });

@@ -10,7 +10,7 @@ import type {
   ApplicationErrorView,
   CountsByState,
   ItemState as ApiItemState,
-  LeaseVerb,
+  Settlement,
   OutcomeView,
   PulledItem,
 } from "../../../../sidecar/work/work-service.ts";
@@ -32,7 +32,7 @@ describe("the API's form is the engines' form", () => {
   test("of states, verbs, options, errors and items", () => {
     expectTypeOf<ApiItemState>().toEqualTypeOf<ItemState>();
     expectTypeOf<CountsByState>().toEqualTypeOf<ItemCounts>();
-    expectTypeOf<LeaseVerb>().toEqualTypeOf<WorkVerb>();
+    expectTypeOf<Settlement>().toEqualTypeOf<WorkVerb>();
     expectTypeOf<AddOptions>().toEqualTypeOf<AddItemOptions>();
     expectTypeOf<ApplicationErrorView>().toEqualTypeOf<ApplicationErrorFacts>();
     expectTypeOf<PulledItem>().toEqualTypeOf<PulledWork>();
@@ -57,7 +57,7 @@ describe("a form that has drifted is noticed", () => {
   test("by an option that the engines lack, a state more, a field of a verb", () => {
     expectTypeOf<AddOptions>().not.toEqualTypeOf<Omit<AddItemOptions, "submitter">>();
     expectTypeOf<ApiItemState>().not.toEqualTypeOf<ItemState | "parked">();
-    expectTypeOf<LeaseVerb>().not.toEqualTypeOf<Exclude<WorkVerb, { readonly verb: "release" }>>();
+    expectTypeOf<Settlement>().not.toEqualTypeOf<Exclude<WorkVerb, { readonly verb: "release" }>>();
     expectTypeOf<PulledItem>().not.toEqualTypeOf<PulledWork & { readonly more?: string }>();
   });
 });

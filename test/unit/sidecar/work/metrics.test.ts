@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { mirrorNode, nodeMetrics } from "../../../../sidecar/work/metrics.ts";
+import { collectNodeMetrics, nodeMetrics } from "../../../../sidecar/work/metrics.ts";
 import { createMetrics } from "../../../../runtime/index.ts";
 import {
   type ClusterNode,
@@ -12,7 +12,7 @@ async function mirrored(spec: ClusterNodeSpec) {
   const cluster = new NodeCluster();
   const web: ClusterNode = await cluster.start("web", spec);
   const metrics = createMetrics();
-  mirrorNode(web.node, metrics, metrics.register(nodeMetrics));
+  collectNodeMetrics(web.node, metrics, metrics.register(nodeMetrics));
   const values = async (name: string): Promise<string[]> => {
     const lines = (await metrics.expose()).split("\n");
     return lines.filter((line) => line.startsWith(`${name}{`) || line.startsWith(`${name} `));

@@ -8,14 +8,14 @@ test("a peer that changes what it announces without end is looked at 50 times a 
   const cluster = new NodeCluster();
   const { node } = await cluster.start("worker", { capabilities: [{ name: "echo" }] });
   await cluster.time.elapse(1_000);
-  const told = vi.spyOn(CapabilityHost.prototype, "tell");
+  const told = vi.spyOn(CapabilityHost.prototype, "notify");
   onTestFinished(() => {
     told.mockRestore();
   });
   for (let connectedProviders = 0; connectedProviders < 10_000; connectedProviders += 1) {
     const demands = [create(DemandSummarySchema, { name: "echo", connectedProviders })];
     const sighting = { nodeId: "restless", incarnation: 1, endpoints: [], demands, ttlMs: 60_000 };
-    node.tell({ type: "sighted", source: "session", sighting });
+    node.notify({ type: "sighted", source: "session", sighting });
     if (connectedProviders % 1_000 === 999) await cluster.time.elapse(10);
   }
   await cluster.time.elapse(20);

@@ -38,7 +38,7 @@ function announce({ node }: ClusterNode, nodeId: string, count: number): void {
   );
   const endpoints = [{ host: nodeId, port: 17_077 }];
   const sighting = { nodeId, incarnation: 1, endpoints, demands, ttlMs: 600_000 };
-  node.tell({ type: "sighted", source: "multicast", sighting });
+  node.notify({ type: "sighted", source: "multicast", sighting });
 }
 
 test.each([

@@ -140,7 +140,7 @@ describe("a node", () => {
       capabilities: [{ ...capability, concurrency: 100 }],
       peers: ["producer"],
       // All results in one chunk, taken by the queue in turns of 32.
-      maxInputsOfTurn: 1_024,
+      maxInputsPerTick: 1_024,
     });
     const count = 100;
     const tickets: string[] = [];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { PendingCalls, type Unanswered } from "../../../../sidecar/work/pending-calls.ts";
+import { PendingCalls, type NoReply } from "../../../../sidecar/work/pending-calls.ts";
 
 type Reply = { readonly kind: "reply"; readonly text: string };
 
@@ -8,13 +8,13 @@ const reply = (text: string): Reply => ({ kind: "reply", text });
 /** Calls that write down what they are answered. */
 function rig() {
   const calls = new PendingCalls<Reply>();
-  const answers: (Reply | Unanswered)[] = [];
-  const answer = (given: Reply | Unanswered): void => {
+  const answers: (Reply | NoReply)[] = [];
+  const answer = (given: Reply | NoReply): void => {
     answers.push(given);
   };
   const abort = new AbortController();
   const gone: number[] = [];
-  const caller = { signal: abort.signal, onGone: (call: number) => void gone.push(call) };
+  const caller = { signal: abort.signal, onAbort: (call: number) => void gone.push(call) };
   return { calls, answers, answer, abort, gone, caller };
 }
 
@@ -24,9 +24,9 @@ describe("PendingCalls", () => {
     const one = calls.open(answer);
     const two = calls.open(answer);
     expect(one).not.toBe(two);
-    expect(calls.answer(two, reply("second"))).toBe(true);
-    expect(calls.answer(one, reply("first"))).toBe(true);
-    expect(calls.answer(one, reply("again"))).toBe(false);
+    expect(calls.resolve(two, reply("second"))).toBe(true);
+    expect(calls.resolve(one, reply("first"))).toBe(true);
+    expect(calls.resolve(one, reply("again"))).toBe(false);
     expect(answers).toEqual([reply("second"), reply("first")]);
   });
 
@@ -36,7 +36,7 @@ describe("PendingCalls", () => {
     abort.abort();
     expect(answers).toEqual([{ kind: "gone" }]);
     expect(gone).toEqual([call]);
-    expect(calls.answer(call, reply("late"))).toBe(false);
+    expect(calls.resolve(call, reply("late"))).toBe(false);
   });
 
   it("ends the call of a caller that had gone before, after the engine heard of it", async () => {
@@ -51,7 +51,7 @@ describe("PendingCalls", () => {
   it("does not tell the engine of a caller that went away after the reply", () => {
     const { calls, answers, answer, abort, gone, caller } = rig();
     const call = calls.open(answer, caller);
-    calls.answer(call, reply("in time"));
+    calls.resolve(call, reply("in time"));
     abort.abort();
     expect(answers).toEqual([reply("in time")]);
     expect(gone).toEqual([]);

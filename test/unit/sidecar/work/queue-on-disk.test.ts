@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../../../runtime/index.ts";
-import { QueueLog } from "../../../../sidecar/store/queue-log.ts";
+import { WriteAheadLog } from "../../../../sidecar/store/write-ahead-log.ts";
 import { NodeCluster } from "../../../support/node-cluster.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
@@ -8,11 +8,11 @@ const mebibyte = 1_048_576;
 
 /** A node with a queue on a volume that has room for 24 MiB of items. */
 async function rig() {
-  const log = new QueueLog(temporaryFolder(), silentLogger, 96 * mebibyte);
+  const log = new WriteAheadLog(temporaryFolder(), silentLogger, 96 * mebibyte);
   onTestFinished(() => log.close());
   const cluster = new NodeCluster();
   const demands = [{ name: "echo", durability: "disk" as const }];
-  const { node } = await cluster.start("producer", { demands, queueFile: () => log });
+  const { node } = await cluster.start("producer", { demands, openStore: () => log });
   const request = new Uint8Array(mebibyte);
   return (key: string, signal?: AbortSignal, bytes = request) =>
     node.demands.add("echo", bytes, { idempotencyKey: key }, signal);

@@ -15,7 +15,7 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
     const isLocal = where === "the same pod";
     const producer = await cluster.start("producer", {
       demands: [{ name: "echo", ...(store && { durability: "disk" as const }) }],
-      ...(store && { queueFile: () => store }),
+      ...(store && { openStore: () => store }),
       ...(isLocal && { capabilities }),
     });
     const worker = isLocal
@@ -45,7 +45,7 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
   test("waits for a slow disk, and keeps its link", async () => {
     let written = Promise.resolve();
     const { time, done, completeAll, closeLink } = await rig({
-      hasRoomFor: () => true,
+      tryReserve: () => true,
       release: async () => undefined,
       list: () => [],
       write: () => written,

@@ -22,7 +22,10 @@ import {
   Tickets,
   wordsOf,
 } from "../../../../../sidecar/work/engine/index.ts";
-import { bytesOfCall, callOfBytes } from "../../../../../sidecar/work/messages/queue-messages.ts";
+import {
+  encodeRequest,
+  decodeRequest,
+} from "../../../../../sidecar/work/messages/queue-messages.ts";
 import { DemandRig, noPods } from "../../../../support/demand-rig.ts";
 import type { PartialDemandOptions } from "../../../../support/engine-options.ts";
 
@@ -136,7 +139,7 @@ test("an item that came with nearly impossible numbers and texts can be told to 
     ...{ createdMsAgo: 1e13 - 1, readyMsAgo: 1e13 - 1 },
   };
   const told = (record: QueueRecord) =>
-    callOfBytes(bytesOfCall(1, { case: "records", value: { copy: 1, records: [record] } }));
+    decodeRequest(encodeRequest(1, { case: "records", value: { copy: 1, records: [record] } }));
   const ticket = new Tickets({ nodeId: "web-1", incarnation: 1 }, new Uint8Array(16)).write(1);
   const errors = Array.from({ length: 8 }, () => ({ message: "x".repeat(4_096) }));
   const item = create(ItemSchema, { ticket, state: "ready", errors, ...nearly });

@@ -1,6 +1,6 @@
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { expect, test } from "vitest";
-import { itemJsonText } from "../../../../../sidecar/work/http/item-json.ts";
+import { encodeItemJson } from "../../../../../sidecar/work/http/item-json.ts";
 import { resolveContract } from "../../../../../sidecar/contract/contract.ts";
 import type { ItemView } from "../../../../../sidecar/work/work-service.ts";
 import { compileProto } from "../../../../support/compile-proto.ts";
@@ -19,8 +19,8 @@ function shownResult(text: string): Record<string, unknown> {
     attempts: { acquired: 1, failed: 0 },
     outcome: { run: 1, kind: "result", result },
   };
-  const shown = itemJsonText(item, { contractOf: () => contract });
-  expect(itemJsonText(item, { contractOf: () => contract })).toBe(shown);
+  const shown = encodeItemJson(item, { contractOf: () => contract });
+  expect(encodeItemJson(item, { contractOf: () => contract })).toBe(shown);
   return (JSON.parse(shown.toString()) as { outcome: Record<string, unknown> }).outcome;
 }
 

@@ -59,13 +59,13 @@ function deliverTo(
   port: number,
   {
     timers = realTimers,
-    mayHave,
+    isTrusted,
     ...over
   }: {
     concurrency?: number;
     readyPath?: string;
     timers?: Timers;
-    mayHave?: () => Promise<boolean>;
+    isTrusted?: () => Promise<boolean>;
   } = {},
 ): Fixture {
   const node = memoryNode();
@@ -85,7 +85,7 @@ function deliverTo(
     timers,
     wallClock: realWallClock,
     random: new SeededRandom(1),
-    ...(mayHave && { mayHave }),
+    ...(isTrusted && { isTrusted }),
   };
   const budget = createPushBudgets();
   const delivery = new PushDelivery(target, components, budget);
@@ -446,7 +446,7 @@ test("posts nothing to a program that may not have it, and says whose it is", as
     bodies.push(body);
     response.end();
   });
-  const { node } = deliverTo(app.port, { mayHave: async () => false });
+  const { node } = deliverTo(app.port, { isTrusted: async () => false });
   await node.add("pictures", job, {});
   await eventually(() => obstacleOf(node)?.includes("a program of another user listens on port"));
   expect(node.demands()[0]?.counts.ready).toBe(1);

@@ -4,25 +4,25 @@ import { ItemSchema, RecordSchema } from "../../../../../proto/gen/spillway/queu
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 import { largestPayloadBytes, Tickets } from "../../../../../sidecar/work/engine/index.ts";
 import {
-  answerOfBytes,
-  bytesOfAnswer,
-  bytesOfCall,
-  callOfBytes,
+  decodeResponse,
+  encodeResponse,
+  encodeRequest,
+  decodeRequest,
 } from "../../../../../sidecar/work/messages/queue-messages.ts";
 
 const ticket = new Tickets({ nodeId: "web-0", incarnation: 1 }, new Uint8Array(16)).write(1);
 
 function bytesOfRecord(item: MessageInitShape<typeof ItemSchema>) {
   const record = create(RecordSchema, { sequence: 1n, item: create(ItemSchema, item) });
-  return bytesOfCall(1, { case: "records", value: { copy: 1, records: [record] } });
+  return encodeRequest(1, { case: "records", value: { copy: 1, records: [record] } });
 }
 
 function told(item: MessageInitShape<typeof ItemSchema>) {
-  return callOfBytes(bytesOfRecord({ ticket, ...item }));
+  return decodeRequest(bytesOfRecord({ ticket, ...item }));
 }
 
 function shown(item: MessageInitShape<typeof ItemSchema>) {
-  return answerOfBytes(bytesOfAnswer(1n, { case: "item", value: { ticket, ...item } }));
+  return decodeResponse(encodeResponse(1n, { case: "item", value: { ticket, ...item } }));
 }
 
 test.each<MessageInitShape<typeof ItemSchema>>([
@@ -45,16 +45,18 @@ test.each<MessageInitShape<typeof ItemSchema>>([
 
 test("a pod that has been running for no time at all gets no copy", () => {
   const offered = (runningMs: number) =>
-    answerOfBytes(bytesOfAnswer(1n, { case: "offered", value: { runningMs } }));
+    decodeResponse(encodeResponse(1n, { case: "offered", value: { runningMs } }));
   expect(offered(NaN)).toBeUndefined();
   expect(offered(5.5)).toBeDefined();
 });
 
 test("numbers that other pods are told in turn are none that no message has room for", () => {
   const given = (incarnation: bigint) =>
-    callOfBytes(bytesOfCall(1, { case: "give", value: { copy: 1, leases: [{ incarnation }] } }));
+    decodeRequest(
+      encodeRequest(1, { case: "give", value: { copy: 1, leases: [{ incarnation }] } }),
+    );
   const taken = (toSequence: bigint) =>
-    answerOfBytes(bytesOfAnswer(1n, { case: "taken", value: { leases: [{ toSequence }] } }));
+    decodeResponse(encodeResponse(1n, { case: "taken", value: { leases: [{ toSequence }] } }));
   for (const of of [given, taken]) {
     expect(of(2n ** 64n - 1n)).toBeUndefined();
     expect(of(5n)).toBeDefined();
@@ -82,7 +84,7 @@ test("a small item does not keep the large message in memory that brought it", (
     Buffer.alloc(2 ** 20),
   ]);
   const record = bytesOfRecord({ ticket, request: new Uint8Array([1]), outcome });
-  const { kind } = callOfBytes(new Uint8Array(Buffer.concat([record, unknownField]))) ?? {};
+  const { kind } = decodeRequest(new Uint8Array(Buffer.concat([record, unknownField]))) ?? {};
   const item = kind?.case === "records" ? kind.value.records[0]?.item : undefined;
   const payloads = [item?.request, item?.outcome?.kind.value] as Uint8Array[];
   expect(payloads.map((it) => [...it])).toEqual([[1], [2]]);
@@ -91,7 +93,7 @@ test("a small item does not keep the large message in memory that brought it", (
 
 test("a lease that is handed over has short names", () => {
   const isRead = (lease: { nodeId?: string; capability?: string }): boolean =>
-    callOfBytes(bytesOfCall(1, { case: "give", value: { copy: 1, leases: [lease] } })) !==
+    decodeRequest(encodeRequest(1, { case: "give", value: { copy: 1, leases: [lease] } })) !==
     undefined;
   const long = "x".repeat(513);
   expect([{}, { nodeId: long }, { capability: long }].map(isRead)).toEqual([true, false, false]);

@@ -6,7 +6,7 @@ import {
   ToQueueSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import {
-  bytesOfItem,
+  encodeItem,
   decodeHotRecords,
   encodeHotRecords,
 } from "../../../../../sidecar/work/messages/record-codec.ts";
@@ -69,7 +69,7 @@ test("all other items and records get the bytes of the generated codec too", () 
   fc.assert(
     fc.property(anyItem, anyCall, (fields, call) => {
       const item = create(ItemSchema, fields);
-      expect(bytesOfItem(item)).toEqual(toBinary(ItemSchema, item));
+      expect(encodeItem(item)).toEqual(toBinary(ItemSchema, item));
       expect([undefined, toBinary(ToQueueSchema, call)]).toContainEqual(encodeHotRecords(call));
     }),
     { numRuns: 500 },

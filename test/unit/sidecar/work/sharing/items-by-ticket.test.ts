@@ -4,8 +4,11 @@ import { ItemSchema, ItemVerb } from "../../../../../proto/gen/spillway/queues/v
 import { silentLogger } from "../../../../../runtime/index.ts";
 import type { Result } from "../../../../../sidecar/http/refusal.ts";
 import { Tickets } from "../../../../../sidecar/work/engine/index.ts";
-import { bytesOfAnswer, callOfBytes } from "../../../../../sidecar/work/messages/queue-messages.ts";
-import { QueueCalls, queuesService } from "../../../../../sidecar/work/sharing/queue-calls.ts";
+import {
+  encodeResponse,
+  decodeRequest,
+} from "../../../../../sidecar/work/messages/queue-messages.ts";
+import { QueueClient, queuesService } from "../../../../../sidecar/work/sharing/queue-client.ts";
 import {
   type ClusterNode,
   type ClusterNodeSpec,
@@ -165,11 +168,11 @@ describe("an item of another pod of the Demand", () => {
     let asked = 0;
     links.serve(queuesService, () => ({
       onMessage: (link, bytes) => {
-        const message = callOfBytes(bytes);
+        const message = decodeRequest(bytes);
         if (message === undefined) return;
         asked += 1;
         const item = create(ItemSchema, { ticket, state: "ready" });
-        links.send(link, bytesOfAnswer(message.call, { case: "item", value: item }));
+        links.send(link, encodeResponse(message.call, { case: "item", value: item }));
       },
       onLost: () => undefined,
     }));
@@ -215,16 +218,16 @@ describe("an item of another pod of the Demand", () => {
 
   test("is not told to a pod without the Demand", async () => {
     const { cluster, worker, ticket } = await twoPods();
-    const calls = new QueueCalls(
+    const calls = new QueueClient(
       { nodeId: "web-0", demand: "echo" },
       {
         ...{ clock: cluster.time, timers: cluster.time, logger: silentLogger },
         links: worker.node.neighbourhood.links,
       },
-      { ending: () => undefined, lost: () => undefined },
+      { stopping: () => undefined, lost: () => undefined },
     );
     const value = { ticket, verb: ItemVerb.LOOK };
-    expect(await cluster.after(calls.ask({ case: "item", value }), 5_000)).toBeUndefined();
+    expect(await cluster.after(calls.request({ case: "item", value }), 5_000)).toBeUndefined();
     calls.close();
   });
 });
@@ -257,7 +260,7 @@ async function podsOf(count: number, spec: ClusterNodeSpec = { demands }) {
 
 /** A disk that accepts every write, and starts empty. */
 const emptyDisk = () => ({
-  hasRoomFor: () => true,
+  tryReserve: () => true,
   release: async () => undefined,
   list: () => [],
   write: async () => undefined,
@@ -281,7 +284,7 @@ describe("a program that waits for an item", () => {
 
   test("gets no outcome from a sidecar that ends while the item stays on its disk", async () => {
     const onDisk = [{ name: "echo", durability: "disk" as const }];
-    const { cluster, pods } = await podsOf(1, { demands: onDisk, queueFile: emptyDisk });
+    const { cluster, pods } = await podsOf(1, { demands: onDisk, openStore: emptyDisk });
     const ticket = await cluster.after(cluster.add(pods[0], "echo"), 1_000);
     await cluster.time.elapse(1_000);
     const waiting = pods[0].node.sharing.items.waitForItem(ticket, 60_000);
@@ -339,7 +342,7 @@ describe("an item is not called lost", () => {
     [undefined, "QUEUE_AWAY"],
   ])("while a disk may have it: with the roster %j it is %s", async (roster, code) => {
     const onDisk = [{ name: "echo", durability: "disk" as const, roster }];
-    const spec = { demands: onDisk, queueFile: emptyDisk, isStateKept: true };
+    const spec = { demands: onDisk, openStore: emptyDisk, isStateKept: true };
     const { cluster, pods } = await podsOf(1, spec);
     const ticket = new Tickets({ nodeId: "gone", incarnation: 1 }, new Uint8Array(16), "echo");
     pods[0].node.sharing.directory.confirmTerminated(["gone"]);
@@ -348,7 +351,7 @@ describe("an item is not called lost", () => {
 
   test("by a pod without a claim, since a pod that is gone may have had one", async () => {
     const onDisk = [{ name: "echo", durability: "disk" as const }];
-    const spec = { demands: onDisk, queueFile: emptyDisk, isStateKept: false };
+    const spec = { demands: onDisk, openStore: emptyDisk, isStateKept: false };
     const { cluster, pods } = await podsOf(1, spec);
     const ticket = new Tickets({ nodeId: "gone", incarnation: 1 }, new Uint8Array(16), "echo");
     pods[0].node.sharing.directory.confirmTerminated(["gone"]);

@@ -29,7 +29,7 @@ async function threePods() {
   knowEachOther(evil, victim, third);
   await cluster.time.elapse(1_000);
   const ask = (request: CopyRequest) => {
-    const asked = evil.node.sharing.askPod({ demand: "echo", nodeId: victim.nodeId }, request);
+    const asked = evil.node.sharing.requestPod({ demand: "echo", nodeId: victim.nodeId }, request);
     return cluster.after(asked, 20_000);
   };
   return { cluster, evil, victim, third, ask };
@@ -68,7 +68,7 @@ test("what is no message is asked of nobody, and answered as a failure", async (
   const host = victim.node.demands.hosts.get("echo");
   if (host === undefined) throw new Error("no queue");
   const value = create(TakenSchema, { incarnation: tooLarge });
-  vi.spyOn(host, "podAsked").mockResolvedValue({ case: "taken", value });
+  vi.spyOn(host, "handlePodRequest").mockResolvedValue({ case: "taken", value });
   const answer = await ask({ case: "claim", value: create(ClaimSchema) });
   expect(answer).toMatchObject({ case: "refused", value: { code: "INTERNAL" } });
 });
@@ -102,7 +102,7 @@ test("hundreds of items that failed with long texts have a copy", async () => {
   }
   await cluster.after(web.node.stopping(), 1_000);
   await cluster.time.elapse(5_000);
-  expect(web.node.demands.hosts.get("echo")?.copy).toMatchObject({ items: 300, isWhole: true });
+  expect(web.node.demands.hosts.get("echo")?.backup).toMatchObject({ items: 300, isWhole: true });
 });
 
 describe("a pod that has the copy of another one's queue, and holds it up", () => {
@@ -127,7 +127,7 @@ describe("a pod that has the copy of another one's queue, and holds it up", () =
     ];
     const host = evil.node.demands.hosts.get("echo");
     if (host === undefined) throw new Error("no queue");
-    vi.spyOn(host, "podAsked").mockImplementation(async (_peer, { case: asked }) => {
+    vi.spyOn(host, "handlePodRequest").mockImplementation(async (_peer, { case: asked }) => {
       if (asked === "claim") return new Promise(() => undefined);
       const offered = create(OfferedSchema, { isWilling: true });
       return asked === "offer" ? { case: "offered", value: offered } : answerRecords(cluster.time);

@@ -83,7 +83,7 @@ test("a copy for another pod goes when its keeper needs the memory, and is made 
   await cluster.add(first, "echo", { request });
   await cluster.after(first.node.stopping(), 1_000);
   await cluster.time.elapse(3_000);
-  const copy = () => first.node.demands.hosts.get("echo")?.copy;
+  const copy = () => first.node.demands.hosts.get("echo")?.backup;
   expect(copy()).toMatchObject({ items: 1, isWhole: true });
 
   await elapseAt("high");
@@ -104,12 +104,12 @@ test("a copy of a queue is at another pod, though the operator names this one to
   await cluster.time.elapse(1_000);
   knowEachOther(only);
   await cluster.time.elapse(20_000);
-  expect(only.node.demands.hosts.get("echo")?.copy).toBeUndefined();
+  expect(only.node.demands.hosts.get("echo")?.backup).toBeUndefined();
   const second = await cluster.start("web-1", { demands: copied });
   await cluster.time.elapse(1_000);
   knowEachOther(only, second);
   await cluster.time.elapse(20_000);
-  expect(only.node.demands.hosts.get("echo")?.copy).toMatchObject({ nodeId: "web-1" });
+  expect(only.node.demands.hosts.get("echo")?.backup).toMatchObject({ nodeId: "web-1" });
 });
 
 test("a pod warns of a lost backup, and is not safe while it holds the lost pod's replica", async () => {
@@ -194,6 +194,6 @@ describe("a pod that was deleted by force, and still runs", () => {
   test("is not heard for ever", async () => {
     const { cluster, deleted } = await deletedPod();
     await cluster.time.elapse(30_000);
-    expect(deleted.node.demands.hosts.get("echo")?.copy).toBeUndefined();
+    expect(deleted.node.demands.hosts.get("echo")?.backup).toBeUndefined();
   });
 });

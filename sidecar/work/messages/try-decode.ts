@@ -5,7 +5,7 @@ import { readMessage } from "../../../runtime/pure/read-message.ts";
  * Decodes what another pod or an earlier process wrote. Payloads are views of `bytes`.
  * @returns undefined if the bytes are malformed.
  */
-export function messageOfBytes<Schema extends DescMessage>(
+export function tryDecode<Schema extends DescMessage>(
   schema: Schema,
   bytes: Uint8Array,
 ): MessageShape<Schema> | undefined {

@@ -5,9 +5,9 @@ import { decodeToDemand, encodeToProvider } from "./messages/work-messages.ts";
 import type { DemandHost } from "./demand-host.ts";
 import type { LinkId, LinkOwner, LinkPeer, Links } from "../peers/links.ts";
 
-export interface IncomingLinkComponents {
+export interface IncomingChannelComponents {
   readonly demands: ReadonlyMap<string, DemandHost>;
-  readonly links: Links;
+  readonly channels: Links;
   readonly logger: Logger;
 }
 
@@ -15,49 +15,49 @@ export interface IncomingLinkComponents {
  * A channel that a peer's Capability has opened. Its first message names the Demand, to which all
  * messages are then forwarded.
  */
-export class IncomingLink implements LinkOwner {
+export class IncomingChannel implements LinkOwner {
   readonly #peer: LinkPeer;
-  readonly #components: IncomingLinkComponents;
+  readonly #components: IncomingChannelComponents;
   #demand: DemandHost | undefined;
 
-  constructor(link: LinkId, peer: LinkPeer, components: IncomingLinkComponents) {
+  constructor(channel: LinkId, peer: LinkPeer, components: IncomingChannelComponents) {
     this.#peer = peer;
     this.#components = components;
-    components.logger.debug({ peer: peer.nodeId, link }, "a peer opens a link");
+    components.logger.debug({ peer: peer.nodeId, link: channel }, "a peer opens a link");
   }
 
-  onMessage(link: LinkId, message: Uint8Array): void {
-    this.#demand ??= this.#open(link, message);
-    this.#demand?.onMessage(link, message);
+  onMessage(channel: LinkId, message: Uint8Array): void {
+    this.#demand ??= this.#open(channel, message);
+    this.#demand?.onMessage(channel, message);
   }
 
-  onLost(link: LinkId, clean: boolean): void {
-    this.#demand?.onLost(link, clean);
+  onLost(channel: LinkId, clean: boolean): void {
+    this.#demand?.onLost(channel, clean);
   }
 
-  #open(link: LinkId, message: Uint8Array): DemandHost | undefined {
-    const { links, demands } = this.#components;
+  #open(channel: LinkId, message: Uint8Array): DemandHost | undefined {
+    const { channels, demands } = this.#components;
     const decoded = decodeToDemand(message);
     if (!decoded.ok || decoded.value.kind.case !== "hello") {
-      links.refuse(link, decoded.ok ? "a link must begin with Hello" : decoded.reason);
+      channels.refuse(channel, decoded.ok ? "a link must begin with Hello" : decoded.reason);
       return undefined;
     }
     const { demand } = decoded.value.kind.value;
     const host = demands.get(demand);
     if (host === undefined) {
-      this.#refuse(link, demand);
+      this.#refuse(channel, demand);
       return undefined;
     }
     const { nodeId, incarnation, session } = this.#peer;
-    host.linkOpened(link, { nodeId, incarnation }, session?.rttMs);
+    host.channelOpened(channel, { nodeId, incarnation }, session?.rttMs);
     return host;
   }
 
   /** The Demand no longer exists. The peer acted on an outdated announcement. */
-  #refuse(link: LinkId, demand: string): void {
+  #refuse(channel: LinkId, demand: string): void {
     const reason = `there is no demand ${demand.slice(0, 63)} here`;
     const message = create(ToProviderSchema, { kind: { case: "draining", value: { reason } } });
-    this.#components.links.send(link, encodeToProvider(message));
-    this.#components.links.close(link);
+    this.#components.channels.send(channel, encodeToProvider(message));
+    this.#components.channels.close(channel);
   }
 }

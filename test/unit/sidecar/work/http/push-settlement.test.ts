@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { JudgedAnswer } from "../../../../../sidecar/work/http/push-verb.ts";
-import { verbOfAnswer } from "../../../../../sidecar/work/http/push-verb.ts";
+import type { FinishedResponse } from "../../../../../sidecar/work/http/push-settlement.ts";
+import { settlementOfResponse } from "../../../../../sidecar/work/http/push-settlement.ts";
 import { memoryNode } from "../../../../support/api-fixture.ts";
 
 const node = memoryNode();
@@ -18,7 +18,7 @@ interface Answered {
 
 function verbOf({ status, contentType = "", retryAfter, body = "" }: Answered) {
   const bytes = typeof body === "string" ? new TextEncoder().encode(body) : body;
-  return verbOfAnswer(
+  return settlementOfResponse(
     { kind: "answered", status, contentType, retryAfter, body: bytes },
     codec,
     nowEpochMs,
@@ -149,8 +149,8 @@ test.each([
     { kind: "tooLarge", status: 200 },
     { verb: "reject", error: { code: "PAYLOAD_TOO_LARGE" } },
   ],
-] as readonly (readonly [JudgedAnswer, object])[])("%j becomes %j", (answer, verb) => {
-  expect(verbOfAnswer(answer, codec, nowEpochMs)).toMatchObject(verb);
+] as readonly (readonly [FinishedResponse, object])[])("%j becomes %j", (answer, verb) => {
+  expect(settlementOfResponse(answer, codec, nowEpochMs)).toMatchObject(verb);
 });
 
 test("an error whose details are nested thousands deep is told without them", () => {

@@ -12,42 +12,42 @@ import type { Demands } from "../demands.ts";
 import { droppedOutcome, itemStates, parseTicket, type WorkPeer } from "../engine/index.ts";
 import { itemMessageOf } from "../messages/item-messages.ts";
 import {
-  bytesOfAnswer,
-  callOfBytes,
-  explainedOf,
-  type QueueAnswer,
+  encodeResponse,
+  decodeRequest,
+  explanationResponse,
+  type QueueResponse,
 } from "../messages/queue-messages.ts";
 import type { ItemView } from "../work-service.ts";
 import { doubtOf, inTransit } from "./queue-away.ts";
 import type { QueueDirectory } from "./queue-directory.ts";
 
 /** The longest wait of one request. A client that wants to wait longer repeats it. */
-export const longestWaitMs = 10_000;
+export const maxWaitMs = 10_000;
 
-export interface QueueAnswersComponents {
-  readonly links: Pick<Links, "refuse" | "sendLazily">;
+export interface QueueResponderComponents {
+  readonly channels: Pick<Links, "refuse" | "sendLazily">;
   readonly wallClock: WallClock;
   readonly logger: Logger;
   readonly directory: Pick<QueueDirectory, "queuesOf">;
 }
 
-const notHere: QueueAnswer = { case: "refused", value: {} };
+const notHere: QueueResponse = { case: "refused", value: {} };
 
 /**
  * Serves one channel from another pod of the Demand. The requests are about items of this pod's
  * queue, or about the replica of that pod's queue.
  */
-export class QueueAnswers implements LinkOwner {
+export class QueueResponder implements LinkOwner {
   readonly #demand: string;
   readonly #demands: Demands;
-  readonly #components: QueueAnswersComponents;
+  readonly #components: QueueResponderComponents;
   readonly #pod: WorkPeer;
-  readonly #gone = new AbortController();
+  readonly #closed = new AbortController();
 
   constructor(
     { demand, pod }: { readonly demand: string; readonly pod: WorkPeer },
     demands: Demands,
-    components: QueueAnswersComponents,
+    components: QueueResponderComponents,
   ) {
     this.#demand = demand;
     this.#pod = pod;
@@ -55,128 +55,137 @@ export class QueueAnswers implements LinkOwner {
     this.#components = components;
   }
 
-  onMessage(link: LinkId, bytes: Uint8Array): void {
-    const message = callOfBytes(bytes);
+  onMessage(channel: LinkId, bytes: Uint8Array): void {
+    const message = decodeRequest(bytes);
     if (message === undefined) {
-      this.#components.links.refuse(link, "the call to a queue cannot be read");
+      this.#components.channels.refuse(channel, "the call to a queue cannot be read");
       return;
     }
-    const { links } = this.#components;
-    void this.#answerOrFailure(message).then((answer) => {
-      links.sendLazily(link, payloadBytesOf(answer), () => this.#bytesOf(message.call, answer));
+    const { channels } = this.#components;
+    void this.#respondSafely(message).then((response) => {
+      channels.sendLazily(channel, payloadBytesOf(response), () =>
+        this.#encode(message.call, response),
+      );
     });
   }
 
   onLost(): void {
-    this.#gone.abort();
+    this.#closed.abort();
   }
 
   /** Turns any error into a response, so that it cannot end the process. */
-  async #answerOrFailure({ kind }: ToQueue): Promise<QueueAnswer> {
+  async #respondSafely({ kind }: ToQueue): Promise<QueueResponse> {
     try {
-      return await this.#answer(kind);
+      return await this.#respond(kind);
     } catch (error) {
-      return this.#failed(error);
+      return this.#errorResponse(error);
     }
   }
 
-  #bytesOf(call: bigint, answer: QueueAnswer): Uint8Array {
+  #encode(call: bigint, response: QueueResponse): Uint8Array {
     try {
-      return bytesOfAnswer(call, answer);
+      return encodeResponse(call, response);
     } catch (error) {
-      return bytesOfAnswer(call, this.#failed(error));
+      return encodeResponse(call, this.#errorResponse(error));
     }
   }
 
-  #failed(error: unknown): QueueAnswer {
+  #errorResponse(error: unknown): QueueResponse {
     this.#components.logger.error({ err: error }, "a call of another pod failed");
     const detail = "The pod with the item had an error. The log of its sidecar says why.";
     return { case: "refused", value: { code: "INTERNAL", detail } };
   }
 
-  async #answer(kind: ToQueue["kind"]): Promise<QueueAnswer> {
+  async #respond(kind: ToQueue["kind"]): Promise<QueueResponse> {
     // A request type from a newer version. Its sender expects that older pods do not know it.
     if (kind.case === undefined) return notHere;
     if (kind.case === "item") return this.#item(kind.value);
     if (kind.case === "list") return this.#list(kind.value);
     if (kind.case === "deadItems") return this.#deadItems(kind.value);
     const host = this.#demands.hosts.get(this.#demand);
-    return (await host?.podAsked(this.#pod, kind)) ?? notHere;
+    return (await host?.handlePodRequest(this.#pod, kind)) ?? notHere;
   }
 
   /**
    * "Not here" is a vote for `QUEUE_LOST`, so this pod only responds with it if it has no doubt.
    */
-  async #item(call: ItemCall): Promise<QueueAnswer> {
+  async #item(call: ItemCall): Promise<QueueResponse> {
     const ticket = parseTicket(call.ticket);
     // A pod of one Demand must not access the items of other Demands.
     if (ticket?.demand !== this.#demand) return notHere;
-    const answer = await this.#carryOut(call);
+    const response = await this.#execute(call);
     const host = this.#demands.hosts.get(this.#demand);
-    if (answer !== notHere || host === undefined) return answer;
+    if (response !== notHere || host === undefined) return response;
     // A takeover may have brought the item here since the lookup.
-    if (this.#demands.item(call.ticket).ok) return refusedAs(inTransit);
-    if (host.hasDropped(ticket)) return refusedAs(droppedOutcome());
+    if (this.#demands.item(call.ticket).ok) return refusalResponse(inTransit);
+    if (host.hasDropped(ticket)) return refusalResponse(droppedOutcome());
     const doubt = doubtOf(host, this.#components.directory.queuesOf(this.#demand));
-    return doubt === undefined ? notHere : refusedAs(doubt);
+    return doubt === undefined ? notHere : refusalResponse(doubt);
   }
 
-  #list({ limit, after, state: name }: ListCall): QueueAnswer {
-    if (this.#demands.hosts.get(this.#demand)?.isGiven === true) return refusedAs(inTransit);
+  #list({ limit, after, state: name }: ListCall): QueueResponse {
+    if (this.#demands.hosts.get(this.#demand)?.isHandedOver === true)
+      return refusalResponse(inTransit);
     const state = itemStates.find((known) => known === name);
     if (state !== name) return { case: "page", value: {} };
     const page = this.#demands.items(this.#demand, { limit, after, state });
-    if (!page.ok) return refusedAs(page.refusal);
+    if (!page.ok) return refusalResponse(page.refusal);
     const nowEpochMs = this.#components.wallClock.nowEpochMs();
     const items = page.value.items.map((item) => itemMessageOf(item, nowEpochMs));
     return { case: "page", value: { items, more: page.value.more } };
   }
 
-  async #deadItems(call: DeadItemsCall): Promise<QueueAnswer> {
+  async #deadItems(call: DeadItemsCall): Promise<QueueResponse> {
     const { discard, limit, tickets, code, olderThanMs } = call;
     const query = { limit, code, olderThanMs, tickets: tickets.length > 0 ? tickets : undefined };
     const action = discard ? "discard" : "redrive";
     const result = await this.#demands.deadItems(this.#demand, action, query);
-    return result.ok ? { case: "deadItemsDone", value: result.value } : refusedAs(result.refusal);
+    return result.ok
+      ? { case: "deadItemsDone", value: result.value }
+      : refusalResponse(result.refusal);
   }
 
-  async #carryOut({ ticket, verb, waitMs }: ItemCall): Promise<QueueAnswer> {
+  async #execute({ ticket, verb, waitMs }: ItemCall): Promise<QueueResponse> {
     const demands = this.#demands;
     switch (verb) {
       case ItemVerb.LOOK: {
-        const longestMs = Math.min(waitMs, longestWaitMs);
-        return this.#shown(await demands.waitForItem(ticket, longestMs, this.#gone.signal));
+        const limitedMs = Math.min(waitMs, maxWaitMs);
+        return this.#itemResponse(
+          await demands.waitForItem(ticket, limitedMs, this.#closed.signal),
+        );
       }
       case ItemVerb.CANCEL:
-        return this.#shown(await demands.cancel(ticket));
+        return this.#itemResponse(await demands.cancel(ticket));
       case ItemVerb.REDRIVE:
-        return this.#shown(await demands.redrive(ticket));
+        return this.#itemResponse(await demands.redrive(ticket));
       case ItemVerb.EXPLAIN: {
         const explained = demands.explain(ticket);
-        return explained.ok ? explainedOf(explained.value) : refusedAs(explained.refusal);
+        return explained.ok
+          ? explanationResponse(explained.value)
+          : refusalResponse(explained.refusal);
       }
       default:
         return notHere;
     }
   }
 
-  #shown(found: Result<ItemView>): QueueAnswer {
-    if (!found.ok) return refusedAs(found.refusal);
+  #itemResponse(found: Result<ItemView>): QueueResponse {
+    if (!found.ok) return refusalResponse(found.refusal);
     const nowEpochMs = this.#components.wallClock.nowEpochMs();
     return { case: "item", value: itemMessageOf(found.value, nowEpochMs) };
   }
 }
 
-function payloadBytesOf(answer: QueueAnswer): number {
-  const listed = answer.case === "page" ? (answer.value.items ?? []) : [];
-  const items = answer.case === "item" ? [answer.value] : listed;
+function payloadBytesOf(response: QueueResponse): number {
+  const listed = response.case === "page" ? (response.value.items ?? []) : [];
+  const items = response.case === "item" ? [response.value] : listed;
   return items.reduce((sum, { request, outcome }) => {
     const kind = outcome?.kind;
     return sum + (request?.length ?? 0) + (kind?.case === "result" ? kind.value.length : 0);
   }, 0);
 }
 
-function refusedAs({ code, detail, retryAfterMs }: Refusal): QueueAnswer {
+function refusalResponse({ code, detail, retryAfterMs }: Refusal): QueueResponse {
   return code === "QUEUE_LOST"
     ? notHere
     : { case: "refused", value: { code, detail, retryAfterMs } };

@@ -8,7 +8,7 @@
  * **Layout.** The log is a series of *segments*, the files `queues.00000001` and so on. Only the
  * *active* segment is appended to. It is *sealed* (synced and closed) when it reaches 16 MiB or the
  * log closes, and each process starts a new one. A segment consists of checksummed *frames*
- * (queue-frames.ts), each with changes of one queue. An entry is the complete new state of an item,
+ * (log-frames.ts), each with changes of one queue. An entry is the complete new state of an item,
  * or a tombstone. A *snapshot* frame first deletes all items of its queue. The last entry of an
  * item is *live*, and all earlier ones are garbage. An index in memory has the location of each
  * live entry.
@@ -61,77 +61,77 @@ import { type FileHandle, open, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../../runtime/index.ts";
 import {
-  bytesOfFrame,
+  encodeFrame,
   type Frame,
-  framesOf,
-  placesOf,
-  type ReadFrame,
-  type WrittenItem,
-} from "./queue-frames.ts";
+  decodeFrames,
+  layoutOf,
+  type DecodedFrame,
+  type LogEntry,
+} from "./log-frames.ts";
 
 /** Space that the log leaves free. The volume has other files, and a full one would end the pod. */
-const leftFreeBytes = 64 * 1_048_576;
+const headroomBytes = 64 * 1_048_576;
 /**
  * Adds are refused when live entries take this share of the capacity. The rest is for garbage and
  * for changes of existing items.
  */
-const fullShare = 0.75;
+const maxLiveShare = 0.75;
 /** A segment is also limited to an eighth of the capacity. */
-const longestFileBytes = 16 * 1_048_576;
+const maxSegmentBytes = 16 * 1_048_576;
 /** A frame is closed at this size. Writes and compaction can alternate between frames. */
-const groupBytes = 1_048_576;
+const frameBytes = 1_048_576;
 /** The delay between a write and its sync. */
-const syncMs = 1_000;
+const syncDelayMs = 1_000;
 
 /** More partly filled segments than this trigger a compaction. Each restart leaves one. */
-const mostShortFiles = 16;
+const maxSmallSegments = 16;
 /** Compaction starts before the segments take more than this share of the capacity. */
-const cleanedShare = 0.9;
+const compactionShare = 0.9;
 /** The digits in a segment's file name. */
 const numberDigits = 8;
-const fileName = /^queues\.\d{8}$/;
+const segmentName = /^queues\.\d{8}$/;
 
-interface Changed {
+interface Changes {
   /** An item without bytes is deleted. */
-  readonly items: readonly Omit<WrittenItem, "writtenAtMs">[];
+  readonly items: readonly Omit<LogEntry, "writtenAtMs">[];
   /** The items are a snapshot: all other items of the queue are deleted. */
-  readonly isWhole: boolean;
+  readonly isSnapshot: boolean;
 }
 
-interface LogFile {
+interface Segment {
   readonly path: string;
   bytes: number;
 }
 
 /** The location of an item's live entry. */
-interface Place {
-  readonly file: LogFile;
-  readonly at: number;
+interface Location {
+  readonly segment: Segment;
+  readonly offset: number;
   readonly bytes: number;
 }
 
 /** The write-ahead log in one folder. The constructor recovers it. */
-export class QueueLog {
+export class WriteAheadLog {
   readonly #folder: string;
   readonly #logger: Logger;
-  readonly #roomBytes: number;
-  readonly #longestFileBytes: number;
-  readonly #queues = new Map<string, Map<string, Place>>();
+  readonly #capacityBytes: number;
+  readonly #maxSegmentBytes: number;
+  readonly #index = new Map<string, Map<string, Location>>();
   /** Oldest first. */
-  readonly #files: LogFile[] = [];
-  #fileBytes = 0;
+  readonly #segments: Segment[] = [];
+  #totalBytes = 0;
   #liveBytes = 0;
   #lastNumber: number;
   /** If undefined, the next append starts a new segment. */
-  #end: { readonly file: LogFile; readonly handle: FileHandle } | undefined;
-  readonly #writes = new OneByOne();
+  #active: { readonly segment: Segment; readonly handle: FileHandle } | undefined;
+  readonly #writeLock = new Mutex();
   /**
    * Held for one frame. It is separate from `#writeLock`, because a write may wait for compaction.
    */
-  readonly #groups = new OneByOne();
-  #cleaning: Promise<void> | undefined;
+  readonly #appendLock = new Mutex();
+  #compaction: Promise<void> | undefined;
   #isClosed = false;
-  #askedBytes = 0;
+  #reservedBytes = 0;
   #syncTimer: NodeJS.Timeout | undefined;
   /** The number of background syncs in flight. */
   #syncs = 0;
@@ -147,19 +147,19 @@ export class QueueLog {
     this.#folder = folder;
     this.#logger = logger;
     const { bsize, blocks } = statfsSync(folder);
-    this.#roomBytes = Math.min(volumeBytes ?? Infinity, bsize * blocks) - leftFreeBytes;
-    this.#longestFileBytes = Math.min(longestFileBytes, this.#roomBytes / 8);
-    const names = readdirSync(folder).filter((name) => fileName.test(name));
+    this.#capacityBytes = Math.min(volumeBytes ?? Infinity, bsize * blocks) - headroomBytes;
+    this.#maxSegmentBytes = Math.min(maxSegmentBytes, this.#capacityBytes / 8);
+    const names = readdirSync(folder).filter((name) => segmentName.test(name));
     names.sort();
     this.#lastNumber = Number(names.at(-1)?.slice(-numberDigits) ?? 0);
-    for (const name of names) this.#read(join(folder, name));
+    for (const name of names) this.#recover(join(folder, name));
   }
 
   /** Reserves space for an item until `release`. @returns false if there is not enough. */
-  hasRoomFor(sizeBytes: number): boolean {
-    const neededBytes = this.#liveBytes + this.#askedBytes + sizeBytes;
-    if (neededBytes > fullShare * this.#roomBytes) return false;
-    this.#askedBytes += sizeBytes;
+  tryReserve(sizeBytes: number): boolean {
+    const neededBytes = this.#liveBytes + this.#reservedBytes + sizeBytes;
+    if (neededBytes > maxLiveShare * this.#capacityBytes) return false;
+    this.#reservedBytes += sizeBytes;
     return true;
   }
 
@@ -167,18 +167,18 @@ export class QueueLog {
    * Releases a reservation after the pending writes, so that an added item counts as live by then.
    */
   async release(sizeBytes: number): Promise<void> {
-    await this.#writes.run(async () => {
-      this.#askedBytes -= sizeBytes;
+    await this.#writeLock.run(async () => {
+      this.#reservedBytes -= sizeBytes;
     });
   }
 
   /** The items of a queue, in any order. */
-  *list(queue: string): Iterable<WrittenItem & { readonly bytes: Uint8Array }> {
-    const places = [...(this.#queues.get(queue)?.values() ?? [])];
-    for (const file of new Set(places.map((place) => place.file))) {
-      for (const frame of framesOf(readFileSync(file.path))) {
+  *list(queue: string): Iterable<LogEntry & { readonly bytes: Uint8Array }> {
+    const locations = [...(this.#index.get(queue)?.values() ?? [])];
+    for (const segment of new Set(locations.map((location) => location.segment))) {
+      for (const frame of decodeFrames(readFileSync(segment.path))) {
         if (frame.queue !== queue) continue;
-        for (const { key, bytes, writtenAtMs } of this.#liveOf(file, frame)) {
+        for (const { key, bytes, writtenAtMs } of this.#liveEntries(segment, frame)) {
           // A view would keep the whole file in memory.
           if (bytes !== undefined) yield { key, bytes: Buffer.from(bytes), writtenAtMs };
         }
@@ -190,12 +190,12 @@ export class QueueLog {
    * Writes changed items, after those of earlier calls.
    * @throws Node's file system errors, or an error if the volume is full.
    */
-  async write(queue: string, { items, isWhole }: Changed, nowEpochMs: number): Promise<void> {
-    await this.#writes.run(async () => {
+  async write(queue: string, { items, isSnapshot }: Changes, nowEpochMs: number): Promise<void> {
+    await this.#writeLock.run(async () => {
       let isFirst = true;
-      for (const group of groupsOf(items)) {
+      for (const group of splitIntoFrames(items)) {
         const written = group.map(({ key, bytes }) => ({ key, bytes, writtenAtMs: nowEpochMs }));
-        await this.#add({ queue, isWhole: isWhole && isFirst, items: written });
+        await this.#writeFrame({ queue, isSnapshot: isSnapshot && isFirst, items: written });
         isFirst = false;
       }
     });
@@ -204,46 +204,46 @@ export class QueueLog {
   /** Resolves when everything is synced, including the writes that are still pending. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#writes.run(async () => {
-      await this.#cleaning;
-      await this.#groups.run(() => this.#endFile());
+    await this.#writeLock.run(async () => {
+      await this.#compaction;
+      await this.#appendLock.run(() => this.#seal());
     });
     clearTimeout(this.#syncTimer);
   }
 
-  #read(path: string): void {
+  #recover(path: string): void {
     const bytes = readFileSync(path);
-    const file = { path, bytes: 0 };
+    const segment = { path, bytes: 0 };
     let lostBytes = bytes.length;
-    for (const frame of framesOf(bytes)) {
+    for (const frame of decodeFrames(bytes)) {
       lostBytes -= frame.end - frame.start;
-      this.#placed(frame, { file, at: frame.start });
-      file.bytes = frame.end;
+      this.#updateIndex(frame, { segment, offset: frame.start });
+      segment.bytes = frame.end;
     }
-    this.#files.push(file);
-    this.#fileBytes += file.bytes;
+    this.#segments.push(segment);
+    this.#totalBytes += segment.bytes;
     if (lostBytes === 0) return;
     // Even if only the tail is unreadable: a corrupt length looks just like a torn write.
     const aside = `${path}.unreadable`;
     copyFileSync(path, aside);
     this.#logger.error({ aside, lostBytes }, "a part of a queue file cannot be read");
-    truncateSync(path, file.bytes);
+    truncateSync(path, segment.bytes);
   }
 
-  async #add(frame: Frame): Promise<void> {
-    const bytes = bytesOfFrame(frame);
-    const isMore = frame.items.some((item) => item.bytes !== undefined);
-    const isFull = (): boolean => isMore && this.#fileBytes + bytes.length > this.#roomBytes;
-    if (isFull()) await this.#cleaning;
+  async #writeFrame(frame: Frame): Promise<void> {
+    const bytes = encodeFrame(frame);
+    const addsData = frame.items.some((item) => item.bytes !== undefined);
+    const isFull = (): boolean => addsData && this.#totalBytes + bytes.length > this.#capacityBytes;
+    if (isFull()) await this.#compaction;
     if (isFull()) throw new Error("the volume is full");
-    await this.#groups.run(() => this.#append(frame, bytes));
-    this.#cleaning ??= this.#clean().finally(() => {
-      this.#cleaning = undefined;
+    await this.#appendLock.run(() => this.#append(frame, bytes));
+    this.#compaction ??= this.#compact().finally(() => {
+      this.#compaction = undefined;
     });
   }
 
-  async #append(frame: Frame, bytes = bytesOfFrame(frame)): Promise<void> {
-    const { file, handle } = await this.#endFor(bytes.length);
+  async #append(frame: Frame, bytes = encodeFrame(frame)): Promise<void> {
+    const { segment, handle } = await this.#activeFor(bytes.length);
     try {
       this.#throwSyncError();
       // A write to the page cache is fast. During a sync it could block the event loop.
@@ -251,20 +251,20 @@ export class QueueLog {
       if (written < bytes.length) await handle.appendFile(bytes.subarray(written));
     } catch (error) {
       // A part of the frame may have been written.
-      await handle.truncate(file.bytes).catch(() => this.#endFile());
+      await handle.truncate(segment.bytes).catch(() => this.#seal());
       throw error;
     }
-    this.#placed(frame, { file, at: file.bytes });
-    file.bytes += bytes.length;
-    this.#fileBytes += bytes.length;
-    this.#syncTimer ??= setTimeout(() => void this.#sync(), syncMs).unref();
+    this.#updateIndex(frame, { segment, offset: segment.bytes });
+    segment.bytes += bytes.length;
+    this.#totalBytes += bytes.length;
+    this.#syncTimer ??= setTimeout(() => void this.#sync(), syncDelayMs).unref();
   }
 
   readonly #sync = async (): Promise<void> => {
     this.#syncTimer = undefined;
     this.#syncs += 1;
     try {
-      await this.#end?.handle.datasync();
+      await this.#active?.handle.datasync();
     } catch (cause) {
       this.#syncError = new Error("the disk did not save what was written", { cause });
     }
@@ -278,18 +278,18 @@ export class QueueLog {
   }
 
   /** The active segment. A new one is started if the frame would not fit. */
-  async #endFor(
+  async #activeFor(
     sizeBytes: number,
-  ): Promise<{ readonly file: LogFile; readonly handle: FileHandle }> {
-    const isFull = (this.#end?.file.bytes ?? 0) + sizeBytes > this.#longestFileBytes;
-    if (isFull) await this.#endFile();
-    if (this.#end !== undefined) return this.#end;
+  ): Promise<{ readonly segment: Segment; readonly handle: FileHandle }> {
+    const isFull = (this.#active?.segment.bytes ?? 0) + sizeBytes > this.#maxSegmentBytes;
+    if (isFull) await this.#seal();
+    if (this.#active !== undefined) return this.#active;
     this.#lastNumber += 1;
     const name = `queues.${String(this.#lastNumber).padStart(numberDigits, "0")}`;
-    const file = { path: join(this.#folder, name), bytes: 0 };
-    const end = { file, handle: await open(file.path, "ax", 0o600) };
-    this.#end = end;
-    this.#files.push(file);
+    const segment = { path: join(this.#folder, name), bytes: 0 };
+    const active = { segment, handle: await open(segment.path, "ax", 0o600) };
+    this.#active = active;
+    this.#segments.push(segment);
     const folder = await open(this.#folder);
     try {
       // Makes the directory entry of the new file durable.
@@ -297,13 +297,13 @@ export class QueueLog {
     } finally {
       await folder.close();
     }
-    return end;
+    return active;
   }
 
   /** Syncs and closes the active segment. */
-  async #endFile(): Promise<void> {
-    const handle = this.#end?.handle;
-    this.#end = undefined;
+  async #seal(): Promise<void> {
+    const handle = this.#active?.handle;
+    this.#active = undefined;
     try {
       await handle?.datasync();
     } finally {
@@ -311,32 +311,38 @@ export class QueueLog {
     }
   }
 
-  #placed({ queue, isWhole, items }: Frame, { file, at }: Pick<Place, "file" | "at">): void {
-    const known = this.#queues.get(queue) ?? new Map<string, Place>();
-    this.#queues.set(queue, known);
-    if (isWhole) {
-      for (const { bytes } of known.values()) this.#liveBytes -= bytes;
-      known.clear();
+  #updateIndex(
+    { queue, isSnapshot, items }: Frame,
+    { segment, offset }: Pick<Location, "segment" | "offset">,
+  ): void {
+    const entries = this.#index.get(queue) ?? new Map<string, Location>();
+    this.#index.set(queue, entries);
+    if (isSnapshot) {
+      for (const { bytes } of entries.values()) this.#liveBytes -= bytes;
+      entries.clear();
     }
-    for (const [index, place] of placesOf({ queue, items }).entries()) {
+    for (const [index, location] of layoutOf({ queue, items }).entries()) {
       const { key = "", bytes } = items[index] ?? {};
-      this.#liveBytes -= known.get(key)?.bytes ?? 0;
+      this.#liveBytes -= entries.get(key)?.bytes ?? 0;
       if (bytes === undefined) {
-        known.delete(key);
+        entries.delete(key);
         continue;
       }
-      known.set(key, { file, at: at + place.at, bytes: place.bytes });
-      this.#liveBytes += place.bytes;
+      entries.set(key, { segment, offset: offset + location.offset, bytes: location.bytes });
+      this.#liveBytes += location.bytes;
     }
   }
 
   /** The entries of a frame that are still live. */
-  #liveOf(file: LogFile, frame: ReadFrame): readonly WrittenItem[] {
-    const places = placesOf(frame);
-    const known = this.#queues.get(frame.queue);
+  #liveEntries(segment: Segment, frame: DecodedFrame): readonly LogEntry[] {
+    const locations = layoutOf(frame);
+    const entries = this.#index.get(frame.queue);
     return frame.items.filter(({ key }, index) => {
-      const place = known?.get(key);
-      return place?.file === file && place.at === frame.start + (places[index]?.at ?? 0);
+      const location = entries?.get(key);
+      return (
+        location?.segment === segment &&
+        location.offset === frame.start + (locations[index]?.offset ?? 0)
+      );
     });
   }
 
@@ -344,21 +350,21 @@ export class QueueLog {
    * The log tolerates as much garbage as live data, plus two segments, and less if capacity is
    * short. It also limits the number of segments, because each restart starts a new one.
    */
-  get #isTooLong(): boolean {
+  get #needsCompaction(): boolean {
     if (this.#isClosed) return false;
-    const fullFiles = this.#fileBytes / this.#longestFileBytes;
-    if (this.#files.length > mostShortFiles + 4 * fullFiles) return true;
-    const mostBytes = Math.min(
-      this.#liveBytes + 2 * this.#longestFileBytes,
-      cleanedShare * this.#roomBytes - this.#liveBytes,
+    const fullSegments = this.#totalBytes / this.#maxSegmentBytes;
+    if (this.#segments.length > maxSmallSegments + 4 * fullSegments) return true;
+    const maxGarbageBytes = Math.min(
+      this.#liveBytes + 2 * this.#maxSegmentBytes,
+      compactionShare * this.#capacityBytes - this.#liveBytes,
     );
-    const overBytes = this.#fileBytes - this.#liveBytes;
-    return overBytes > Math.max(mostBytes, this.#longestFileBytes);
+    const garbageBytes = this.#totalBytes - this.#liveBytes;
+    return garbageBytes > Math.max(maxGarbageBytes, this.#maxSegmentBytes);
   }
 
-  async #clean(): Promise<void> {
+  async #compact(): Promise<void> {
     try {
-      while (this.#isTooLong) await this.#moveOldest();
+      while (this.#needsCompaction) await this.#compactOldest();
     } catch (error) {
       // The next write tries again, and fails itself if the volume is full.
       this.#logger.warn({ err: error }, "cannot remove an old queue file");
@@ -368,20 +374,20 @@ export class QueueLog {
   /**
    * Moves the live entries of the oldest segment to the end of the log, and deletes the segment.
    */
-  async #moveOldest(): Promise<void> {
-    const [oldest] = this.#files;
+  async #compactOldest(): Promise<void> {
+    const [oldest] = this.#segments;
     if (oldest === undefined) return;
-    if (this.#end?.file === oldest) await this.#groups.run(() => this.#endFile());
-    for (const frame of framesOf(await readFile(oldest.path))) {
-      await this.#groups.run(async () => {
-        const items = this.#liveOf(oldest, frame);
-        if (items.length > 0) await this.#append({ queue: frame.queue, isWhole: false, items });
+    if (this.#active?.segment === oldest) await this.#appendLock.run(() => this.#seal());
+    for (const frame of decodeFrames(await readFile(oldest.path))) {
+      await this.#appendLock.run(async () => {
+        const items = this.#liveEntries(oldest, frame);
+        if (items.length > 0) await this.#append({ queue: frame.queue, isSnapshot: false, items });
       });
     }
-    await this.#groups.run(async () => this.#end?.handle.datasync());
+    await this.#appendLock.run(async () => this.#active?.handle.datasync());
     await rm(oldest.path);
-    this.#files.shift();
-    this.#fileBytes -= oldest.bytes;
+    this.#segments.shift();
+    this.#totalBytes -= oldest.bytes;
   }
 }
 
@@ -395,11 +401,11 @@ export function readQueues(
   isWanted: (queue: string) => boolean,
 ): ReadonlyMap<string, ReadonlyMap<string, Uint8Array>> {
   const queues = new Map<string, Map<string, Uint8Array>>();
-  const names = readdirSync(folder).filter((name) => fileName.test(name));
+  const names = readdirSync(folder).filter((name) => segmentName.test(name));
   for (const name of names.sort()) {
-    for (const { queue, isWhole, items } of framesOf(readFileSync(join(folder, name)))) {
+    for (const { queue, isSnapshot, items } of decodeFrames(readFileSync(join(folder, name)))) {
       if (!isWanted(queue)) continue;
-      const stored = (isWhole ? undefined : queues.get(queue)) ?? new Map<string, Uint8Array>();
+      const stored = (isSnapshot ? undefined : queues.get(queue)) ?? new Map<string, Uint8Array>();
       queues.set(queue, stored);
       for (const { key, bytes } of items) {
         if (bytes === undefined) stored.delete(key);
@@ -411,22 +417,22 @@ export function readQueues(
 }
 
 /** Runs jobs one at a time, in order. A job that fails does not affect the next. */
-class OneByOne {
+class Mutex {
   #last: Promise<unknown> = Promise.resolve();
 
   async run(job: () => Promise<void>): Promise<void> {
-    const turn = this.#last.then(job);
-    this.#last = turn.catch(() => undefined);
-    await turn;
+    const result = this.#last.then(job);
+    this.#last = result.catch(() => undefined);
+    await result;
   }
 }
 
 /** Splits changes into the contents of frames. It yields at least one, which may be empty. */
-function* groupsOf(items: Changed["items"]): Iterable<Changed["items"]> {
+function* splitIntoFrames(items: Changes["items"]): Iterable<Changes["items"]> {
   let [first, sizeBytes] = [0, 0];
   for (const [index, { bytes }] of items.entries()) {
     sizeBytes += bytes?.length ?? 0;
-    if (sizeBytes < groupBytes) continue;
+    if (sizeBytes < frameBytes) continue;
     yield items.slice(first, index + 1);
     [first, sizeBytes] = [index + 1, 0];
   }
@@ -434,16 +440,16 @@ function* groupsOf(items: Changed["items"]): Iterable<Changed["items"]> {
 }
 
 /** Opens the log only when the first queue needs it. */
-export class LateQueueLog {
-  readonly #place: { readonly stateFolder: string; readonly stateBytes: bigint };
+export class LazyWriteAheadLog {
+  readonly #config: { readonly stateFolder: string; readonly stateBytes: bigint };
   readonly #logger: Logger;
-  #log: QueueLog | undefined;
+  #log: WriteAheadLog | undefined;
 
   constructor(
-    place: { readonly stateFolder: string; readonly stateBytes: bigint },
+    config: { readonly stateFolder: string; readonly stateBytes: bigint },
     logger: Logger,
   ) {
-    this.#place = place;
+    this.#config = config;
     this.#logger = logger;
   }
 
@@ -452,17 +458,17 @@ export class LateQueueLog {
    * size.
    */
   get isStateKept(): boolean {
-    return this.#place.stateBytes === 0n;
+    return this.#config.stateBytes === 0n;
   }
 
   /** @throws if there is no state folder, and Node's file system errors. */
-  readonly open = (): QueueLog => {
-    const { stateFolder, stateBytes } = this.#place;
+  readonly open = (): WriteAheadLog => {
+    const { stateFolder, stateBytes } = this.#config;
     if (stateFolder === "") {
       throw new Error("a queue can be on a disk only where the sidecar has a state folder");
     }
     const volumeBytes = stateBytes === 0n ? undefined : Number(stateBytes);
-    this.#log ??= new QueueLog(stateFolder, this.#logger, volumeBytes);
+    this.#log ??= new WriteAheadLog(stateFolder, this.#logger, volumeBytes);
     return this.#log;
   };
 

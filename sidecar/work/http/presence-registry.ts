@@ -10,7 +10,7 @@ interface Presence {
 /**
  * The presences of HTTP workers. It sends `lease-ended` to the event stream that holds the lease.
  */
-export class PresenceBook {
+export class PresenceRegistry {
   readonly #node: WorkContext["node"];
   readonly #open = new Map<string, Presence>();
   readonly #presenceOf = new Map<string, string>();

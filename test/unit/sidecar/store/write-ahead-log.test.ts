@@ -2,15 +2,15 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { QueueLog } from "../../../../sidecar/store/queue-log.ts";
+import { WriteAheadLog } from "../../../../sidecar/store/write-ahead-log.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
 import { SeededRandom } from "../../../support/seeded-random.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 const mebibyte = 1_048_576;
 
-function opened(folder: string, volumeBytes?: number): QueueLog {
-  const log = new QueueLog(folder, silentLogger, volumeBytes);
+function opened(folder: string, volumeBytes?: number): WriteAheadLog {
+  const log = new WriteAheadLog(folder, silentLogger, volumeBytes);
   onTestFinished(() => log.close());
   return log;
 }
@@ -19,7 +19,7 @@ function item(key: string, text?: string) {
   return { key, bytes: text === undefined ? undefined : Buffer.from(text) };
 }
 
-function textsOf(log: QueueLog, queue: string): Readonly<Record<string, string>> {
+function textsOf(log: WriteAheadLog, queue: string): Readonly<Record<string, string>> {
   const items = [...log.list(queue)];
   return Object.fromEntries(items.map(({ key, bytes }) => [key, Buffer.from(bytes).toString()]));
 }
@@ -32,8 +32,8 @@ const filesOf = (folder: string): readonly string[] =>
 test("an item that is read does not keep its whole file in memory", async () => {
   const log = opened(temporaryFolder());
   const items = [item("kept", "1"), item("gone", "x".repeat(mebibyte))];
-  await log.write("thumbs", { items, isWhole: false }, 1);
-  await log.write("thumbs", { items: [item("gone")], isWhole: false }, 2);
+  await log.write("thumbs", { items, isSnapshot: false }, 1);
+  await log.write("thumbs", { items: [item("gone")], isSnapshot: false }, 2);
   const [kept] = log.list("thumbs");
   expect(kept?.bytes.buffer.byteLength).toBeLessThan(mebibyte);
 });
@@ -42,23 +42,23 @@ test("a queue is there again as it was written last, and none of another name", 
   const folder = temporaryFolder();
   const before = opened(folder);
   const long = "x".repeat(10_000);
-  await before.write("thumbs", { items: [item("c", long), item("a", "1")], isWhole: false }, 5);
-  await before.write("thumbs", { items: [item("b", "2"), item("a")], isWhole: false }, 6);
-  await before.write("thumbs-2", { items: [item("a", "other")], isWhole: false }, 7);
+  await before.write("thumbs", { items: [item("c", long), item("a", "1")], isSnapshot: false }, 5);
+  await before.write("thumbs", { items: [item("b", "2"), item("a")], isSnapshot: false }, 6);
+  await before.write("thumbs-2", { items: [item("a", "other")], isSnapshot: false }, 7);
   // As a process does that is killed: nothing is closed.
   const after = opened(folder);
   expect(textsOf(after, "thumbs")).toEqual({ b: "2", c: long });
   expect([...after.list("thumbs")].map(({ writtenAtMs }) => writtenAtMs)).toEqual([5, 6]);
-  await after.write("thumbs", { items: [item("d", "4")], isWhole: true }, 9);
+  await after.write("thumbs", { items: [item("d", "4")], isSnapshot: true }, 9);
   expect(textsOf(after, "thumbs")).toEqual({ d: "4" });
   expect(textsOf(after, "thumbs-2")).toEqual({ a: "other" });
 });
 
 test("what was being written when the log is closed is there at the next start", async () => {
   const folder = temporaryFolder();
-  const log = new QueueLog(folder, silentLogger);
+  const log = new WriteAheadLog(folder, silentLogger);
   const writes = ["a", "b", "c"].map((key) =>
-    log.write("thumbs", { items: [item(key, "1")], isWhole: false }, 0),
+    log.write("thumbs", { items: [item(key, "1")], isSnapshot: false }, 0),
   );
   await log.close();
   expect(textsOf(opened(folder), "thumbs")).toEqual({ a: "1", b: "1", c: "1" });
@@ -80,7 +80,7 @@ test("however often items change, and wherever the process ends, each is there a
         else kept[key] = text;
         return item(key, kept[key]);
       });
-      await log.write("thumbs", { items, isWhole: false }, 0);
+      await log.write("thumbs", { items, isSnapshot: false }, 0);
     }
     if (random.chance(0.5)) await log.close();
   }
@@ -91,11 +91,11 @@ test("however often items change, and wherever the process ends, each is there a
 test("after a power cut everything is there that was written a second before", async () => {
   const folder = temporaryFolder();
   const log = opened(folder);
-  await log.write("thumbs", { items: [item("a", "1"), item("b", "2")], isWhole: false }, 0);
+  await log.write("thumbs", { items: [item("a", "1"), item("b", "2")], isSnapshot: false }, 0);
   const [file = ""] = filesOf(folder);
   const synced = statSync(file).size;
-  await log.write("thumbs", { items: [item("b", "3"), item("c", "4")], isWhole: false }, 0);
-  await log.write("thumbs", { items: [item("d", "5")], isWhole: false }, 0);
+  await log.write("thumbs", { items: [item("b", "3"), item("c", "4")], isSnapshot: false }, 0);
+  await log.write("thumbs", { items: [item("d", "5")], isSnapshot: false }, 0);
   const whole = readFileSync(file);
   for (let length = synced; length < whole.length; length += 1) {
     const place = temporaryFolder();
@@ -105,7 +105,7 @@ test("after a power cut everything is there that was written a second before", a
     writeFileSync(join(place, "queues.00000001"), length % 2 === 0 ? cut : cut.subarray(0, length));
     const after = opened(place);
     expect(textsOf(after, "thumbs")).toMatchObject({ a: "1", b: expect.stringMatching(/2|3/) });
-    await after.write("thumbs", { items: [item("e", "6")], isWhole: false }, 0);
+    await after.write("thumbs", { items: [item("e", "6")], isSnapshot: false }, 0);
     expect(textsOf(opened(place), "thumbs")).toMatchObject({ a: "1", e: "6" });
   }
 });
@@ -121,23 +121,23 @@ test("a second after a write the disk has it", async () => {
     vi.restoreAllMocks();
   });
   const log = opened(temporaryFolder());
-  await log.write("thumbs", { items: [item("a", "1")], isWhole: false }, 0);
+  await log.write("thumbs", { items: [item("a", "1")], isSnapshot: false }, 0);
   expect(datasync).not.toHaveBeenCalled();
   datasync.mockRejectedValueOnce(new Error("EIO"));
   await vi.advanceTimersByTimeAsync(1_000);
   expect(datasync).toHaveBeenCalledOnce();
-  const next = log.write("thumbs", { items: [item("b", "2")], isWhole: false }, 0);
+  const next = log.write("thumbs", { items: [item("b", "2")], isSnapshot: false }, 0);
   await expect(next, "after a disk that failed").rejects.toThrow("the disk");
-  await log.write("thumbs", { items: [item("b", "2")], isWhole: false }, 0);
+  await log.write("thumbs", { items: [item("b", "2")], isSnapshot: false }, 0);
   expect(textsOf(log, "thumbs")).toEqual({ a: "1", b: "2" });
 });
 
 test("of a damaged file what is whole is used, and it is set aside", async () => {
   const folder = temporaryFolder();
   for (const key of ["a", "b"]) {
-    const log = new QueueLog(folder, silentLogger);
-    await log.write("thumbs", { items: [item(`${key}1`, "1")], isWhole: false }, 0);
-    await log.write("thumbs", { items: [item(`${key}2`, "2")], isWhole: false }, 0);
+    const log = new WriteAheadLog(folder, silentLogger);
+    await log.write("thumbs", { items: [item(`${key}1`, "1")], isSnapshot: false }, 0);
+    await log.write("thumbs", { items: [item(`${key}2`, "2")], isSnapshot: false }, 0);
     await log.close();
   }
   const [older = ""] = filesOf(folder);
@@ -154,7 +154,7 @@ test("a wrong bit in the newest file costs one write, not all after it", async (
   const folder = temporaryFolder();
   const log = opened(folder);
   for (const key of ["first", "second", "third"]) {
-    await log.write("thumbs", { items: [item(key, "1")], isWhole: false }, 0);
+    await log.write("thumbs", { items: [item(key, "1")], isSnapshot: false }, 0);
   }
   const [newest = ""] = filesOf(folder);
   const bytes = readFileSync(newest);
@@ -171,16 +171,16 @@ describe("a volume of 96 MiB", () => {
     const log = opened(temporaryFolder(), volumeBytes);
     const large = "a".repeat(mebibyte);
     let count = 0;
-    for (; log.hasRoomFor(mebibyte); count += 1) {
-      await log.write("thumbs", { items: [item(`${count}`, large)], isWhole: false }, 0);
+    for (; log.tryReserve(mebibyte); count += 1) {
+      await log.write("thumbs", { items: [item(`${count}`, large)], isSnapshot: false }, 0);
       await log.release(mebibyte);
     }
     expect(count).toBe(23);
     const results = Array.from({ length: 10 }, (_, at) => item(`result ${at}`, large));
-    const tooMuch = log.write("thumbs", { items: results, isWhole: false }, 0);
+    const tooMuch = log.write("thumbs", { items: results, isSnapshot: false }, 0);
     await expect(tooMuch).rejects.toThrow("full");
-    await log.write("thumbs", { items: [], isWhole: true }, 0);
-    expect(log.hasRoomFor(mebibyte)).toBe(true);
+    await log.write("thumbs", { items: [], isSnapshot: true }, 0);
+    expect(log.tryReserve(mebibyte)).toBe(true);
   });
 
   test("is not outgrown by items of changing sizes", async () => {
@@ -189,8 +189,8 @@ describe("a volume of 96 MiB", () => {
     let largestBytes = 0;
     for (let round = 1; round <= 8; round += 1) {
       const text = "a".repeat(round * 30_000);
-      for (let at = 0; log.hasRoomFor(text.length) && at < 2_000; at += 1) {
-        await log.write("thumbs", { items: [item(`${round} ${at}`, text)], isWhole: false }, 0);
+      for (let at = 0; log.tryReserve(text.length) && at < 2_000; at += 1) {
+        await log.write("thumbs", { items: [item(`${round} ${at}`, text)], isSnapshot: false }, 0);
         await log.release(text.length);
         if (at % 50 > 0) continue;
         const sizes = filesOf(folder).map(
@@ -203,7 +203,7 @@ describe("a volume of 96 MiB", () => {
       }
       // Every other one is over.
       const over = Array.from({ length: 1_000 }, (_, at) => item(`${round} ${2 * at}`));
-      await log.write("thumbs", { items: over, isWhole: false }, 0);
+      await log.write("thumbs", { items: over, isSnapshot: false }, 0);
     }
     expect(largestBytes).toBeLessThan(volumeBytes - 64 * mebibyte);
   });
@@ -212,8 +212,8 @@ describe("a volume of 96 MiB", () => {
 test("files of many short starts do not pile up", async () => {
   const folder = temporaryFolder();
   for (let start = 0; start < 40; start += 1) {
-    const log = new QueueLog(folder, silentLogger);
-    await log.write("thumbs", { items: [item("a", `${start}`)], isWhole: false }, 0);
+    const log = new WriteAheadLog(folder, silentLogger);
+    await log.write("thumbs", { items: [item("a", `${start}`)], isSnapshot: false }, 0);
     await log.close();
   }
   expect(textsOf(opened(folder), "thumbs")).toEqual({ a: "39" });

@@ -5,8 +5,8 @@ import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 /** Writes more than the disk takes, with an item that becomes shorter, and then a little. */
 const program = `
-const { QueueLog } = await import(process.argv[1]);
-const log = new QueueLog(process.argv[2], { warn() {}, error() {} });
+const { WriteAheadLog } = await import(process.argv[1]);
+const log = new WriteAheadLog(process.argv[2], { warn() {}, error() {} });
 const write = (items, isWhole = false) =>
   log.write("thumbs", { items, isWhole }, 0).then(() => "kept", ({ message }) => message);
 const [a, large] = [{ key: "a", bytes: Buffer.alloc(9_000) }, Buffer.alloc(4_000_000)];
@@ -15,14 +15,14 @@ const told = [await write([a])];
 told.push(await write([short, { key: "b", bytes: large }]));
 told.push(await write([{ key: "b", bytes: large }], true));
 told.push(await write([short]));
-const again = new QueueLog(process.argv[2], { warn() {}, error() {} });
+const again = new WriteAheadLog(process.argv[2], { warn() {}, error() {} });
 for (const { key, bytes } of again.list("thumbs")) told.push(key + "=" + bytes);
 await log.close();
 console.log(JSON.stringify(told));
 `;
 
 test("a disk that is full ends no process, and what it had is there", () => {
-  const source = join(import.meta.dirname, "../../../../sidecar/store/queue-log.ts");
+  const source = join(import.meta.dirname, "../../../../sidecar/store/write-ahead-log.ts");
   const node = [process.execPath, "--input-type=module", "-e", program, source, temporaryFolder()];
   const limited = ["-c", 'ulimit -f 2000 && exec "$@"', "sh", ...node];
   const printed = execFileSync("sh", limited, { encoding: "utf8" });

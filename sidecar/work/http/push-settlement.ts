@@ -10,8 +10,8 @@ import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { exactJsonText, parseExactJson } from "../../contract/exact-json.ts";
 import { jsonMediaType, mediaTypeOf } from "../../http/media-type.ts";
 import { payloadOfBytes, withoutQuotation } from "../../http/payload.ts";
-import type { ApplicationErrorView, LeaseVerb } from "../work-service.ts";
-import type { PushAnswer } from "./push-exchange.ts";
+import type { ApplicationErrorView, Settlement } from "../work-service.ts";
+import type { PushResponse } from "./push-exchange.ts";
 
 /** The limits of an application's error. A longer code or message is truncated. */
 const maxCodeLength = 64;
@@ -27,62 +27,66 @@ const retryableStatuses: ReadonlySet<number> = new Set([408, 425, 429]);
 /**
  * A response that says something about the item, because the sidecar did not abort the exchange.
  */
-export type JudgedAnswer = Exclude<PushAnswer, { readonly kind: "aborted" }>;
+export type FinishedResponse = Exclude<PushResponse, { readonly kind: "aborted" }>;
 
 /**
  * @param codec the codec of the contract's response message.
  * @param nowEpochMs the wall-clock time, for a `Retry-After` that is a date.
  */
-export function verbOfAnswer(
-  answer: JudgedAnswer,
-  response: PayloadCodec,
+export function settlementOfResponse(
+  response: FinishedResponse,
+  codec: PayloadCodec,
   nowEpochMs: number,
-): LeaseVerb {
-  switch (answer.kind) {
+): Settlement {
+  switch (response.kind) {
     case "refused":
-      return { verb: "release", reason: `the application's port refused: ${answer.reason}` };
+      return { verb: "release", reason: `the application's port refused: ${response.reason}` };
     case "lost": {
-      const message = `The connection to the application was lost: ${answer.reason}`;
+      const message = `The connection to the application was lost: ${response.reason}`;
       return { verb: "fail", error: errorOf("CONNECTION_LOST", message, true) };
     }
     case "tooLarge": {
-      const message = `The answer with status ${String(answer.status)} is larger than a message.`;
+      const message = `The response with status ${String(response.status)} is larger than a message.`;
       return { verb: "reject", error: errorOf("PAYLOAD_TOO_LARGE", message, false) };
     }
     case "answered":
-      return verbOfStatus(answer, response, nowEpochMs);
+      return settlementOfStatus(response, codec, nowEpochMs);
     default: {
-      const never: never = answer;
+      const never: never = response;
       return never;
     }
   }
 }
 
-type Answered = Extract<PushAnswer, { readonly kind: "answered" }>;
+type HttpResponse = Extract<PushResponse, { readonly kind: "answered" }>;
 
 /** Whether a router would respond like this to an unknown path. */
-export function isMissingRoute(answer: PushAnswer): answer is Answered {
-  return answer.kind === "answered" && (answer.status === 404 || answer.status === 405);
+export function isMissingRoute(response: PushResponse): response is HttpResponse {
+  return response.kind === "answered" && (response.status === 404 || response.status === 405);
 }
 
-function verbOfStatus(answer: Answered, response: PayloadCodec, nowEpochMs: number): LeaseVerb {
-  const { status } = answer;
-  if (status >= 200 && status < 300) return verbOfResult(answer, response);
+function settlementOfStatus(
+  response: HttpResponse,
+  codec: PayloadCodec,
+  nowEpochMs: number,
+): Settlement {
+  const { status } = response;
+  if (status >= 200 && status < 300) return settlementOfResult(response, codec);
   if (!retryableStatuses.has(status) && status < 500) {
-    return { verb: "reject", error: errorOfBody(answer, false) };
+    return { verb: "reject", error: errorOfBody(response, false) };
   }
-  const delayMs = delayOf(answer.retryAfter, nowEpochMs);
-  const error = errorOfBody(answer, true);
+  const delayMs = parseRetryAfter(response.retryAfter, nowEpochMs);
+  const error = errorOfBody(response, true);
   return { verb: "fail", error, ...(delayMs === undefined ? {} : { delayMs }) };
 }
 
 /** An empty body is the empty message, if that is valid, or `null` in a JSON contract. */
-function verbOfResult({ contentType, body }: Answered, response: PayloadCodec): LeaseVerb {
-  if (body.length === 0 && response.encoding === "json") {
+function settlementOfResult({ contentType, body }: HttpResponse, codec: PayloadCodec): Settlement {
+  if (body.length === 0 && codec.encoding === "json") {
     return { verb: "complete", result: new TextEncoder().encode("null") };
   }
   const type = body.length === 0 ? "application/x-protobuf" : contentType;
-  const result = payloadOfBytes(response, body, type);
+  const result = payloadOfBytes(codec, body, type);
   if (result.ok) return { verb: "complete", result: result.value };
   // `explain` shows this message, also to people who may not see results.
   const message = withoutQuotation(result.refusal);
@@ -100,21 +104,21 @@ function errorOf(code: string, message: string, retryable: boolean): Application
 
 /** Reads `{code, message, details}`, the same inside `error`, problem+json, or plain text. */
 function errorOfBody(
-  { status, contentType, body }: Answered,
+  { status, contentType, body }: HttpResponse,
   retryable: boolean,
 ): ApplicationErrorView {
   const text = new TextDecoder().decode(body.subarray(0, 256 * 1024));
   const fallback = `The application answered with status ${String(status)}.`;
   const type = mediaTypeOf(contentType);
-  const json = type === jsonMediaType || type.endsWith("+json") ? parsed(text) : undefined;
+  const json = type === jsonMediaType || type.endsWith("+json") ? tryParseJson(text) : undefined;
   if (typeof json !== "object" || json === null) {
     const message = type.startsWith("text/plain") && text !== "" ? text : fallback;
     return errorOf(`HTTP_${String(status)}`, message, retryable);
   }
   const inner = field(json, "error");
   const source = typeof inner === "object" && inner !== null ? inner : json;
-  const code = textField(source, "code") ?? `HTTP_${String(status)}`;
-  const message = textField(source, "message") ?? textField(source, "detail") ?? fallback;
+  const code = stringField(source, "code") ?? `HTTP_${String(status)}`;
+  const message = stringField(source, "message") ?? stringField(source, "detail") ?? fallback;
   const details = field(source, "details");
   const detailsText = details === undefined ? "" : exactJsonText(details);
   if (detailsText.length <= maxDetailsLength) {
@@ -125,7 +129,7 @@ function errorOfBody(
   return errorOf(code, message.slice(0, maxMessageLength - note.length) + note, retryable);
 }
 
-function parsed(text: string): unknown {
+function tryParseJson(text: string): unknown {
   if (jsonExcess(Buffer.from(text), errorLimits) !== undefined) return undefined;
   try {
     return parseExactJson(text);
@@ -138,13 +142,13 @@ function field(value: object, name: string): unknown {
   return Object.getOwnPropertyDescriptor(value, name)?.value;
 }
 
-function textField(value: object, name: string): string | undefined {
+function stringField(value: object, name: string): string | undefined {
   const found = field(value, name);
   return typeof found === "string" && found !== "" ? found : undefined;
 }
 
 /** Parses whole seconds or an HTTP date. Source: RFC 9110 §10.2.3. */
-function delayOf(retryAfter: string | undefined, nowEpochMs: number): number | undefined {
+function parseRetryAfter(retryAfter: string | undefined, nowEpochMs: number): number | undefined {
   if (retryAfter === undefined) return undefined;
   // Date.parse accepts far more than HTTP does: `-5` would be a year.
   const date = /^[A-Z][a-z]{2}, .+ GMT$/.test(retryAfter) ? Date.parse(retryAfter) : Number.NaN;
