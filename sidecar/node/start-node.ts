@@ -28,9 +28,8 @@ import { announcementKeyOf, credentialsOf } from "./identity.ts";
 import { collectNodeMetrics, nodeMetrics, observeItemTimes } from "../work/metrics.ts";
 import { LazyWriteAheadLog } from "../store/write-ahead-log.ts";
 import type { NamedPeer } from "../peers/neighbourhood.ts";
-import { Node } from "../work/node.ts";
+import { createWorkService, Node } from "../work/node.ts";
 import { NodeError } from "../../runtime/node-error.ts";
-import { createWorkService } from "../work/work-service.ts";
 import { type Machines, MulticastProbe, type MulticastSetup } from "../peers/multicast-probe.ts";
 import { nodeStatus, unsavedItemsOf } from "./status-of-node.ts";
 import { startTiers } from "../sessions/start-tiers.ts";
@@ -241,7 +240,7 @@ function serviceOf(
 ): RunningNode["service"] {
   return {
     configured: true,
-    work: createWorkService(node.demands, node.sharing, node.capabilities),
+    work: createWorkService(node),
     sessions,
     peers: () => node.neighbourhood.views(),
     readiness: () => health.readiness(),

@@ -28,6 +28,7 @@ import { type AnnouncingNode, writeSessionAnnouncement } from "../peers/session-
 import { QueueSharing } from "./sharing/queue-sharing.ts";
 import { prepareWork } from "./work-options.ts";
 import type { WorkResources } from "./work-resource.ts";
+import type { WorkService } from "./work-service.ts";
 
 export interface NodeComponents
   extends Omit<NeighbourhoodComponents, "self">,
@@ -345,6 +346,46 @@ export class Node {
       notify(pool);
     }
   }
+}
+
+/** Combines the queues and pools of a node, and the queues of other pods, into one service. */
+export function createWorkService({ demands, capabilities, sharing }: Node): WorkService {
+  const { items, allQueues } = sharing;
+  return {
+    contractOf(kind, name) {
+      const hosts = kind === "demand" ? demands.hosts : capabilities.hosts;
+      return hosts.get(name)?.contract.resolved;
+    },
+    demands: () => demands.demands(),
+    demand: (name) => demands.demand(name),
+    add: (...args) => demands.add(...args),
+    item: (ticket) => items.item(ticket),
+    hasItem: (ticket) => demands.item(ticket).ok,
+    addsMayWait: (demand) => demands.hosts.get(demand)?.queueLimits.overflow === "wait",
+    items: (...args) => allQueues.items(...args),
+    explain: (ticket) => items.explain(ticket),
+    waitForItem: (...args) => items.waitForItem(...args),
+    cancel: (ticket) => items.cancel(ticket),
+    redrive: (ticket) => items.redrive(ticket),
+    deadItems: (demand, action, query, scope) =>
+      (scope === "pod" ? demands : allQueues).deadItems(demand, action, query),
+    subscribeOutcomes: (...args) => demands.subscribeOutcomes(...args),
+    acknowledge: (...args) => demands.acknowledge(...args),
+    countReader: (...args) => demands.countReader(...args),
+    capabilities: () => capabilities.capabilities(),
+    capability: (name) => capabilities.capability(name),
+    pull: (...args) => capabilities.pull(...args),
+    settle: (...args) => capabilities.settle(...args),
+    capabilityOfLease: (lease) => capabilities.capabilityOfLease(lease),
+    openPresence: (...args) => capabilities.openPresence(...args),
+    reportNotReady: (...args) => {
+      capabilities.reportNotReady(...args);
+    },
+    reportRefusedResult: (...args) => {
+      capabilities.reportRefusedResult(...args);
+    },
+    onLeaseEnded: (...args) => capabilities.onLeaseEnded(...args),
+  };
 }
 
 function reportConnection(pool: CapabilityHost, { peer, rttMs }: PeerSession): void {

@@ -3,11 +3,8 @@
  * routes convert them from and to JSON.
  */
 import type { ResolvedContract } from "../contract/contract.ts";
-import type { Capabilities } from "./capabilities.ts";
-import type { Demands } from "./demands.ts";
 import type { AddOrigin, ItemState } from "./engine/index.ts";
 import type { ReasonCode } from "./http/reason-code.ts";
-import type { QueueSharing } from "./sharing/queue-sharing.ts";
 import type { BackupStatus } from "./work-status.ts";
 import type { Result } from "../http/refusal.ts";
 
@@ -416,50 +413,4 @@ export interface ProviderService {
 export interface WorkService extends ProducerService, ProviderService {
   /** The resolved contract of a configured Demand or Capability. */
   contractOf(kind: "demand" | "capability", name: string): ResolvedContract | undefined;
-}
-
-/**
- * Combines the queues and pools of a node into one service.
- * @param sharing also reaches the items of other pods.
- */
-export function createWorkService(
-  demands: Demands,
-  { items, allQueues }: Pick<QueueSharing, "items" | "allQueues">,
-  capabilities: Capabilities,
-): WorkService {
-  return {
-    contractOf(kind, name) {
-      const hosts = kind === "demand" ? demands.hosts : capabilities.hosts;
-      return hosts.get(name)?.contract.resolved;
-    },
-    demands: () => demands.demands(),
-    demand: (name) => demands.demand(name),
-    add: (...args) => demands.add(...args),
-    item: (ticket) => items.item(ticket),
-    hasItem: (ticket) => demands.item(ticket).ok,
-    addsMayWait: (demand) => demands.hosts.get(demand)?.queueLimits.overflow === "wait",
-    items: (...args) => allQueues.items(...args),
-    explain: (ticket) => items.explain(ticket),
-    waitForItem: (...args) => items.waitForItem(...args),
-    cancel: (ticket) => items.cancel(ticket),
-    redrive: (ticket) => items.redrive(ticket),
-    deadItems: (demand, action, query, scope) =>
-      (scope === "pod" ? demands : allQueues).deadItems(demand, action, query),
-    subscribeOutcomes: (...args) => demands.subscribeOutcomes(...args),
-    acknowledge: (...args) => demands.acknowledge(...args),
-    countReader: (...args) => demands.countReader(...args),
-    capabilities: () => capabilities.capabilities(),
-    capability: (name) => capabilities.capability(name),
-    pull: (...args) => capabilities.pull(...args),
-    settle: (...args) => capabilities.settle(...args),
-    capabilityOfLease: (lease) => capabilities.capabilityOfLease(lease),
-    openPresence: (...args) => capabilities.openPresence(...args),
-    reportNotReady: (...args) => {
-      capabilities.reportNotReady(...args);
-    },
-    reportRefusedResult: (...args) => {
-      capabilities.reportRefusedResult(...args);
-    },
-    onLeaseEnded: (...args) => capabilities.onLeaseEnded(...args),
-  };
 }

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import type { Result } from "../../../../../sidecar/http/refusal.ts";
-import { createWorkService } from "../../../../../sidecar/work/work-service.ts";
+import { createWorkService } from "../../../../../sidecar/work/node.ts";
 import { type ClusterNode, knowEachOther, NodeCluster } from "../../../../support/node-cluster.ts";
 
 const demands = [{ name: "echo" }];
 const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
 
 function workOf({ node }: ClusterNode) {
-  return createWorkService(node.demands, node.sharing, node.capabilities);
+  return createWorkService(node);
 }
 
 /** Three pods of one Demand, with three dead items each. */

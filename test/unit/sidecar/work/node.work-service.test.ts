@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { createWorkService } from "../../../../sidecar/work/work-service.ts";
+import { createWorkService } from "../../../../sidecar/work/node.ts";
 import { type ClusterNode, NodeCluster } from "../../../support/node-cluster.ts";
 
 function workOf({ node }: ClusterNode) {
-  return createWorkService(node.demands, node.sharing, node.capabilities);
+  return createWorkService(node);
 }
 
 test("a contract is resolved once, for the node and its API, over all configurations", async () => {
