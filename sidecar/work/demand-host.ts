@@ -1,4 +1,4 @@
-import type { Result } from "../http/refusal.ts";
+import type { Refusal, Result } from "../http/refusal.ts";
 import type {
   AddOptions,
   DeadItemsResult,
@@ -35,14 +35,13 @@ import { SlabAllocator } from "../../runtime/pure/slab-allocator.ts";
 import { decodeToDemand, encodeToProvider } from "./messages/work-messages.ts";
 import type { BatchPump } from "../../runtime/batch-pump.ts";
 import { validatePayload, type NodeContract } from "./contracts.ts";
-import { addResultOf, noReply } from "./demand-answers.ts";
 import { explanationViewOf } from "./explanation-view.ts";
 import { type HostComponents, createHostPump } from "./host-components.ts";
 import { demandViewOf, itemViewOf, type ClockReadings } from "./item-view.ts";
 import type { LinkId, LinkOwner } from "../peers/links.ts";
 import { logLoss, logFailover, scheduleLossWarning, logLostBackup } from "./lost-items.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
-import { PendingCalls, refusalOf } from "./pending-calls.ts";
+import { type NoReply, PendingCalls, refusalOf } from "./pending-calls.ts";
 import { QueueOnDisk } from "./queue-on-disk.ts";
 import type { BackupStatus, QueueExposure } from "./work-status.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
@@ -580,3 +579,25 @@ export class DemandHost implements LinkOwner {
     }
   }
 }
+
+/** Converts the engine's reply to an add. */
+function addResultOf(
+  reply: DemandReply | NoReply,
+  { origin }: AddOptions,
+): Result<Pick<ItemView, "ticket" | "state">> {
+  if (reply.kind !== "added") return refusalOf(reply, origin === undefined ? noReply : uncommitted);
+  return { ok: true, value: { ticket: reply.ticket, state: reply.state } };
+}
+
+/** The refusal of a call that got no reply. */
+const noReply: Refusal = {
+  code: "DRAINING",
+  detail: "The caller disconnected, or the queue ended, before the answer.",
+};
+
+/** The same for an add that can be repeated. `DRAINING` would imply that no item was created. */
+const uncommitted: Refusal = {
+  code: "QUEUE_AWAY",
+  detail: "The queue ended before it had answered the add. The item may exist. Repeat the add.",
+  retryAfterMs: 1_000,
+};
