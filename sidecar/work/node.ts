@@ -273,7 +273,8 @@ export class Node {
           nodeId !== own && demands.some((it) => it.name === name && it.routeHash === route),
       );
       const pods = others.map(({ nodeId, incarnation, isNear = false }) => ({
-        ...{ nodeId, isNear },
+        nodeId,
+        isNear,
         ...(incarnation !== undefined && { incarnation }),
       }));
       return [name, pods] as const;

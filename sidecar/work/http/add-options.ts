@@ -169,16 +169,14 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
   if (!delayMs.ok) return delayMs;
   const deadlineMs = durationOf(input.deadline, pathOf("deadline"));
   if (!deadlineMs.ok) return deadlineMs;
-  const { idempotencyKey, priority: urgency, orderingKey, submitter: who } = input;
-  const trace = validTraceparent(input.traceparent);
   const options: AddOptions = {
-    idempotencyKey,
-    priority: urgency,
+    idempotencyKey: input.idempotencyKey,
+    priority: input.priority,
     delayMs: delayMs.value,
     deadlineMs: deadlineMs.value,
-    orderingKey,
-    submitter: who,
-    traceparent: trace,
+    orderingKey: input.orderingKey,
+    submitter: input.submitter,
+    traceparent: validTraceparent(input.traceparent),
   };
   return { ok: true, value: options };
 }

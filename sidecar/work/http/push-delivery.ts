@@ -103,8 +103,11 @@ const probeBackoff = { initialMs: 100, maxMs: 5_000 } as const;
  * queue.
  */
 const missingRoute = {
-  ...{ triesWithoutPause: 30_000, pauseMs: 100 },
-  ...{ delayPerTryMs: 10, minDelayMs: 1_000, maxDelayMs: 300_000 },
+  triesWithoutPause: 30_000,
+  pauseMs: 100,
+  delayPerTryMs: 10,
+  minDelayMs: 1_000,
+  maxDelayMs: 300_000,
 };
 
 /** Frees the slot of an item whose lease ended before its exchange did. */
@@ -114,7 +117,9 @@ const endedRelease: Settlement = { verb: "release", reason: "the lease had ended
 const failedByBug: Settlement = {
   verb: "fail",
   error: {
-    ...{ code: "INTERNAL", message: "The sidecar failed; its log says why.", details: "" },
+    code: "INTERNAL",
+    message: "The sidecar failed; its log says why.",
+    details: "",
     retryable: true,
   },
 };
@@ -186,20 +191,15 @@ export class PushDelivery {
   async #run(): Promise<void> {
     const { signal } = this.#closing;
     const { port, readyPath } = this.#target;
-    const { timers } = this.#components;
+    const { timers, isTrusted } = this.#components;
     while (!signal.aborted) {
-      const reason = await probePort({ port, readyPath, signal, ...this.#trust }, timers);
+      const reason = await probePort({ port, readyPath, signal, isTrusted }, timers);
       if (signal.aborted) return;
       this.#setNotReady(reason ?? this.#missingRoute);
       if (reason === undefined) await this.#pullWhileAccepting();
       this.#failures += 1;
       await this.#pause(this.#pauseMs(reason === undefined));
     }
-  }
-
-  get #trust(): Pick<PushComponents, "isTrusted"> {
-    const { isTrusted } = this.#components;
-    return isTrusted === undefined ? {} : { isTrusted };
   }
 
   /** @param wasAccepting the probe succeeded, but delivery stopped afterwards. */
@@ -422,7 +422,7 @@ export class PushDelivery {
       body,
       maxBodyBytes: apiLimits.jsonBodyBytes,
       ...context,
-      ...this.#trust,
+      isTrusted: this.#components.isTrusted,
     } as const;
     return exchange(push, this.#components.timers);
   }

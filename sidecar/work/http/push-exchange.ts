@@ -68,7 +68,7 @@ export function exchange(push: PushRequest, timers: Timers): Promise<PushRespons
     client = httpRequest({ host: "127.0.0.1", port, path, method, headers, agent: false });
   } catch (error) {
     // The path or a header value is not valid in HTTP. Nothing was sent.
-    return Promise.resolve({ kind: "refused", reason: messageOf(error) });
+    return Promise.resolve({ kind: "refused", reason: errorMessage(error) });
   }
   let connected = false;
   const cancelTimeout = timers.after(connectTimeoutMs, () => {
@@ -90,7 +90,7 @@ export function exchange(push: PushRequest, timers: Timers): Promise<PushRespons
     });
   });
   client.on("error", (error) => {
-    finish({ kind: connected ? "lost" : "refused", reason: messageOf(error) });
+    finish({ kind: connected ? "lost" : "refused", reason: errorMessage(error) });
   });
   // An upgrade to another protocol emits neither `response` nor `error`.
   client.once("upgrade", (_response, socket) => {
@@ -143,10 +143,6 @@ async function readResponse(
     const { "content-type": contentType = "", "retry-after": retryAfter } = response.headers;
     return { kind: "answered", status, contentType, retryAfter, body };
   } catch (error) {
-    return { kind: "lost", reason: messageOf(error) };
+    return { kind: "lost", reason: errorMessage(error) };
   }
-}
-
-function messageOf(error: unknown): string {
-  return errorMessage(error);
 }

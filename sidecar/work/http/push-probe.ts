@@ -61,11 +61,18 @@ async function probeHttp(
   signal: AbortSignal,
   timers: Timers,
 ): Promise<NotReadyReason | undefined> {
-  const headers = { connection: "close" };
-  const maxBodyBytes = 64 * 1024;
-  const asked = { method: "GET", port, path: readyPath, headers, body: undefined } as const;
-  const question = { ...asked, ...(isTrusted && { isTrusted }) };
-  const response = await exchange({ ...question, maxBodyBytes, memory: undefined, signal }, timers);
+  const request: PushRequest = {
+    method: "GET",
+    port,
+    path: readyPath,
+    headers: { connection: "close" },
+    body: undefined,
+    maxBodyBytes: 64 * 1024,
+    memory: undefined,
+    signal,
+    isTrusted,
+  };
+  const response = await exchange(request, timers);
   if (response.kind !== "answered") return notListening(port);
   const { status } = response;
   return status >= 200 && status < 300

@@ -10,8 +10,11 @@ const noBytes: Uint8Array = new Uint8Array();
 export function itemMessageOf(item: ItemView, nowEpochMs: number): Item {
   const { attempts, progress, outcome, deadLetter } = item;
   return create(ItemSchema, {
-    ...{ ticket: item.ticket, state: item.state, priority: item.priority },
-    ...{ acquired: attempts.acquired, failed: attempts.failed },
+    ticket: item.ticket,
+    state: item.state,
+    priority: item.priority,
+    acquired: attempts.acquired,
+    failed: attempts.failed,
     createdMsAgo: nowEpochMs - item.createdAtMs,
     provider: item.provider,
     progress: progress && { text: progress.text, saidMsAgo: progress.ageSeconds * 1_000 },
@@ -32,7 +35,10 @@ export function itemViewOfMessage(
   const state = itemStates.find((known) => known === item.state);
   if (state === undefined) return undefined;
   return {
-    ...{ ticket: item.ticket, demand, state, priority: item.priority },
+    ticket: item.ticket,
+    demand,
+    state,
+    priority: item.priority,
     attempts: { acquired: item.acquired, failed: item.failed },
     createdAtMs: Math.round(nowEpochMs - item.createdMsAgo),
     ...(item.provider !== undefined && { provider: item.provider }),
