@@ -11,15 +11,15 @@ import type {
   SessionsToRevoke,
 } from "./session-service.ts";
 import type { SharedTable } from "./shm/index.ts";
-import { busy, type full, type SessionLife } from "./table/index.ts";
+import { busy, type full, type SessionLifetime } from "./table/index.ts";
 
 /** A page ends once its values have this size. */
 export const maxPageBytes = 4 * 1_048_576;
 
 /** When a session was created, and when it expires unless it is touched. */
 export interface SessionTimes {
-  readonly beganAtMs: number;
-  readonly endsAtMs: number;
+  readonly createdAtMs: number;
+  readonly expiresAtMs: number;
   /** How far a touch extends it. */
   readonly ttlMs: number;
 }
@@ -28,33 +28,36 @@ export interface SessionTimes {
  * Estimates a session's last use from its expiry. The result may be too early: a touch that adds
  * less than a tenth of the TTL is skipped, and the hard expiry caps the expiry.
  */
-export function lastUsedAtMs({ beganAtMs, endsAtMs, ttlMs }: SessionTimes, nowMs: number): number {
-  return Math.min(nowMs, Math.max(beganAtMs, endsAtMs - ttlMs));
+export function lastUsedAtMs(
+  { createdAtMs, expiresAtMs, ttlMs }: SessionTimes,
+  nowMs: number,
+): number {
+  return Math.min(nowMs, Math.max(createdAtMs, expiresAtMs - ttlMs));
 }
 
 /** Lists one page of a table that is not shared. Even an empty page may have a next one. */
 export function listTable(
   table: SharedTable,
-  life: SessionLife,
+  lifetime: SessionLifetime,
   { tag, limit, cursor = "0", withValues }: SessionsToList,
 ): SessionsPage | typeof busy {
   const valueBytes = withValues ? maxPageBytes : undefined;
-  const part = table.tagged(tag, { from: Number(cursor), count: limit, valueBytes });
-  if (part === busy) return busy;
+  const page = table.tagged(tag, { from: Number(cursor), count: limit, valueBytes });
+  if (page === busy) return busy;
   const keys = new SessionKeys(table.hashSeed);
   const nowMs = Date.now();
-  const sessions = part.entries.map((entry): ListedSession => {
-    const { beganAtMs: createdAtMs, expiresAtMs, ownTtlMs: ttlMs = life.ttlMs, value } = entry;
-    const times = { beganAtMs: createdAtMs, endsAtMs: expiresAtMs, ttlMs };
+  const sessions = page.entries.map((entry): ListedSession => {
+    const { createdAtMs, expiresAtMs, ownTtlMs: ttlMs = lifetime.ttlMs, value } = entry;
+    const times = { createdAtMs, expiresAtMs, ttlMs };
     return {
-      handle: handleOf(keys.of(Buffer.from(entry.key).toString("utf8"))),
+      handle: handleOf(keys.forId(Buffer.from(entry.key).toString("utf8"))),
       createdAtMs,
       lastUsedAtMs: lastUsedAtMs(times, nowMs),
       expiresAtMs,
       value,
     };
   });
-  return part.next === undefined ? { sessions } : { sessions, next: String(part.next) };
+  return page.next === undefined ? { sessions } : { sessions, next: String(page.next) };
 }
 
 /**
@@ -78,5 +81,5 @@ function idOfHandle(table: SharedTable, handle: string): string | undefined | ty
   const ids = table.idsWithHash(lastWordsOf(key));
   if (ids === busy) return busy;
   const keys = new SessionKeys(table.hashSeed);
-  return ids.find((id) => keys.of(id).equals(key));
+  return ids.find((id) => keys.forId(id).equals(key));
 }

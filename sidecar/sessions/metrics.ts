@@ -120,53 +120,54 @@ export const tierMetrics = declareMetrics("sidecar/sessions", {
 const reasons = ["evict", "expire", "delete", "replace", "revoke"] as const;
 
 /** Copies the counters of the tiers into the metrics at each scrape. */
-export function mirrorTiers(tiers: Tiers, metrics: Metrics): void {
+export function collectTierMetrics(tiers: Tiers, metrics: Metrics): void {
   const handles = metrics.register(tierMetrics);
-  const { usable, sessions, capacity: room, away } = handles;
+  const { usable, sessions, capacity: capacityGauge, away } = handles;
   const { reliefSessions, reliefCapacity, reliefWhole } = handles;
   const { primaryPartitions, partitionsWithoutPrimary } = handles;
-  const ofRelief = [reliefSessions, reliefCapacity, reliefWhole, handles.reliefEpoch];
-  const ofElection = [primaryPartitions, partitionsWithoutPrimary];
-  const gauges = [usable, sessions, room, away, ...ofRelief, ...ofElection];
-  const seenFigures = new Map<string, TierState["figures"]>();
-  const seen = new Map<string, Counts>();
+  const reliefGauges = [reliefSessions, reliefCapacity, reliefWhole, handles.reliefEpoch];
+  const electionGauges = [primaryPartitions, partitionsWithoutPrimary];
+  const gauges = [usable, sessions, capacityGauge, away, ...reliefGauges, ...electionGauges];
+  const lastStats = new Map<string, TierState["stats"]>();
+  const lastCounts = new Map<string, Counts>();
   metrics.onCollect(() => {
     for (const gauge of gauges) gauge.reset();
-    for (const { name, entries, capacity, wholeEpoch, figures } of tiers.kept) {
+    for (const { name, entries, capacity, wholeEpoch, stats } of tiers.reliefStates) {
       handles.reliefSessions.set({ tier: name }, entries);
       handles.reliefCapacity.set({ tier: name }, capacity);
       handles.reliefWhole.set({ tier: name }, wholeEpoch === undefined ? 0 : 1);
       handles.reliefEpoch.set({ tier: name }, wholeEpoch ?? 0);
-      if (figures === undefined) continue;
-      primaryPartitions.set({ tier: name }, figures.primaryPartitions);
-      partitionsWithoutPrimary.set({ tier: name }, figures.partitionsWithoutPrimary);
+      if (stats === undefined) continue;
+      primaryPartitions.set({ tier: name }, stats.primaryPartitions);
+      partitionsWithoutPrimary.set({ tier: name }, stats.partitionsWithoutPrimary);
       for (const key of ["termsWon", "invalidations", "leaseWaits"] as const) {
-        handles[key].inc({ tier: name }, growthOf(figures[key], seenFigures.get(name)?.[key]));
+        handles[key].inc({ tier: name }, counterIncrease(stats[key], lastStats.get(name)?.[key]));
       }
-      seenFigures.set(name, figures);
+      lastStats.set(name, stats);
     }
     for (const [name, { host, shared }] of tiers.fronts) {
       const { counts, view } = host;
-      if (shared !== undefined) handles.away.set({ tier: name }, shared.isAway ? 1 : 0);
+      if (shared !== undefined) handles.away.set({ tier: name }, shared.isUnavailable ? 1 : 0);
       handles.usable.set({ tier: name }, counts === undefined ? 0 : 1);
       handles.sessions.set({ tier: name }, view.entries);
       handles.capacity.set({ tier: name }, view.capacity);
       if (counts === undefined) continue;
-      const grown = (key: keyof Counts): number => growthOf(counts[key], seen.get(name)?.[key]);
-      handles.hits.inc({ tier: name }, grown("hit"));
-      handles.misses.inc({ tier: name }, grown("miss"));
-      handles.writes.inc({ tier: name }, grown("write"));
-      handles.repairs.inc({ tier: name }, grown("repair"));
+      const increase = (key: keyof Counts): number =>
+        counterIncrease(counts[key], lastCounts.get(name)?.[key]);
+      handles.hits.inc({ tier: name }, increase("hit"));
+      handles.misses.inc({ tier: name }, increase("miss"));
+      handles.writes.inc({ tier: name }, increase("write"));
+      handles.repairs.inc({ tier: name }, increase("repair"));
       for (const key of reasons) {
         const reason = key === "evict" && shared !== undefined ? "copy" : key;
-        handles.departures.inc({ tier: name, reason }, grown(key));
+        handles.departures.inc({ tier: name, reason }, increase(key));
       }
-      seen.set(name, counts);
+      lastCounts.set(name, counts);
     }
   });
 }
 
 /** The increase of a counter, which restarts at 0 when its table is replaced. */
-function growthOf(now: number, before = 0): number {
+function counterIncrease(now: number, before = 0): number {
   return now >= before ? now - before : now;
 }

@@ -22,40 +22,40 @@ import { Semaphore } from "../../runtime/semaphore.ts";
 import type { TierHost } from "./tier-host.ts";
 
 /** Only one list at a time scans a table. */
-const lists = { permits: 1, deadline: { maxWaitMs: 25_000, timers: realTimers } };
+const listLimits = { permits: 1, deadline: { maxWaitMs: 25_000, timers: realTimers } };
 
 /** The sessions of a tier that is not shared. They exist only in this pod's table. */
 export class PodSessions implements TierSessions {
   readonly scope = "this pod only";
   readonly #host: TierHost;
-  readonly #lists = new Semaphore(lists);
+  readonly #lists = new Semaphore(listLimits);
 
   constructor(host: TierHost) {
     this.#host = host;
   }
 
   read(id: string): Promise<Result<SessionView>> {
-    return this.#host.ask(readSession(id));
+    return this.#host.run(readSession(id));
   }
 
   write(
     id: string,
     session: SessionToWrite,
   ): Promise<Result<{ readonly version: string; readonly created: boolean }>> {
-    return this.#host.ask(writeSession(id, session));
+    return this.#host.run(writeSession(id, session));
   }
 
   touch(id: string, ttlMs?: number): Promise<Result<void>> {
-    return this.#host.ask(touchSession(id, ttlMs));
+    return this.#host.run(touchSession(id, ttlMs));
   }
 
   delete(id: string): Promise<Result<boolean>> {
-    return this.#host.ask(deleteSession(id));
+    return this.#host.run(deleteSession(id));
   }
 
   /** Lists run one at a time, because scanning a large table takes a tenth of a second. */
   async list(which: SessionsToList): Promise<Result<SessionsPage>> {
-    const found = await this.#lists.run(() => this.#look(which), which.signal);
+    const found = await this.#lists.run(() => this.#scan(which), which.signal);
     if (found.type === "done") return found.value;
     return refusal("TABLE_BUSY", "The list waited for 25 s behind other lists. Try again.");
   }
@@ -63,11 +63,11 @@ export class PodSessions implements TierSessions {
   /**
    * Scans the table until it finds a page with sessions, and yields to the event loop in between.
    */
-  async #look(which: SessionsToList): Promise<Result<SessionsPage>> {
+  async #scan(which: SessionsToList): Promise<Result<SessionsPage>> {
     let { cursor } = which;
     for (;;) {
       if (which.signal?.aborted === true) return { ok: true, value: { sessions: [] } };
-      const page = await this.#host.ask(listSessions({ ...which, cursor }));
+      const page = await this.#host.run(listSessions({ ...which, cursor }));
       if (!page.ok || page.value.next === undefined || page.value.sessions.length > 0) return page;
       cursor = page.value.next;
       await setImmediate();
@@ -75,6 +75,6 @@ export class PodSessions implements TierSessions {
   }
 
   revoke(which: SessionsToRevoke): Promise<Result<RevokedSessions>> {
-    return this.#host.ask(revokeSessions(which));
+    return this.#host.run(revokeSessions(which));
   }
 }

@@ -1,11 +1,11 @@
 /** The session operations of the API, as calls on a table that is not shared. */
 import { type Result, refusal } from "../http/refusal.ts";
 import {
-  otherVersion,
+  versionConflict,
   revokedId,
   revokedSession as gone,
   unknownSession as unknown,
-  wrongCursor,
+  invalidCursor,
 } from "./session-refusals.ts";
 import { listTable, revokeInTable } from "./listed-sessions.ts";
 import type {
@@ -21,18 +21,21 @@ import {
   busy,
   conflict,
   full,
-  hexOf,
-  lifeToWrite,
+  formatHex64,
+  resolveLifetime,
   noStamp,
   revoked,
-  type SessionLife,
+  type SessionLifetime,
   type Stamp,
-  wordsOf,
+  parseHex64,
 } from "./table/index.ts";
 import type { SharedTable } from "./shm/index.ts";
 
 /** An operation on a table. If it returns `busy`, it had no effect and may be retried. */
-export type SessionCall<T> = (table: SharedTable, life: SessionLife) => Result<T> | typeof busy;
+export type SessionCall<T> = (
+  table: SharedTable,
+  lifetime: SessionLifetime,
+) => Result<T> | typeof busy;
 
 /** Refusals: UNKNOWN_SESSION, SESSION_REVOKED. */
 export function readSession(id: string): SessionCall<SessionView> {
@@ -41,8 +44,8 @@ export function readSession(id: string): SessionCall<SessionView> {
     if (value === busy) return busy;
     if (value === revoked) return gone;
     if (value === undefined) return unknown;
-    const version = hexOf(table.versionRead);
-    return { ok: true, value: { value, version, ttlMs: table.ttlReadMs, source: "front" } };
+    const version = formatHex64(table.readVersion);
+    return { ok: true, value: { value, version, ttlMs: table.readTtlMs, source: "front" } };
   };
 }
 
@@ -56,17 +59,17 @@ export function writeSession(
 ): SessionCall<{ readonly version: string; readonly created: boolean }> {
   const { value, tags } = session;
   const expected = expectedStamp(session.expected);
-  return (table, life) => {
-    const written = table.set(id, { ...lifeToWrite(session, life), value, tags, expected });
+  return (table, lifetime) => {
+    const written = table.set(id, { ...resolveLifetime(session, lifetime), value, tags, expected });
     switch (written) {
       case busy:
         return busy;
       case conflict:
-        return otherVersion;
+        return versionConflict;
       case revoked:
         return revokedId;
       default:
-        return { ok: true, value: { version: hexOf(written), created: table.isNew } };
+        return { ok: true, value: { version: formatHex64(written), created: table.isNew } };
     }
   };
 }
@@ -75,15 +78,15 @@ export function writeSession(
 export function expectedStamp(expected: SessionToWrite["expected"]): Stamp | undefined {
   if (expected === undefined) return undefined;
   if (expected === "none") return noStamp;
-  return expected === "any" ? anyStamp : wordsOf(expected);
+  return expected === "any" ? anyStamp : parseHex64(expected);
 }
 
 /** Refusals: UNKNOWN_SESSION, SESSION_REVOKED. */
 export function touchSession(id: string, ttlMs: number | undefined): SessionCall<void> {
-  return (table, life) => {
-    const wasThere = table.touch(id, ttlMs ?? life.ttlMs, ttlMs === undefined);
-    if (wasThere === busy) return busy;
-    if (wasThere) return { ok: true, value: undefined };
+  return (table, lifetime) => {
+    const existed = table.touch(id, ttlMs ?? lifetime.ttlMs, ttlMs === undefined);
+    if (existed === busy) return busy;
+    if (existed) return { ok: true, value: undefined };
     const found = table.get(id);
     if (found === revoked) return gone;
     // If the session was created meanwhile, the touch is retried.
@@ -101,9 +104,9 @@ export function deleteSession(id: string): SessionCall<boolean> {
 
 /** Refusal: INVALID_ARGUMENT. */
 export function listSessions(which: SessionsToList): SessionCall<SessionsPage> {
-  return (table, life) => {
-    if (!/^\d{1,15}$/.test(which.cursor ?? "0")) return wrongCursor;
-    const page = listTable(table, life, which);
+  return (table, lifetime) => {
+    if (!/^\d{1,15}$/.test(which.cursor ?? "0")) return invalidCursor;
+    const page = listTable(table, lifetime, which);
     return page === busy ? busy : { ok: true, value: page };
   };
 }

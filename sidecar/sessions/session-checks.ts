@@ -8,10 +8,10 @@ import { type Refusal, refusal, type Result } from "../http/refusal.ts";
 import { handlePattern } from "./session-handles.ts";
 import type { SessionsToRevoke } from "./session-service.ts";
 
-const isHandle = new RegExp(handlePattern);
+const handleRegExp = new RegExp(handlePattern);
 
 /** An id or a tag: 1 … 255 bytes of UTF-8. Refusal: INVALID_ARGUMENT. */
-export function sessionTextOf(text: string, fieldPath: string): Result<string> {
+export function validateIdOrTag(text: string, fieldPath: string): Result<string> {
   if (!text.isWellFormed()) {
     const detail = `${fieldPath} has half of a surrogate pair, which UTF-8 cannot say.`;
     return invalid({ detail, fieldPath });
@@ -24,17 +24,14 @@ export function sessionTextOf(text: string, fieldPath: string): Result<string> {
 }
 
 /** The tags of a session, without empty ones. Refusal: INVALID_ARGUMENT. */
-export function sessionTagsOf(
-  all: readonly string[],
-  fieldPath: string,
-): Result<readonly string[]> {
+export function validateTags(all: readonly string[], fieldPath: string): Result<readonly string[]> {
   const tags = all.filter((tag) => tag !== "");
   const bound = apiLimits.sessionTags;
   if (tags.length > bound) {
     const detail = `${fieldPath} names ${String(tags.length)} tags; at most ${String(bound)}.`;
     return invalid({ detail, fieldPath, bound, value: tags.length });
   }
-  const long = tags.map((tag) => sessionTextOf(tag, fieldPath)).find(({ ok }) => !ok);
+  const long = tags.map((tag) => validateIdOrTag(tag, fieldPath)).find(({ ok }) => !ok);
   return long?.ok === false ? long : { ok: true, value: tags };
 }
 
@@ -42,7 +39,7 @@ export function sessionTagsOf(
  * An optional timeout of a session. Refusal: INVALID_ARGUMENT.
  * @param value The duration as the program wrote it.
  */
-export function lifetimeOf(
+export function validateTimeout(
   ms: number | undefined,
   fieldPath: string,
   value = String(ms),
@@ -56,7 +53,7 @@ export function lifetimeOf(
 }
 
 /** The version that a write expects. Refusals: INVALID_ARGUMENT, VERSION_CONFLICT. */
-export function expectedVersionOf(version: string, fieldPath: string): Result<string> {
+export function validateVersion(version: string, fieldPath: string): Result<string> {
   if (!/^[0-9a-f]{16}$/.test(version)) {
     const detail = `${fieldPath} is no version of a session; send the one that reading it gave.`;
     return invalid({ detail, fieldPath });
@@ -66,7 +63,7 @@ export function expectedVersionOf(version: string, fieldPath: string): Result<st
 }
 
 /** Which sessions a revocation names. Refusal: INVALID_ARGUMENT. */
-export function revocationOf(which: {
+export function validateRevocation(which: {
   readonly id?: string;
   readonly handle?: string;
   readonly tag?: string;
@@ -78,12 +75,12 @@ export function revocationOf(which: {
     return invalid({ detail });
   }
   if (handle !== undefined) {
-    if (isHandle.test(handle)) return { ok: true, value: { handle } };
+    if (handleRegExp.test(handle)) return { ok: true, value: { handle } };
     const detail = "handle is no handle of a session; send one from a list of sessions.";
     return invalid({ detail, fieldPath: "handle" });
   }
   const [text = "", name] = id === undefined ? [tag, "tag"] : [id, "id"];
-  const checked = sessionTextOf(text, name);
+  const checked = validateIdOrTag(text, name);
   if (!checked.ok) return checked;
   return { ok: true, value: id === undefined ? { tag: text } : { id } };
 }

@@ -17,7 +17,7 @@ export class SessionKeys {
 
   /** @param seed The hash seed of the tier's tables, which is the same in every pod. */
   constructor(seed: HashSeed) {
-    this.#seed = bytesOfWords(seed);
+    this.#seed = encodeWords(seed);
     // Only the hash is used, so the number of sets does not matter.
     this.#id = new TableKey(seed, 2);
     this.#tag = new TableKey(seed, 2, "tag");
@@ -27,20 +27,20 @@ export class SessionKeys {
    * @returns `keyBytes` bytes, of which the last 8 are the table's hash.
    * @throws {TableError} `KEY_REFUSED`.
    */
-  of(id: string): Buffer {
-    this.#id.take(id);
-    return this.#keyOf(Buffer.from(id), bytesOfWords(this.#id.hash));
+  forId(id: string): Buffer {
+    this.#id.load(id);
+    return this.#keyOf(Buffer.from(id), encodeWords(this.#id.hash));
   }
 
   /** The key of a tag's last revocation. No id has it, because UTF-8 has no byte 0xff. */
-  ofRevocation(tag: string): Buffer {
-    return this.#keyOf(Buffer.concat([Buffer.of(0xff), Buffer.from(tag)]), this.ofTag(tag));
+  forRevocation(tag: string): Buffer {
+    return this.#keyOf(Buffer.concat([Buffer.of(0xff), Buffer.from(tag)]), this.forTag(tag));
   }
 
   /** @returns 8 bytes. @throws {TableError} `KEY_REFUSED`. */
-  ofTag(tag: string): Buffer {
-    this.#tag.take(tag);
-    return bytesOfWords(this.#tag.hash);
+  forTag(tag: string): Buffer {
+    this.#tag.load(tag);
+    return encodeWords(this.#tag.hash);
   }
 
   #keyOf(name: Buffer, tableHash: Buffer): Buffer {
@@ -50,7 +50,7 @@ export class SessionKeys {
 }
 
 /** Encodes two words, little-endian. */
-function bytesOfWords({ low, high }: { readonly low: number; readonly high: number }): Buffer {
+function encodeWords({ low, high }: { readonly low: number; readonly high: number }): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeInt32LE(low | 0, 0);
   bytes.writeInt32LE(high | 0, 4);
@@ -77,10 +77,10 @@ export function hashOfKey(key: string): HashSeed {
 }
 
 /** One character for each byte. The ring uses such strings as keys. */
-export function textOfBytes(bytes: Uint8Array): string {
+export function toLatin1(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
-export function bytesOfText(text: string): Buffer {
+export function fromLatin1(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }

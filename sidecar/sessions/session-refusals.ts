@@ -5,7 +5,7 @@ export const unknownSession = refusal("UNKNOWN_SESSION", "There is no session wi
 /** The session has a tombstone, so the gateway must not be asked for it. */
 export const endedSession = refusal("UNKNOWN_SESSION", "The session was ended.");
 export const revokedSession = refusal("SESSION_REVOKED", "The session was revoked.");
-export const otherVersion = refusal(
+export const versionConflict = refusal(
   "VERSION_CONFLICT",
   "The session has changed, or no longer exists.",
 );
@@ -13,7 +13,7 @@ export const revokedId = refusal(
   "ID_REVOKED",
   "The id was revoked. Write the session with a new id.",
 );
-export const wrongCursor = refusal(
+export const invalidCursor = refusal(
   "INVALID_ARGUMENT",
   "`cursor` is not the `next` of a page. Leave it out to begin with the first page.",
 );

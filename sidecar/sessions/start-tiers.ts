@@ -9,7 +9,7 @@ import {
   type RootLogger,
 } from "../../runtime/index.ts";
 import type { SharingNetwork } from "./sharing/reliefs.ts";
-import { mirrorTiers } from "./metrics.ts";
+import { collectTierMetrics } from "./metrics.ts";
 import type { TierResource } from "./tier-state.ts";
 import { Tiers } from "./tiers.ts";
 
@@ -20,14 +20,14 @@ export interface StartTiersComponents {
 }
 
 /** The folder of a node's tables, and its access to other nodes. */
-export interface TiersPlace {
+export interface TiersLocation {
   readonly folder: string;
   readonly network: Omit<SharingNetwork, "clock" | "wallClock" | "random">;
 }
 
 /** Resolves when each tier has a table, or a reason why it has none. */
 export async function startTiers(
-  { folder, network }: TiersPlace,
+  { folder, network }: TiersLocation,
   configured: readonly TierResource[],
   { logger, metrics, health }: StartTiersComponents,
 ): Promise<Tiers> {
@@ -38,7 +38,7 @@ export async function startTiers(
     health,
     network: { ...network, clock: realClock, wallClock: realWallClock, random: realRandom },
   });
-  mirrorTiers(tiers, metrics);
+  collectTierMetrics(tiers, metrics);
   await tiers.configure(configured);
   return tiers;
 }

@@ -5,14 +5,14 @@ import { isDeepStrictEqual } from "node:util";
 import type { SessionTierSettings } from "../../resources/settings/index.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import type { TierView } from "./session-service.ts";
-import { lifeOf, type TierRefusal, type TierResource, type TierState } from "./tier-state.ts";
+import { lifetimeOf, type TierRefusal, type TierResource, type TierState } from "./tier-state.ts";
 import {
   busy,
   type Counts,
-  defaultLife,
-  type SessionLife,
+  defaultLifetime,
+  type SessionLifetime,
   TableError,
-  wordsOf,
+  parseHex64,
 } from "./table/index.ts";
 import type { Health, Logger, Timers } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
@@ -35,14 +35,14 @@ export interface TierComponents {
 /**
  * How often the table is checked. It is also the longest pause between two attempts to create it.
  */
-const lookPeriodMs = 10_000;
+const checkPeriodMs = 10_000;
 /**
  * The first delay of the exponential backoff. Programs release a retired table within half a
  * second, which may free enough memory.
  */
 const firstRetryMs = 500;
 
-type WantedTable = Pick<Shm.SharedTableOptions, "request" | "hashSeed">;
+type DesiredTable = Pick<Shm.SharedTableOptions, "request" | "hashSeed">;
 
 /**
  * Owns the table of one tier. It creates the table when the sidecar starts, replaces it when the
@@ -52,15 +52,15 @@ export class TierHost {
   readonly name: string;
   readonly #file: string;
   readonly #components: TierComponents;
-  #life = defaultLife;
-  #wanted: WantedTable = {};
+  #lifetime = defaultLifetime;
+  #desired: DesiredTable = {};
   /** In a shared tier the table is only a cache, so an eviction loses no session. */
-  #hasCopies = false;
+  #isCache = false;
   /** The configuration that produced `#refused` and the table. */
-  #answered: WantedTable | undefined;
+  #applied: DesiredTable | undefined;
   /** Why the last attempt produced no table. */
   #refused: TierRefusal | undefined;
-  #told: TierRefusal | undefined;
+  #reported: TierRefusal | undefined;
   #retries = 0;
   readonly #recentEvictions = new RecentGrowth();
   /** Loaded with the first table, because the code that maps memory adds 9 MB to a process. */
@@ -85,45 +85,45 @@ export class TierHost {
 
   /** Applies a configuration. Resolves when the table exists or has been refused. */
   async configure(tier: TierResource): Promise<void> {
-    this.#life = lifeOf(tier);
-    this.#hasCopies = tier.sharing !== undefined;
+    this.#lifetime = lifetimeOf(tier);
+    this.#isCache = tier.sharing !== undefined;
     const { hashSeed } = tier.sharing ?? tier.settings.table;
-    const wanted = wantedOf({ ...tier.settings.table, hashSeed });
-    if (!isDeepStrictEqual(wanted, this.#wanted)) this.#wanted = wanted;
-    if (this.#answered !== this.#wanted) await this.#open();
+    const desired = desiredTableOf({ ...tier.settings.table, hashSeed });
+    if (!isDeepStrictEqual(desired, this.#desired)) this.#desired = desired;
+    if (this.#applied !== this.#desired) await this.#open();
   }
 
   /** Undefined while the table is being created. */
   get state(): TierState | undefined {
-    if (this.#answered !== this.#wanted) return undefined;
+    if (this.#applied !== this.#desired) return undefined;
     const refused = this.#problem;
     return {
       name: this.name,
       refused,
-      ...this.#figures,
+      ...this.#stats,
     };
   }
 
   get view(): TierView & { readonly table: string } {
-    const { entries, capacity, hits, misses, evictions } = this.#figures;
+    const { entries, capacity, hits, misses, evictions } = this.#stats;
     return {
       name: this.name,
       table: this.#file,
       entries,
       capacity,
-      entrySizeBytes: this.#table?.entrySizeBytes ?? this.#wanted.request?.entrySizeBytes ?? 0,
-      ...this.#life,
+      entrySizeBytes: this.#table?.entrySizeBytes ?? this.#desired.request?.entrySizeBytes ?? 0,
+      ...this.#lifetime,
       hits: { front: hits },
       misses,
       evictions,
-      recentEvictions: this.#recentEvictions.upTo(evictions),
-      ...(this.#isServing ? {} : { notServing: this.#obstacle }),
+      recentEvictions: this.#recentEvictions.increaseTo(evictions),
+      ...(this.#isServing ? {} : { notServing: this.#notServingReason }),
     };
   }
 
   /** The timeouts of the tier's sessions. */
-  get life(): SessionLife {
-    return this.#life;
+  get lifetime(): SessionLifetime {
+    return this.#lifetime;
   }
 
   /** The current table, if there is one. */
@@ -137,16 +137,16 @@ export class TierHost {
   }
 
   /** Runs a call on the table, and retries it for 100 ms while the table is busy. */
-  async ask<T>(call: SessionCall<T>): Promise<Result<T>> {
+  async run<T>(call: SessionCall<T>): Promise<Result<T>> {
     if (this.#table === undefined) await this.#opening;
     const shm = this.#shm;
     if (this.#table === undefined || shm === undefined) {
-      return refusal("TABLE_UNUSABLE", this.#obstacle);
+      return refusal("TABLE_UNUSABLE", this.#notServingReason);
     }
     try {
       // The table may be replaced between two attempts.
-      return await shm.whenFree(
-        () => (this.#table === undefined ? busy : call(this.#table, this.#life)),
+      return await shm.retryWhileBusy(
+        () => (this.#table === undefined ? busy : call(this.#table, this.#lifetime)),
         () => this.#table?.refusal,
         () => this.#table?.isMigrating === true,
       );
@@ -159,12 +159,12 @@ export class TierHost {
 
   /** Closes the table. It stays for the applications, and for the next start. */
   async close(): Promise<void> {
-    await (await this.#end())?.close();
+    await (await this.#detach())?.close();
   }
 
   /** Removes the table, because its tier was deleted. */
   async remove(): Promise<void> {
-    const table = await this.#end();
+    const table = await this.#detach();
     this.#components.health.set(`tier ${this.name}`, undefined);
     try {
       await table?.remove();
@@ -173,7 +173,7 @@ export class TierHost {
     }
   }
 
-  async #end(): Promise<Shm.SharedTable | undefined> {
+  async #detach(): Promise<Shm.SharedTable | undefined> {
     this.#isClosed = true;
     this.#cancelRetry?.();
     await this.#opening;
@@ -182,10 +182,10 @@ export class TierHost {
     return table;
   }
 
-  get #figures(): Omit<TierState, "name" | "refused"> {
+  get #stats(): Omit<TierState, "name" | "refused"> {
     const { hit: hits = 0, miss: misses = 0, evict = 0 } = this.counts ?? {};
     const { entryCount: entries = 0, capacity = 0 } = this.#table ?? {};
-    return { entries, capacity, hits, misses, evictions: this.#hasCopies ? 0 : evict };
+    return { entries, capacity, hits, misses, evictions: this.#isCache ? 0 : evict };
   }
 
   get #isServing(): boolean {
@@ -201,70 +201,70 @@ export class TierHost {
     const { refusal: lost, outdated } = this.#table ?? {};
     if (lost !== undefined) return this.#refusalOf(lost);
     if (outdated === undefined) return undefined;
-    const { message, fitsInItsPlace } = outdated;
-    return { code: fitsInItsPlace ? "RESTART_NEEDED" : "VOLUME_TOO_SMALL", message };
+    const { message, fitsAfterRestart } = outdated;
+    return { code: fitsAfterRestart ? "RESTART_NEEDED" : "VOLUME_TOO_SMALL", message };
   }
 
   #refusalOf(error: unknown): TierRefusal {
     const message = errorMessage(error);
-    const isTooSmall = this.#shm !== undefined && error instanceof this.#shm.NoRoomError;
+    const isTooSmall = this.#shm !== undefined && error instanceof this.#shm.NoSpaceError;
     return { code: isTooSmall ? "VOLUME_TOO_SMALL" : "REFUSED", message };
   }
 
-  get #obstacle(): string {
+  get #notServingReason(): string {
     const why = this.#problem?.message ?? "it is being created";
     return `The SessionTier ${this.name} has no table: ${why}.`;
   }
 
   #open(): Promise<void> {
     this.#cancelRetry?.();
-    this.#opening ??= this.#openWanted();
+    this.#opening ??= this.#openDesired();
     return this.#opening;
   }
 
-  async #openWanted(): Promise<void> {
+  async #openDesired(): Promise<void> {
     do {
-      const wanted = this.#wanted;
-      if (this.#answered !== wanted) this.#retries = 0;
-      this.#refused = await this.#try(wanted);
-      this.#tell(this.#answered !== wanted);
-      this.#answered = wanted;
-    } while (this.#answered !== this.#wanted && !this.#isClosed);
+      const desired = this.#desired;
+      if (this.#applied !== desired) this.#retries = 0;
+      this.#refused = await this.#tryOpen(desired);
+      this.#report(this.#applied !== desired);
+      this.#applied = desired;
+    } while (this.#applied !== this.#desired && !this.#isClosed);
     this.#opening = undefined;
-    this.#lookLater();
+    this.#scheduleCheck();
   }
 
-  #lookLater(): void {
+  #scheduleCheck(): void {
     if (this.#isClosed) return;
-    if (this.#table !== undefined) this.#recentEvictions.look(this.#figures.evictions);
-    const isWell = this.#problem === undefined;
-    const soonMs = firstRetryMs * 2 ** this.#retries;
-    this.#retries = isWell ? 0 : this.#retries + 1;
-    const waitMs = isWell ? lookPeriodMs : Math.min(soonMs, lookPeriodMs);
+    if (this.#table !== undefined) this.#recentEvictions.sample(this.#stats.evictions);
+    const isHealthy = this.#problem === undefined;
+    const backoffMs = firstRetryMs * 2 ** this.#retries;
+    this.#retries = isHealthy ? 0 : this.#retries + 1;
+    const waitMs = isHealthy ? checkPeriodMs : Math.min(backoffMs, checkPeriodMs);
     this.#cancelRetry = this.#components.timers.after(waitMs, () => {
       if (this.#problem !== undefined) {
         void this.#open();
         return;
       }
-      this.#tell(false);
-      this.#lookLater();
+      this.#report(false);
+      this.#scheduleCheck();
     });
   }
 
   /** Returns why the table could not be opened, or undefined on success. */
-  async #try(wanted: WantedTable): Promise<TierRefusal | undefined> {
+  async #tryOpen(desired: DesiredTable): Promise<TierRefusal | undefined> {
     const before = this.#table;
-    const isWaiting = this.#answered === wanted && this.#refused === undefined && this.#isServing;
+    const isWaiting = this.#applied === desired && this.#refused === undefined && this.#isServing;
     try {
       if (before !== undefined && isWaiting) {
         // The outdated table stays in use, and moves to its successor by itself.
-        await before.makeWanted();
+        await before.createRequested();
         return undefined;
       }
       mkdirSync(dirname(this.#file), { recursive: true });
       this.#shm ??= await import("./shm/index.ts");
       const { machineClock } = this.#components;
-      const options = { ...wanted, file: this.#file, isMaker: true, machineClock };
+      const options = { ...desired, file: this.#file, isCreator: true, machineClock };
       this.#table = await this.#shm.SharedTable.open(options);
       await before?.close();
       return undefined;
@@ -274,10 +274,10 @@ export class TierHost {
   }
 
   /** Logs and reports the table's state if it has changed, and not for each retry. */
-  #tell(isFirst: boolean): void {
+  #report(isFirst: boolean): void {
     const refused = this.#problem;
-    const isNew = isFirst || refused?.code !== this.#told?.code;
-    this.#told = refused;
+    const isNew = isFirst || refused?.code !== this.#reported?.code;
+    this.#reported = refused;
     if (!isNew) return;
     const { name: tier } = this;
     const { logger, health } = this.#components;
@@ -302,13 +302,13 @@ function fileNameOf({ name, sharing }: TierResource): string {
   return sharing === undefined ? name : `${name}@${hash("sha256", sharing.hashSeed).slice(0, 8)}`;
 }
 
-function wantedOf({
+function desiredTableOf({
   hashSeed,
   ...request
 }: Omit<SessionTierSettings["table"], "hashSeed"> & {
   readonly hashSeed: string | undefined;
-}): WantedTable {
-  return { request, ...(hashSeed === undefined ? {} : { hashSeed: wordsOf(hashSeed) }) };
+}): DesiredTable {
+  return { request, ...(hashSeed === undefined ? {} : { hashSeed: parseHex64(hashSeed) }) };
 }
 
 /** Converts a table's error to a refusal of the API. Returns undefined for any other error. */

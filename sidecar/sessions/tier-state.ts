@@ -1,8 +1,8 @@
 import type { SessionTierSettings } from "../../resources/settings/index.ts";
 import type { Epoch } from "../ring/engine/index.ts";
-import type { MemberNodes } from "../ring/member-links.ts";
-import type { ReliefFigures } from "./engine/relief-engine.ts";
-import type { SessionLife } from "./table/index.ts";
+import type { MemberNodes } from "../ring/member-channels.ts";
+import type { ReliefStats } from "./engine/relief-engine.ts";
+import type { SessionLifetime } from "./table/index.ts";
 
 /** Why the table of a tier is not as configured. */
 export interface TierRefusal {
@@ -33,7 +33,7 @@ export interface TierState {
   /** Only for a relief pod: the epoch in which it is fully in sync, if there is one. */
   readonly wholeEpoch?: number | undefined;
   /** Only a relief pod has them. */
-  readonly figures?: ReliefFigures | undefined;
+  readonly stats?: ReliefStats | undefined;
 }
 
 /** The participants of a shared tier. */
@@ -62,7 +62,10 @@ export interface SharedTierResource extends TierResource {
 }
 
 /** The nodes of a tier's relief pods, with those that are joining. */
-export function ownersOf({ epoch: { members, next = [] }, nodes }: Sharing): ReadonlySet<string> {
+export function reliefNodesOf({
+  epoch: { members, next = [] },
+  nodes,
+}: Sharing): ReadonlySet<string> {
   return new Set([...members, ...next].flatMap(({ nodeId }) => nodes.get(nodeId) ?? []));
 }
 
@@ -73,6 +76,6 @@ export function memberAt(node: string, { nodes }: Sharing): string {
 }
 
 /** The default timeouts of a tier's sessions. */
-export function lifeOf({ settings }: Pick<TierResource, "settings">): SessionLife {
+export function lifetimeOf({ settings }: Pick<TierResource, "settings">): SessionLifetime {
   return { ttlMs: settings.ttl.idleMs, maxAgeMs: settings.ttl.absoluteMs };
 }

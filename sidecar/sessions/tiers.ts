@@ -7,7 +7,7 @@ import { Reliefs, type SharingNetwork } from "./sharing/reliefs.ts";
 import { SharedTier, type SharedTierOptions } from "./sharing/shared-tier.ts";
 import { type TierComponents, TierHost } from "./tier-host.ts";
 import {
-  ownersOf,
+  reliefNodesOf,
   type SharedTierResource,
   type TierResource,
   type TierState,
@@ -44,7 +44,7 @@ export class Tiers implements SessionService {
   }
 
   /** The states of the tiers of which this node is a relief pod. */
-  get kept(): readonly TierState[] {
+  get reliefStates(): readonly TierState[] {
     return this.#reliefs.states();
   }
 
@@ -56,7 +56,7 @@ export class Tiers implements SessionService {
     const { nodeId } = this.#components.network;
     const own = tiers.filter(({ sharing }) => {
       // A node that is only a front does not get the list of fronts.
-      return sharing?.fronts.includes(nodeId) !== false || !ownersOf(sharing).has(nodeId);
+      return sharing?.fronts.includes(nodeId) !== false || !reliefNodesOf(sharing).has(nodeId);
     });
     const wanted = new Map(own.map((tier) => [tier.name, tier]));
     const removed = [...this.#fronts].filter(([name, front]) => {
@@ -79,8 +79,8 @@ export class Tiers implements SessionService {
    * created is left out.
    */
   states(): readonly TierState[] {
-    const kept = this.kept.filter(({ name }) => !this.#fronts.has(name));
-    return [...[...this.#fronts.values()].flatMap(({ host }) => host.state ?? []), ...kept];
+    const reliefStates = this.reliefStates.filter(({ name }) => !this.#fronts.has(name));
+    return [...[...this.#fronts.values()].flatMap(({ host }) => host.state ?? []), ...reliefStates];
   }
 
   tiers(): readonly TierView[] {
@@ -156,6 +156,8 @@ function sharedOptionsOf({ settings, sharing }: SharedTierResource): SharedTierO
 function viewOf({ host, shared }: Front): TierView {
   const { table, ...view } = host.view;
   if (shared === undefined) return { ...view, table };
-  const silent = shared.isAway ? { notServing: "too few of its relief pods respond" } : {};
-  return { ...silent, ...view, sharedTable: table };
+  const unavailable = shared.isUnavailable
+    ? { notServing: "too few of its relief pods respond" }
+    : {};
+  return { ...unavailable, ...view, sharedTable: table };
 }

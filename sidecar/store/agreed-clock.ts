@@ -16,9 +16,9 @@ export class AgreedClock implements WallClock {
   /** A monotonic clock, which does not jump when the host's time is corrected. */
   readonly #clock: Clock;
   /** Each node's wall-clock time minus `#clock`. */
-  readonly #startsMs = new Map<NodeId, number>();
+  readonly #offsetsMs = new Map<NodeId, number>();
   /** The median offset. Undefined while no clock is known. */
-  #startMs: number | undefined;
+  #medianOffsetMs: number | undefined;
 
   constructor(own: WallClock, clock: Clock) {
     this.own = own;
@@ -27,8 +27,8 @@ export class AgreedClock implements WallClock {
 
   nowEpochMs(): number {
     const ownMs = this.own.nowEpochMs();
-    if (this.#startMs === undefined) return ownMs;
-    const agreedMs = Math.round(this.#startMs + this.#clock.nowMs());
+    if (this.#medianOffsetMs === undefined) return ownMs;
+    const agreedMs = Math.round(this.#medianOffsetMs + this.#clock.nowMs());
     return Math.abs(agreedMs - ownMs) < toleratedMs ? ownMs : agreedMs;
   }
 
@@ -36,17 +36,17 @@ export class AgreedClock implements WallClock {
    * Whether enough clocks are known: all of them, or a majority that agrees. Any single clock, this
    * host's too, may be an hour off.
    */
-  knowsMostOf(members: readonly { readonly nodeId: NodeId }[]): boolean {
-    const known = members.flatMap(({ nodeId }) => this.#startsMs.get(nodeId) ?? []);
-    return areEnough(known, members.length, this.#startMs);
+  hasQuorum(members: readonly { readonly nodeId: NodeId }[]): boolean {
+    const known = members.flatMap(({ nodeId }) => this.#offsetsMs.get(nodeId) ?? []);
+    return areEnough(known, members.length, this.#medianOffsetMs);
   }
 
   /** Records that a node's clock showed `epochMs`, `agoMs` ago. */
-  heard(nodeId: NodeId, epochMs: number, agoMs: number): void {
+  observe(nodeId: NodeId, epochMs: number, agoMs: number): void {
     // A slow round trip gives an imprecise sample, so an earlier one is preferred.
-    if (agoMs > toleratedMs && this.#startsMs.has(nodeId)) return;
-    this.#startsMs.set(nodeId, epochMs + agoMs - this.#clock.nowMs());
-    this.#agree();
+    if (agoMs > toleratedMs && this.#offsetsMs.has(nodeId)) return;
+    this.#offsetsMs.set(nodeId, epochMs + agoMs - this.#clock.nowMs());
+    this.#updateMedian();
   }
 
   /**
@@ -54,23 +54,25 @@ export class AgreedClock implements WallClock {
    * session that was created by the right time could expire by a wrong one. A node that is only
    * unavailable still counts.
    */
-  keep(nodeIds: ReadonlySet<NodeId>): void {
-    const kept = [...this.#startsMs].flatMap(([it, startMs]) => (nodeIds.has(it) ? startMs : []));
-    if (!areEnough(kept, nodeIds.size, middleOf(kept))) return;
-    for (const nodeId of this.#startsMs.keys()) {
-      if (!nodeIds.has(nodeId)) this.#startsMs.delete(nodeId);
+  retainOnly(nodeIds: ReadonlySet<NodeId>): void {
+    const retained = [...this.#offsetsMs].flatMap(([it, offsetMs]) =>
+      nodeIds.has(it) ? offsetMs : [],
+    );
+    if (!areEnough(retained, nodeIds.size, medianOf(retained))) return;
+    for (const nodeId of this.#offsetsMs.keys()) {
+      if (!nodeIds.has(nodeId)) this.#offsetsMs.delete(nodeId);
     }
-    this.#agree();
+    this.#updateMedian();
   }
 
-  #agree(): void {
-    this.#startMs = middleOf([...this.#startsMs.values()]);
+  #updateMedian(): void {
+    this.#medianOffsetMs = medianOf([...this.#offsetsMs.values()]);
   }
 }
 
 /** For an even count it takes the lower one, so that all nodes choose the same clock. */
-function middleOf(startsMs: readonly number[]): number | undefined {
-  const sorted = startsMs.toSorted((one, other) => one - other);
+function medianOf(offsetsMs: readonly number[]): number | undefined {
+  const sorted = offsetsMs.toSorted((one, other) => one - other);
   return sorted[Math.floor((sorted.length - 1) / 2)];
 }
 
@@ -80,6 +82,6 @@ function middleOf(startsMs: readonly number[]): number | undefined {
  */
 function areEnough(known: readonly number[], count: number, agreedMs?: number): boolean {
   if (known.length === count) return true;
-  const alike = known.filter((it) => Math.abs(it - (agreedMs ?? it)) < harmlessMs);
-  return alike.length > count / 2;
+  const agreeing = known.filter((it) => Math.abs(it - (agreedMs ?? it)) < harmlessMs);
+  return agreeing.length > count / 2;
 }

@@ -13,25 +13,25 @@ const headerBytes = 64;
 const tagBytes = 8;
 const maxTags = 4;
 /** The maximum size of a record without its value. */
-export const mostBeforeValue = headerBytes + (maxTags + maxFormerTags) * tagBytes;
+export const maxBytesBeforeValue = headerBytes + (maxTags + maxFormerTags) * tagBytes;
 
 /** Offsets in the header. */
 const at = {
-  version: 0,
+  layout: 0,
   flags: 1,
   tags: 2,
   formerTags: 3,
-  began: 8,
-  stamp: 16,
-  ends: 24,
-  hardEnds: 32,
+  firstVersion: 8,
+  version: 16,
+  expiresAt: 24,
+  hardExpiresAt: 32,
   ttl: 40,
   term: 48,
   formerExpiry: 56,
 } as const;
 /** In the year 2200. Later versions are rejected, because a write must always find a higher one. */
-const lastMs = 7.258e12;
-const flag = { ended: 1, revoked: 2 } as const;
+const maxVersionMs = 7.258e12;
+const flag = { tombstone: 1, revoked: 2 } as const;
 const noTags: readonly string[] = [];
 
 /** The number of bytes that `writeRecord` writes. */
@@ -42,19 +42,19 @@ export function recordSize(record: SessionRecord): number {
 
 /** Writes a record at an offset. */
 export function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
-  const { value, tags = noTags, formerTags = noTags, began, stamp } = record;
-  to[first + at.version] = layoutVersion;
+  const { value, tags = noTags, formerTags = noTags, firstVersion, version } = record;
+  to[first + at.layout] = layoutVersion;
   to[first + at.flags] =
-    (value === undefined ? flag.ended : 0) | (record.isRevoked === true ? flag.revoked : 0);
+    (value === undefined ? flag.tombstone : 0) | (record.isRevoked === true ? flag.revoked : 0);
   to[first + at.tags] = tags.length;
   to[first + at.formerTags] = formerTags.length;
   to.writeInt32LE(0, first + 4);
-  to.writeInt32LE(began.low | 0, first + at.began);
-  to.writeInt32LE(began.high | 0, first + at.began + 4);
-  to.writeInt32LE(stamp.low | 0, first + at.stamp);
-  to.writeInt32LE(stamp.high | 0, first + at.stamp + 4);
-  to.writeDoubleLE(record.endsAtMs, first + at.ends);
-  to.writeDoubleLE(record.hardEndsAtMs, first + at.hardEnds);
+  to.writeInt32LE(firstVersion.low | 0, first + at.firstVersion);
+  to.writeInt32LE(firstVersion.high | 0, first + at.firstVersion + 4);
+  to.writeInt32LE(version.low | 0, first + at.version);
+  to.writeInt32LE(version.high | 0, first + at.version + 4);
+  to.writeDoubleLE(record.expiresAtMs, first + at.expiresAt);
+  to.writeDoubleLE(record.hardExpiresAtMs, first + at.hardExpiresAt);
   to.writeDoubleLE(record.ownTtlMs ?? 0, first + at.ttl);
   to.writeDoubleLE(record.term ?? 0, first + at.term);
   to.writeDoubleLE(record.formerExpiryMs ?? 0, first + at.formerExpiry);
@@ -67,7 +67,7 @@ export function writeRecord(to: Buffer, first: number, record: SessionRecord): v
 }
 
 /** Returns a new buffer, which the caller owns. */
-export function recordBytes(record: SessionRecord): Buffer {
+export function encodeRecord(record: SessionRecord): Buffer {
   // From Node's pool: a separate allocation would take longer than the encoding.
   const bytes = Buffer.allocUnsafe(recordSize(record));
   writeRecord(bytes, 0, record);
@@ -78,7 +78,7 @@ export function recordBytes(record: SessionRecord): Buffer {
  * @param bytes The record's value is a view of them.
  * @returns undefined if they are malformed, or have another layout version.
  */
-export function recordOf(bytes: Uint8Array): SessionRecord | undefined {
+export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
   const view = Buffer.isBuffer(bytes)
     ? bytes
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -86,29 +86,29 @@ export function recordOf(bytes: Uint8Array): SessionRecord | undefined {
   const formerAt = headerBytes + tagCount * tagBytes;
   const formerCount = view[at.formerTags] ?? 0;
   const valueAt = formerAt + formerCount * tagBytes;
-  if (view.length < valueAt || view[at.version] !== layoutVersion) return undefined;
+  if (view.length < valueAt || view[at.layout] !== layoutVersion) return undefined;
   if (tagCount > maxTags || formerCount > maxFormerTags) return undefined;
   const flags = view[at.flags] ?? 0;
   const ownTtlMs = view.readDoubleLE(at.ttl);
   const record = {
     term: view.readDoubleLE(at.term),
-    began: stampAt(view, at.began),
-    stamp: stampAt(view, at.stamp),
-    endsAtMs: view.readDoubleLE(at.ends),
-    hardEndsAtMs: view.readDoubleLE(at.hardEnds),
+    firstVersion: stampAt(view, at.firstVersion),
+    version: stampAt(view, at.version),
+    expiresAtMs: view.readDoubleLE(at.expiresAt),
+    hardExpiresAtMs: view.readDoubleLE(at.hardExpiresAt),
     formerExpiryMs: view.readDoubleLE(at.formerExpiry),
     ownTtlMs: ownTtlMs === 0 ? undefined : ownTtlMs,
     tags: tagsAt(view, headerBytes, formerAt),
     formerTags: tagsAt(view, formerAt, valueAt),
-    value: (flags & flag.ended) === 0 ? view.subarray(valueAt) : undefined,
+    value: (flags & flag.tombstone) === 0 ? view.subarray(valueAt) : undefined,
     isRevoked: (flags & flag.revoked) !== 0,
   };
-  const { term, began, stamp, endsAtMs, hardEndsAtMs, formerExpiryMs } = record;
-  const isPossible =
-    Math.max(stampMs(began), stampMs(stamp)) <= lastMs &&
-    Math.min(term, endsAtMs, hardEndsAtMs, formerExpiryMs, ownTtlMs) >= 0 &&
+  const { term, firstVersion, version, expiresAtMs, hardExpiresAtMs, formerExpiryMs } = record;
+  const isValid =
+    Math.max(stampMs(firstVersion), stampMs(version)) <= maxVersionMs &&
+    Math.min(term, expiresAtMs, hardExpiresAtMs, formerExpiryMs, ownTtlMs) >= 0 &&
     Number.isSafeInteger(term);
-  return isPossible ? record : undefined;
+  return isValid ? record : undefined;
 }
 
 function tagsAt(view: Buffer, first: number, end: number): readonly string[] {

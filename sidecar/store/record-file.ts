@@ -10,21 +10,21 @@ import { dirname } from "node:path";
 import { type Database, open, type RootDatabase } from "lmdb";
 import {
   type Entry,
-  keptUntilMs,
+  retainedUntilMs,
   partitionCount,
   partitionOf,
-  type Place,
+  type Cursor,
   type RecordStore,
   type SessionRecord,
   type StateStore,
   type TermStore,
 } from "../ring/engine/index.ts";
 import { bootId, flushFile, discardIfTorn } from "./flushed-file.ts";
-import { mostBeforeValue, recordBytes, recordOf } from "./record-bytes.ts";
+import { maxBytesBeforeValue, encodeRecord, decodeRecord } from "./record-bytes.ts";
 import { SavedState } from "./saved-state.ts";
 
 const binary = { encoding: "binary", keyEncoding: "binary" } as const;
-const nothing = Buffer.alloc(0);
+const emptyValue = Buffer.alloc(0);
 
 /**
  * The changes in one transaction when the file is nearly full. LMDB copies pages on write, and can
@@ -38,18 +38,18 @@ const copiedBytes = 16_384;
  * The reserve for changes of existing records: this share of the capacity, but at least `bytes`.
  * While half of it is free, a value may grow by `growthBytes`.
  */
-const spare = { share: 0.05, bytes: 1_048_576, growthBytes: 4_096 } as const;
+const reserve = { share: 0.05, bytes: 1_048_576, growthBytes: 4_096 } as const;
 
 /** No write may use this share of the reserve, because deletions need pages too. */
-const lastShare = 0.4;
+const deletionShare = 0.4;
 /** The approximate overhead of a record. */
 const recordHeadBytes = 256;
 
 /** The limit of the bytes that one purge scans, because a record may have a megabyte. */
-const lookedBytes = 16 * 1_048_576;
+const maxScannedBytes = 16 * 1_048_576;
 
 /** A key to delete, and the tags under which it is indexed. */
-type Forgotten = readonly [key: string, tags: readonly string[]];
+type Deletion = readonly [key: string, tags: readonly string[]];
 
 interface PendingRecord {
   readonly record: SessionRecord;
@@ -64,8 +64,8 @@ export class RecordFile implements RecordStore {
   readonly #root: RootDatabase<Buffer, Buffer>;
   readonly #records: Database<Buffer, Buffer>;
   /** The tag index. Its keys are tag, partition and key, and its values are empty. */
-  readonly #tagged: Database<Buffer, Buffer>;
-  readonly #termList: Database<Buffer, Buffer>;
+  readonly #tagIndex: Database<Buffer, Buffer>;
+  readonly #termDb: Database<Buffer, Buffer>;
   readonly #pending = new Map<string, PendingRecord>();
   readonly #pendingTerms = new Map<number, number>();
   readonly #state: SavedState;
@@ -75,9 +75,9 @@ export class RecordFile implements RecordStore {
   #growthBytes = Infinity;
   /** How much may be written before the free space is measured again. */
   #unmeasuredBytes = 0;
-  #forgottenBeforeMs = 0;
+  #purgedBeforeMs = 0;
   /** Where `purgeExpired` continues. */
-  #next: Buffer = nothing;
+  #purgeCursor: Buffer = emptyValue;
 
   /**
    * @param file Is created if it is missing. Its folder must exist.
@@ -91,11 +91,11 @@ export class RecordFile implements RecordStore {
     const unsynced = { overlappingSync: false, noSync: true };
     this.#root = open({ path: file, noSubdir: true, maxDbs: 4, ...unsynced, ...binary });
     this.#records = this.#root.openDB({ name: "records", ...binary });
-    this.#tagged = this.#root.openDB({ name: "tagged", ...binary });
-    this.#termList = this.#root.openDB({ name: "terms", ...binary });
+    this.#tagIndex = this.#root.openDB({ name: "tagged", ...binary });
+    this.#termDb = this.#root.openDB({ name: "terms", ...binary });
     this.#state = new SavedState(this.#root.openDB({ name: "state", ...binary }), file, boot);
     const all = new Map<number, number>();
-    for (const { key, value } of this.#termList.getRange()) {
+    for (const { key, value } of this.#termDb.getRange()) {
       all.set(key.readUInt16BE(), value.readDoubleLE());
     }
     this.terms = {
@@ -114,19 +114,19 @@ export class RecordFile implements RecordStore {
   get(key: string): SessionRecord | undefined {
     const pending = this.#pending.get(key);
     if (pending !== undefined) return pending.record;
-    const bytes = this.#records.getBinary(placeOf(key));
-    return bytes === undefined ? undefined : recordOf(bytes);
+    const bytes = this.#records.getBinary(dbKeyOf(key));
+    return bytes === undefined ? undefined : decodeRecord(bytes);
   }
 
   put([key, record]: Entry, replaced: SessionRecord | undefined): void {
     const indexed = this.#pending.get(key)?.indexed ?? indexedTagsOf(replaced);
     this.#pending.set(key, { record, indexed });
-    const sizeBytes = roomBytesOf(record.value?.length ?? 0);
+    const sizeBytes = estimatedBytesOf(record.value?.length ?? 0);
     this.#pendingBytes += sizeBytes;
-    const hadRoom = this.#unmeasuredBytes > 0;
+    const hadSpace = this.#unmeasuredBytes > 0;
     this.#unmeasuredBytes -= sizeBytes;
     // A burst of the primary's own writes must lower `growthBytes` before the next sweep does.
-    if (hadRoom && this.#unmeasuredBytes <= 0) this.#measure();
+    if (hadSpace && this.#unmeasuredBytes <= 0) this.#measure();
   }
 
   /**
@@ -160,12 +160,12 @@ export class RecordFile implements RecordStore {
     if (terms.length > 0) {
       this.#root.transactionSync(() => {
         for (const [partition, term] of terms) {
-          this.#termList.putSync(partitionBytes(partition), bytesOfTerm(term));
+          this.#termDb.putSync(partitionBytes(partition), encodeTerm(term));
         }
       });
     }
-    const isRoomy = this.#unmeasuredBytes > records.length * copiedBytes;
-    const size = isRoomy ? records.length : tightTransactionSize;
+    const hasAmpleSpace = this.#unmeasuredBytes > records.length * copiedBytes;
+    const size = hasAmpleSpace ? records.length : tightTransactionSize;
     for (let first = 0; first < records.length; first += size) {
       this.#root.transactionSync(() => {
         for (const [key, pending] of records.slice(first, first + size)) this.#write(key, pending);
@@ -174,24 +174,24 @@ export class RecordFile implements RecordStore {
   }
 
   #write(key: string, { record, indexed }: PendingRecord): void {
-    const place = placeOf(key);
+    const dbKey = dbKeyOf(key);
     const tags = indexedTagsOf(record);
     for (const tag of indexed) {
-      if (!tags.includes(tag)) this.#tagged.removeSync(taggedPlace(tag, place));
+      if (!tags.includes(tag)) this.#tagIndex.removeSync(indexKeyOf(tag, dbKey));
     }
     for (const tag of tags) {
-      if (!indexed.includes(tag)) this.#tagged.putSync(taggedPlace(tag, place), nothing);
+      if (!indexed.includes(tag)) this.#tagIndex.putSync(indexKeyOf(tag, dbKey), emptyValue);
     }
-    this.#records.putSync(place, recordBytes(record));
+    this.#records.putSync(dbKey, encodeRecord(record));
   }
 
   /**
    * Whether entries fit without using the last pages. Primaries refuse writes earlier, by
    * `growthBytes`, but they learn of that late, and a burst can fill megabytes meanwhile.
    */
-  hasRoomFor(entries: readonly Entry[]): boolean {
+  hasSpaceFor(entries: readonly Entry[]): boolean {
     let sizeBytes = 0;
-    for (const [, { value }] of entries) sizeBytes += roomBytesOf(value?.length ?? 0);
+    for (const [, { value }] of entries) sizeBytes += estimatedBytesOf(value?.length ?? 0);
     if (this.#unmeasuredBytes < sizeBytes) this.#measure();
     if (this.#unmeasuredBytes >= sizeBytes) return true;
     return entries.every(([key, { value }]) => {
@@ -201,20 +201,20 @@ export class RecordFile implements RecordStore {
   }
 
   #measure(): void {
-    const { bytes, freeBytes: committedFreeBytes } = this.#room();
+    const { bytes, freeBytes: committedFreeBytes } = this.#space();
     const freeBytes = committedFreeBytes - this.#pendingBytes;
-    const spareBytes = Math.max(spare.share * bytes, spare.bytes);
+    const reserveBytes = Math.max(reserve.share * bytes, reserve.bytes);
     // The second half of the reserve is only for writes that do not grow a record.
-    if (freeBytes >= spareBytes) this.#growthBytes = Infinity;
-    else this.#growthBytes = freeBytes < spareBytes / 2 ? 0 : spare.growthBytes;
-    this.#unmeasuredBytes = freeBytes - lastShare * spareBytes;
+    if (freeBytes >= reserveBytes) this.#growthBytes = Infinity;
+    else this.#growthBytes = freeBytes < reserveBytes / 2 ? 0 : reserve.growthBytes;
+    this.#unmeasuredBytes = freeBytes - deletionShare * reserveBytes;
   }
 
-  *list({ partition, after }: Place): Iterable<Entry> {
+  *list({ partition, after }: Cursor): Iterable<Entry> {
     this.#flush();
-    const start = after === undefined ? partitionBytes(partition) : justAfter(placeOf(after));
+    const start = after === undefined ? partitionBytes(partition) : justAfter(dbKeyOf(after));
     for (const entry of this.#records.getRange({ start, end: partitionBytes(partition + 1) })) {
-      const record = recordOf(entry.value);
+      const record = decodeRecord(entry.value);
       if (record !== undefined) yield [keyOf(entry.key), record];
     }
   }
@@ -222,7 +222,7 @@ export class RecordFile implements RecordStore {
   *tagged(tag: string, partitions: ReadonlySet<number>, after?: string): Iterable<Entry> {
     this.#flush();
     const start = Buffer.from(tag, "latin1");
-    const behind = after === undefined ? nothing : justAfter(placeOf(after));
+    const behind = after === undefined ? emptyValue : justAfter(dbKeyOf(after));
     let seen = after === undefined ? -1 : partitionOf(after) - 1;
     for (const partition of partitions) {
       if (partition <= seen) continue;
@@ -230,7 +230,7 @@ export class RecordFile implements RecordStore {
       seen = partitionCount;
       const first =
         Buffer.compare(partitionBytes(partition), behind) > 0 ? partitionBytes(partition) : behind;
-      for (const found of this.#tagged.getKeys({ start: Buffer.concat([start, first]) })) {
+      for (const found of this.#tagIndex.getKeys({ start: Buffer.concat([start, first]) })) {
         if (!found.subarray(0, start.length).equals(start)) return;
         seen = found.readUInt16BE(start.length);
         // A partition that is not wanted may have thousands of keys, so seek past it.
@@ -244,26 +244,27 @@ export class RecordFile implements RecordStore {
 
   /** Copies only the first bytes: the values of one tag may fill the whole file. */
   withoutValue(key: string): SessionRecord | undefined {
-    const bytes = this.#records.getBinaryFast(placeOf(key));
+    const bytes = this.#records.getBinaryFast(dbKeyOf(key));
     // LMDB reuses its buffer, and only `length` says where this record ends.
-    const record = bytes && recordOf(bytes.subarray(0, Math.min(bytes.length, mostBeforeValue)));
-    return record && { ...record, value: record.value && nothing };
+    const record =
+      bytes && decodeRecord(bytes.subarray(0, Math.min(bytes.length, maxBytesBeforeValue)));
+    return record && { ...record, value: record.value && emptyValue };
   }
 
   drop(partition: number, count: number): number {
     // The saved state must not call the partition in sync any more.
     this.commit();
-    const some: Forgotten[] = [];
+    const batch: Deletion[] = [];
     for (const [key, record] of this.list({ partition })) {
-      some.push([key, indexedTagsOf(record)]);
-      if (some.length >= count) break;
+      batch.push([key, indexedTagsOf(record)]);
+      if (batch.length >= count) break;
     }
-    this.#forgetAll(some);
-    return some.length;
+    this.#deleteAll(batch);
+    return batch.length;
   }
 
-  get forgottenBeforeMs(): number {
-    return this.#forgottenBeforeMs;
+  get purgedBeforeMs(): number {
+    return this.#purgedBeforeMs;
   }
 
   /** By how much a value may grow, at the last measurement. Infinity if new records fit too. */
@@ -272,10 +273,10 @@ export class RecordFile implements RecordStore {
   }
 
   /** The number of records, tombstones included, and how many of their average size would fit. */
-  get figures(): { readonly entries: number; readonly capacity: number } {
-    const entries = countsOf(this.#records).get("entryCount") ?? 0;
-    const { bytes, freeBytes } = this.#room();
-    const share = (bytes - freeBytes) / (bytes - Math.max(spare.share * bytes, spare.bytes));
+  get stats(): { readonly entries: number; readonly capacity: number } {
+    const entries = statsOf(this.#records).get("entryCount") ?? 0;
+    const { bytes, freeBytes } = this.#space();
+    const share = (bytes - freeBytes) / (bytes - Math.max(reserve.share * bytes, reserve.bytes));
     return {
       entries,
       capacity: entries === 0 ? 0 : Math.max(entries, Math.round(entries / share)),
@@ -286,9 +287,9 @@ export class RecordFile implements RecordStore {
    * The file's size plus the volume's free space, and how much of that is unused. LMDB reuses free
    * pages.
    */
-  #room(): { readonly bytes: number; readonly freeBytes: number } {
+  #space(): { readonly bytes: number; readonly freeBytes: number } {
     const { bavail, bsize } = statfsSync(dirname(this.#file));
-    const usedBytes = [this.#records, this.#tagged].reduce((sum, it) => sum + bytesOf(it), 0);
+    const usedBytes = [this.#records, this.#tagIndex].reduce((sum, it) => sum + usedBytesOf(it), 0);
     const bytes = statSync(this.#file).size + bavail * bsize;
     return { bytes, freeBytes: bytes - usedBytes };
   }
@@ -297,24 +298,27 @@ export class RecordFile implements RecordStore {
    * Scans the next `count` records, and deletes those whose retention has passed.
    * @returns How many it deleted.
    */
-  forgetEnded(count: number, nowEpochMs: number): number {
+  purgeExpired(count: number, nowEpochMs: number): number {
     this.#flush();
-    this.#forgottenBeforeMs = nowEpochMs;
+    this.#purgedBeforeMs = nowEpochMs;
     this.#measure();
-    const ended: Forgotten[] = [];
-    let next: Buffer = nothing;
-    let restBytes = lookedBytes;
-    for (const { key, value } of this.#records.getRange({ start: this.#next, limit: count })) {
-      const record = recordOf(value);
-      const isOver = record === undefined || keptUntilMs(record) < nowEpochMs;
-      if (isOver) ended.push([keyOf(key), indexedTagsOf(record)]);
+    const expired: Deletion[] = [];
+    let next: Buffer = emptyValue;
+    let remainingBytes = maxScannedBytes;
+    for (const { key, value } of this.#records.getRange({
+      start: this.#purgeCursor,
+      limit: count,
+    })) {
+      const record = decodeRecord(value);
+      const isExpired = record === undefined || retainedUntilMs(record) < nowEpochMs;
+      if (isExpired) expired.push([keyOf(key), indexedTagsOf(record)]);
       next = justAfter(key);
-      restBytes -= value.length;
-      if (restBytes <= 0) break;
+      remainingBytes -= value.length;
+      if (remainingBytes <= 0) break;
     }
-    this.#next = next;
-    this.#forgetAll(ended);
-    return ended.length;
+    this.#purgeCursor = next;
+    this.#deleteAll(expired);
+    return expired.length;
   }
 
   /** Writes that were not committed are lost. */
@@ -327,22 +331,22 @@ export class RecordFile implements RecordStore {
    * Records that cannot be deleted now, because the volume is full, are found again by a later
    * scan.
    */
-  #forgetAll(all: readonly Forgotten[]): void {
+  #deleteAll(all: readonly Deletion[]): void {
     for (let first = 0; first < all.length; first += tightTransactionSize) {
-      const some = all.slice(first, first + tightTransactionSize);
-      if (this.#forgetTogether(some) === undefined) continue;
+      const batch = all.slice(first, first + tightTransactionSize);
+      if (this.#deleteBatch(batch) === undefined) continue;
       // On a full volume a batch may not fit. A single deletion needs few pages, and frees some.
-      const errors = some.flatMap((it) => this.#forgetTogether([it]) ?? []);
+      const errors = batch.flatMap((it) => this.#deleteBatch([it]) ?? []);
       const [error] = errors;
-      if (error !== undefined && errors.length === some.length) throw error;
+      if (error !== undefined && errors.length === batch.length) throw error;
     }
   }
 
   /** Deletes records in one transaction. Returns the error if it failed. */
-  #forgetTogether(all: readonly Forgotten[]): Error | undefined {
+  #deleteBatch(all: readonly Deletion[]): Error | undefined {
     try {
       this.#root.transactionSync(() => {
-        for (const it of all) this.#forget(...it);
+        for (const it of all) this.#delete(...it);
       });
       return undefined;
     } catch (cause) {
@@ -350,19 +354,19 @@ export class RecordFile implements RecordStore {
     }
   }
 
-  #forget(key: string, tags: readonly string[]): void {
-    const place = placeOf(key);
-    for (const tag of tags) this.#tagged.removeSync(taggedPlace(tag, place));
-    this.#records.removeSync(place);
+  #delete(key: string, tags: readonly string[]): void {
+    const dbKey = dbKeyOf(key);
+    for (const tag of tags) this.#tagIndex.removeSync(indexKeyOf(tag, dbKey));
+    this.#records.removeSync(dbKey);
   }
 }
 
 /** The LMDB key of a record: its partition, big-endian, and its key. */
-function placeOf(key: string): Buffer {
-  const place = Buffer.allocUnsafe(2 + key.length);
-  place.writeUInt16BE(partitionOf(key));
-  for (let at = 0; at < key.length; at += 1) place[2 + at] = key.charCodeAt(at);
-  return place;
+function dbKeyOf(key: string): Buffer {
+  const dbKey = Buffer.allocUnsafe(2 + key.length);
+  dbKey.writeUInt16BE(partitionOf(key));
+  for (let at = 0; at < key.length; at += 1) dbKey[2 + at] = key.charCodeAt(at);
+  return dbKey;
 }
 
 /** A search also finds a record by its former tags, whose removal may not be committed. */
@@ -372,42 +376,42 @@ function indexedTagsOf(record: SessionRecord | undefined): readonly string[] {
 }
 
 /** Doubled, because pages may be half empty. */
-function roomBytesOf(valueBytes: number): number {
+function estimatedBytesOf(valueBytes: number): number {
   return 2 * (recordHeadBytes + valueBytes);
 }
 
-function bytesOfTerm(term: number): Buffer {
+function encodeTerm(term: number): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeDoubleLE(term);
   return bytes;
 }
 
-function keyOf(place: Buffer): string {
-  return place.toString("latin1", 2);
+function keyOf(dbKey: Buffer): string {
+  return dbKey.toString("latin1", 2);
 }
 
-function taggedPlace(tag: string, place: Buffer): Buffer {
-  return Buffer.concat([Buffer.from(tag, "latin1"), place]);
+function indexKeyOf(tag: string, dbKey: Buffer): Buffer {
+  return Buffer.concat([Buffer.from(tag, "latin1"), dbKey]);
 }
 
 function partitionBytes(partition: number): Buffer {
   return Buffer.from([partition >>> 8, partition & 0xff]);
 }
 
-function justAfter(place: Buffer): Buffer {
-  return Buffer.concat([place, Buffer.alloc(1)]);
+function justAfter(dbKey: Buffer): Buffer {
+  return Buffer.concat([dbKey, Buffer.alloc(1)]);
 }
 
 /** The size of a database's pages. */
-function bytesOf(list: Database<Buffer, Buffer>): number {
-  const stats = countsOf(list);
+function usedBytesOf(list: Database<Buffer, Buffer>): number {
+  const stats = statsOf(list);
   const names = ["pageSize", "treeBranchPageCount", "treeLeafPageCount", "overflowPages"];
   const [size = 0, ...counts] = names.map((name) => stats.get(name) ?? 0);
   return size * counts.reduce((sum, count) => sum + count, 0);
 }
 
 /** The numeric statistics of a database, under LMDB's names. */
-function countsOf(list: Database<Buffer, Buffer>): ReadonlyMap<string, number> {
+function statsOf(list: Database<Buffer, Buffer>): ReadonlyMap<string, number> {
   const all = Object.entries<unknown>(list.getStats());
   return new Map(all.flatMap(([name, it]) => (typeof it === "number" ? [[name, it]] : [])));
 }

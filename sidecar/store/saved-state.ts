@@ -22,18 +22,18 @@ interface Stored {
 /** Buffers the newest state until `commit`. */
 export class SavedState implements StateStore {
   readonly saved: OwnerState | undefined;
-  readonly #list: Database<Buffer, Buffer>;
+  readonly #db: Database<Buffer, Buffer>;
   readonly #key = Buffer.from("state");
   readonly #writtenBy: string;
   /** The path of an empty marker file, which needs no space on a full volume. */
-  readonly #failureMark: string;
+  readonly #failureMarker: string;
   #pending: OwnerState | undefined;
 
-  constructor(list: Database<Buffer, Buffer>, file: string, boot: string) {
-    this.#list = list;
+  constructor(db: Database<Buffer, Buffer>, file: string, boot: string) {
+    this.#db = db;
     this.#writtenBy = `${layoutVersion} ${boot}`;
-    this.#failureMark = `${file}.failed`;
-    const bytes = existsSync(this.#failureMark) ? undefined : list.getBinary(this.#key);
+    this.#failureMarker = `${file}.failed`;
+    const bytes = existsSync(this.#failureMarker) ? undefined : db.getBinary(this.#key);
     const stored: unknown = bytes && deserialize(bytes);
     this.saved = isWrittenBy(stored, this.#writtenBy) ? stored.state : undefined;
   }
@@ -49,19 +49,19 @@ export class SavedState implements StateStore {
     this.#pending = undefined;
     const stored: Stored = { writtenBy: this.#writtenBy, state };
     try {
-      this.#list.putSync(this.#key, serialize(stored));
+      this.#db.putSync(this.#key, serialize(stored));
     } catch {
       // Only the next process needs the state. This one must continue, because only it can free
       // space.
       this.distrust();
       return;
     }
-    rmSync(this.#failureMark, { force: true });
+    rmSync(this.#failureMarker, { force: true });
   }
 
   /** Call it after a failed write, so that the next process does not trust the state. */
   distrust(): void {
-    writeFileSync(this.#failureMark, "");
+    writeFileSync(this.#failureMarker, "");
   }
 }
 

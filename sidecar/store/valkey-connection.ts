@@ -52,11 +52,11 @@ export interface ValkeyConnectionOptions {
 }
 
 const checkPeriodMs = 500;
-const commandMs = 2_000;
+const commandTimeoutMs = 2_000;
 /** A connection is replaced when a command has waited this long and nothing has arrived. */
-const silenceMs = 3_000;
+const socketTimeoutMs = 3_000;
 /** A write waits this long for a replica, if the server has any. */
-const replicaMs = 500;
+const replicaTimeoutMs = 500;
 /**
  * A server whose last replica has gone gets no writes for this long. The replica may have been
  * promoted, and then they would be lost.
@@ -126,7 +126,9 @@ export class ValkeyConnection {
     this.#nextWait ??= this.#wait.then(async () => {
       if (this.#nextWait !== undefined) this.#wait = this.#nextWait;
       this.#nextWait = undefined;
-      const counts = this.#masters().map((master) => master.wait(1, replicaMs).catch(() => 0));
+      const counts = this.#masters().map((master) =>
+        master.wait(1, replicaTimeoutMs).catch(() => 0),
+      );
       return (await Promise.all(counts)).every((count) => count > 0);
     });
     return this.#nextWait;
@@ -178,7 +180,7 @@ export class ValkeyConnection {
     await this.run(probeScript, this.#options.probeKey, []).catch((error: unknown) => {
       if (!isOutOfMemory(error)) throw error;
     });
-    this.clock.keep(new Set(runIds));
+    this.clock.retainOnly(new Set(runIds));
     if (runIds.join() !== this.#runId) {
       this.#runId = runIds.join();
       this.#mayHaveOldSlots = true;
@@ -199,7 +201,7 @@ export class ValkeyConnection {
     // Some hosted servers hide their `run_id`.
     const runId = /^run_id:(\w+)/m.exec(server)?.[1] ?? nameOf(master);
     const epochMs = Number(seconds) * 1_000 + Number(microseconds) / 1_000;
-    this.clock.heard(runId, epochMs, (clock.nowMs() - sentAtMs) / 2);
+    this.clock.observe(runId, epochMs, (clock.nowMs() - sentAtMs) / 2);
     if (/^role:slave/m.test(replication) || (await this.#isDeposed(master).catch(() => false))) {
       // The address or the sentinel leads to the new master.
       if (master === this.#client) master.disconnect(true);
@@ -238,8 +240,8 @@ function nameOf({ options: { host = "", port = 0 } }: Redis): string {
 
 /** A command fails at once if there is no connection, or when its connection breaks. */
 const commandOptions: RedisOptions = {
-  commandTimeout: commandMs,
-  socketTimeout: silenceMs,
+  commandTimeout: commandTimeoutMs,
+  socketTimeout: socketTimeoutMs,
   maxRetriesPerRequest: 0,
   enableOfflineQueue: false,
   autoResendUnfulfilledCommands: false,
@@ -265,7 +267,7 @@ function clientOf(address: ValkeyAddress): Redis | Cluster {
     retryStrategy,
     name: masterName,
     sentinels: [{ host, port }],
-    sentinelCommandTimeout: commandMs,
+    sentinelCommandTimeout: commandTimeoutMs,
     sentinelTLS: tls,
     // Without it the client ignores `tls`, and sends the password unencrypted.
     enableTLSForSentinelMode: true,

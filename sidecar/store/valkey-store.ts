@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 import type { WallClock } from "../../runtime/index.ts";
 import { compareStamps } from "../../runtime/pure/stamp.ts";
 import type { Entry, SessionRecord } from "../ring/engine/index.ts";
-import { recordBytes, recordOf } from "./record-bytes.ts";
+import { encodeRecord, decodeRecord } from "./record-bytes.ts";
 import {
   isOutOfMemory,
   type ValkeyComponents,
@@ -30,7 +30,7 @@ export interface ValkeyStoreOptions extends Omit<ValkeyConnectionOptions, "probe
 const retainedMs = 10_000;
 /** The keys in one page of a search. */
 const pageSize = 1_000;
-const nothing = Buffer.alloc(0);
+const emptyValue = Buffer.alloc(0);
 
 /** Loads, stores and searches records. Each method rejects if the server fails or times out. */
 export class ValkeyStore {
@@ -52,7 +52,7 @@ export class ValkeyStore {
   async load(key: string): Promise<SessionRecord | undefined> {
     const bytes = await this.#connection.get(this.#keyOf("session", key));
     if (bytes === null) return undefined;
-    const record = recordOf(bytes);
+    const record = decodeRecord(bytes);
     if (record === undefined) throw new Error("the server has a record that cannot be decoded");
     return record;
   }
@@ -67,15 +67,17 @@ export class ValkeyStore {
   ): Promise<"stored" | "rejected" | "full" | "unknown"> {
     const connection = this.#connection;
     // Reads may need a new term, and touches a new expiry. Both continue without a replica.
-    const isNewVersion = over === undefined || compareStamps(over.stamp, record.stamp) !== 0;
+    const isNewVersion = over === undefined || compareStamps(over.version, record.version) !== 0;
     if (isNewVersion && connection.isReplicaGone) return "rejected";
     const nowMs = this.clock.nowEpochMs();
     try {
       if (isNewVersion) await this.#index([key, record], nowMs);
       const written = await connection.run(writeScript, this.#keyOf("session", key), [
-        recordBytes({ ...record, formerTags: undefined }),
-        String(Math.max(1, Math.ceil(record.endsAtMs - nowMs) + retainedMs)),
-        over === undefined ? nothing : recordBytes({ ...over, value: over.value && nothing }),
+        encodeRecord({ ...record, formerTags: undefined }),
+        String(Math.max(1, Math.ceil(record.expiresAtMs - nowMs) + retainedMs)),
+        over === undefined
+          ? emptyValue
+          : encodeRecord({ ...over, value: over.value && emptyValue }),
       ]);
       if (written !== 1) return "rejected";
     } catch (error) {
@@ -105,8 +107,8 @@ export class ValkeyStore {
     this.#connection.close();
   }
 
-  #index([key, { tags = [], hardEndsAtMs }]: Entry, nowMs: number): Promise<unknown> {
-    const untilMs = Math.ceil(hardEndsAtMs) + retainedMs;
+  #index([key, { tags = [], hardExpiresAtMs }]: Entry, nowMs: number): Promise<unknown> {
+    const untilMs = Math.ceil(hardExpiresAtMs) + retainedMs;
     const args = [Buffer.from(key, "latin1"), String(untilMs), String(nowMs)];
     return Promise.all(
       tags.map((tag) => this.#connection.run(indexScript, this.#keyOf("tag", tag), args)),

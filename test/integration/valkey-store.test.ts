@@ -25,12 +25,20 @@ import {
 const components = { clock: realClock, wallClock: realWallClock, timers: realTimers };
 const hashSeed = "0123456789abcdef";
 const tag = "of anna ";
-const endsAtMs = Date.now() + 3_600_000;
+const expiresAtMs = Date.now() + 3_600_000;
 
-function recordOf(version: number, rest: Partial<SessionRecord> = {}): SessionRecord {
-  const stamp = { low: version, high: 7 };
-  const value = Buffer.from(`version ${version}`);
-  return { term: 1, began: stamp, stamp, endsAtMs, hardEndsAtMs: endsAtMs, value, ...rest };
+function recordOf(low: number, rest: Partial<SessionRecord> = {}): SessionRecord {
+  const version = { low, high: 7 };
+  const value = Buffer.from(`version ${low}`);
+  return {
+    term: 1,
+    firstVersion: version,
+    version,
+    expiresAtMs,
+    hardExpiresAtMs: expiresAtMs,
+    value,
+    ...rest,
+  };
 }
 
 async function openStore(where: Partial<ValkeyAddress> & { port: number }, aheadMs = 0) {
@@ -64,7 +72,11 @@ withRedis("a write", () => {
     expect(await store.store(["ann", { ...first, formerTags: ["of bea  "] }], undefined)).toBe(
       "stored",
     );
-    const others = [{ term: 2 }, { stamp: { low: 9, high: 7 } }, { endsAtMs: endsAtMs - 1 }];
+    const others = [
+      { term: 2 },
+      { version: { low: 9, high: 7 } },
+      { expiresAtMs: expiresAtMs - 1 },
+    ];
     for (const over of [undefined, ...others.map((it) => ({ ...first, ...it }))]) {
       expect(await store.store(["ann", recordOf(2)], over)).toBe("rejected");
     }
@@ -75,7 +87,7 @@ withRedis("a write", () => {
   test("that fails does not take a session out of its tag's index early", async () => {
     const { store } = await openStore(await startValkey());
     await store.store(["ann", recordOf(1, { tags: [tag] })], undefined);
-    const expired = recordOf(2, { tags: [tag], hardEndsAtMs: Date.now() - 60_000 });
+    const expired = recordOf(2, { tags: [tag], hardExpiresAtMs: Date.now() - 60_000 });
     expect(await store.store(["ann", expired], undefined)).toBe("rejected");
     await store.store(["bea", recordOf(1, { tags: [tag] })], undefined);
     expect((await store.search(tag)).keys).toEqual(["ann", "bea"]);
@@ -89,7 +101,7 @@ withRedis("a write", () => {
     await client.config("SET", "maxmemory", "1");
     expect(await store.store(["bea", recordOf(1)], undefined)).toBe("full");
     expect(await store.store(["ann", recordOf(2, { tags: ["another "] })], session)).toBe("full");
-    const touched = { ...session, term: 2, endsAtMs: endsAtMs + 1_000 };
+    const touched = { ...session, term: 2, expiresAtMs: expiresAtMs + 1_000 };
     expect(await store.store(["ann", touched], session)).toBe("stored");
     const tombstone = recordOf(2, { value: undefined, isRevoked: true });
     expect(await store.store(["ann", tombstone], touched)).toBe("stored");

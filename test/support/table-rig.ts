@@ -45,9 +45,9 @@ export class DeadlyMemory extends TableMemory {
     super.storeInOrder(word, value);
   }
 
-  override exchange(word: number, expected: number, value: number): boolean {
+  override compareAndSwap(word: number, expected: number, value: number): boolean {
     this.#before();
-    return super.exchange(word, expected, value);
+    return super.compareAndSwap(word, expected, value);
   }
 
   override setWord(word: number, value: number): void {
@@ -116,12 +116,12 @@ export function tableRig(options: RigOptions) {
     // Every look takes its time, so that no wait is for ever.
     clock: { nowMs: () => (nowMs += 0.5) },
     machineClock: { nowMs: () => 0 },
-    newBytes: (byteLength) => new Uint8Array(byteLength),
+    allocateSlab: (byteLength) => new Uint8Array(byteLength),
     onCorrupt: () => (corruptions += 1),
   });
   const key = new TableKey(seed, layout.sets);
   const taken = (text: string): TableKey => {
-    key.take(text);
+    key.load(text);
     return key;
   };
   return {
@@ -146,6 +146,6 @@ export function entryOf(value: Uint8Array, expiresAtMs: number): NewEntry {
     expiresAtMs,
     hardExpiresAtMs: Number.POSITIVE_INFINITY,
     tags: undefined,
-    keepsHardEnd: false,
+    keepsHardExpiry: false,
   };
 }

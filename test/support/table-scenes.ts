@@ -91,7 +91,7 @@ const changes: readonly Act[] = [
   {
     name: "a sweep",
     act: (rig) => {
-      rig.table.sweep.goOn(rig.layout.sets, 60);
+      rig.table.sweep.advance(rig.layout.sets, 60);
     },
     subject: ended,
     allowed: [undefined],

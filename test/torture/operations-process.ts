@@ -26,7 +26,7 @@ export interface OperationsTally {
 
 const operationsOfTurn = 20_000;
 const operationsOfAttachment = 5_000_000;
-const life = { ttlMs: 3_600_000, maxAgeMs: 86_400_000, keepsTtl: false, keepsEnd: true };
+const life = { ttlMs: 3_600_000, maxAgeMs: 86_400_000, keepsTtl: false, keepsHardExpiry: true };
 
 const role: OperationsRole = JSON.parse(process.argv[2] ?? "{}");
 const names = Array.from({ length: role.keys }, (_, key) => `session-${String(key)}`);

@@ -34,7 +34,7 @@ export async function runOperations(count: number, seed: number): Promise<Operat
   const folder = mkdtempSync("/dev/shm/spillway-operations-");
   const file = join(folder, "table");
   const request = { entryCount, entrySizeBytes: 320 };
-  const table = await SharedTable.open({ file, request, isMaker: true });
+  const table = await SharedTable.open({ file, request, isCreator: true });
   const beganMs = performance.now();
   try {
     const tallies = await Promise.all(

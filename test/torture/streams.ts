@@ -157,13 +157,13 @@ class Campaign {
     if (part === "program") {
       return !this.#sidecarKills.some((it) => it.socketPath === own && it.atMs > sinceMs);
     }
-    const askedAtMs = Date.now();
+    const sentAtMs = Date.now();
     for (const socketPath of this.#producerSockets()) {
       const demand = await get(socketPath, "/v1/demands/copy").catch(() => undefined);
       if (demand?.copy?.isWhole !== true) return false;
     }
     // While one sidecar stalls, the other may give up the backup that it has just reported.
-    if (Date.now() - askedAtMs > 300) return false;
+    if (Date.now() - sentAtMs > 300) return false;
     // See `startProxy` in streams-program.ts.
     process.kill(program.pid, "SIGWINCH");
     await delay(200 * this.#random.next() + 50);

@@ -49,7 +49,7 @@ async function endTurn(
 async function write({ file, keys, seed }: TableRole): Promise<never> {
   const table = await SharedTable.open({ file });
   const random = new SeededRandom(seed);
-  const life = { ttlMs: 3_600_000, maxAgeMs: 3_600_000, keepsTtl: false, keepsEnd: false };
+  const life = { ttlMs: 3_600_000, maxAgeMs: 3_600_000, keepsTtl: false, keepsHardExpiry: false };
   process.send?.("writes");
   parentPort?.postMessage("writes");
   for (let [count, began] = [1, process.cpuUsage()]; ; count += 1) {

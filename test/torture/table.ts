@@ -46,7 +46,7 @@ const writers = 4;
 const readers = 2;
 const keys = 400;
 const program = new URL("table-process.ts", import.meta.url).pathname;
-const life = { ttlMs: 3_600_000, maxAgeMs: 3_600_000, keepsTtl: false, keepsEnd: false };
+const life = { ttlMs: 3_600_000, maxAgeMs: 3_600_000, keepsTtl: false, keepsHardExpiry: false };
 const wedgedMs = 2_000;
 /** How long worker threads are ended in the midst of writes at last. */
 const threadsMs = 3_000;
@@ -102,7 +102,7 @@ class Torture {
 
   async run(): Promise<TableReport> {
     const request = { entryCount: 2 * keys, entrySizeBytes: 1_024 };
-    const table = await SharedTable.open({ file: this.#file, request, isMaker: true });
+    const table = await SharedTable.open({ file: this.#file, request, isCreator: true });
     const locks = new LockWatch(this.#file, statSync(`${this.#file}.1`).size);
     for (let key = 0; key < keys; key += 1) {
       const name = `key-${String(key)}`;

@@ -3,10 +3,10 @@
  * has responded.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { joinFound } from "./found-entries.ts";
+import { mergeSearchResults } from "./found-entries.ts";
 import { Hints } from "./hints.ts";
-import { Knowledge, type View } from "./knowledge.ts";
-import type { Answer, Entry, FoundEntries, Request } from "./messages.ts";
+import { Membership, type View } from "./membership.ts";
+import type { RingResponse, Entry, FoundEntries, RingRequest } from "./messages.ts";
 import { type Epoch, isMajority, type Owners, partitionOf } from "./owners.ts";
 import { newerRecord, type SessionRecord } from "./record.ts";
 
@@ -25,7 +25,7 @@ export type CoordinatorInput =
       readonly partition: number;
       readonly after?: string | undefined;
     }
-  | { readonly type: "answer"; readonly from: NodeId; readonly answer: Answer };
+  | { readonly type: "response"; readonly from: NodeId; readonly response: RingResponse };
 
 /** The outcome of a call. */
 export type CallOutcome =
@@ -38,58 +38,58 @@ export type CallOutcome =
 
 /** The effects of a coordinator. */
 export type CoordinatorEffect =
-  | { readonly type: "ask"; readonly to: NodeId; readonly request: Request }
+  | { readonly type: "request"; readonly to: NodeId; readonly request: RingRequest }
   | { readonly type: "done"; readonly call: number; readonly outcome: CallOutcome };
 
-type Asked =
+type Operation =
   /** Without a term, it is a hint that is resent to new owners. */
   | { readonly type: "write"; readonly entry: Entry; readonly term?: number }
   | { readonly type: "read"; readonly key: string; readonly term: number }
-  | Pick<Extract<Request, { readonly type: "search" }>, "type" | "tag" | "partition" | "after">;
+  | Pick<Extract<RingRequest, { readonly type: "search" }>, "type" | "tag" | "partition" | "after">;
 
 /** A call that waits for its quorum. */
 interface Call {
   readonly id: number;
-  readonly asked: Asked;
-  readonly endsAtMs: number;
+  readonly operation: Operation;
+  readonly deadlineMs: number;
   readonly view: View;
   readonly owners: Owners;
-  readonly answers: Map<NodeId, Answer>;
+  readonly responses: Map<NodeId, RingResponse>;
   /** When the request is resent to the owners that have not responded. */
   readonly dueMs: number;
 }
 
 /** After this time the outcome of a call is `unknown`. */
-const callMs = 2_000;
+const callTimeoutMs = 2_000;
 /**
  * The same for a primary's calls. It is shorter, because other calls of the key wait behind them.
  */
-const fencedCallMs = 1_000;
-const askAgainMs = 500;
+const fencedCallTimeoutMs = 1_000;
+const resendMs = 500;
 /** The call id of a resent hint, for which no caller waits. */
-const nobody = 0;
+const noCaller = 0;
 
 /** Runs quorum calls. Invariant: each call has exactly one outcome, within 2 s. */
 export class Coordinator {
-  #knowledge: Knowledge;
+  #membership: Membership;
   /** By request number, in the order of `dueMs`. */
   readonly #calls = new Map<number, Call>();
   readonly #hints = new Hints();
-  #requests = 0;
+  #lastRequest = 0;
 
   constructor(view: View) {
-    this.#knowledge = new Knowledge(view.epoch);
-    this.#knowledge.learn(view);
+    this.#membership = new Membership(view.epoch);
+    this.#membership.learn(view);
   }
 
   /** The newest epoch that it knows. */
   get epoch(): Epoch {
-    return this.#knowledge.epoch;
+    return this.#membership.epoch;
   }
 
   /** The partitions, grouped by their set of owners. */
   get groups(): readonly (readonly number[])[] {
-    return this.#knowledge.groups;
+    return this.#membership.groups;
   }
 
   nextDeadlineMs(): number {
@@ -100,31 +100,31 @@ export class Coordinator {
   handle(input: CoordinatorInput, nowMs: number): readonly CoordinatorEffect[] {
     switch (input.type) {
       case "view":
-        this.#knowledge = new Knowledge(input.view.epoch);
-        this.#knowledge.learn(input.view);
+        this.#membership = new Membership(input.view.epoch);
+        this.#membership.learn(input.view);
         return [];
       case "write":
       case "read":
       case "search": {
-        const endsAtMs = nowMs + ("term" in input ? fencedCallMs : callMs);
-        return this.#begin({ id: input.call, asked: input, endsAtMs }, nowMs);
+        const deadlineMs = nowMs + ("term" in input ? fencedCallTimeoutMs : callTimeoutMs);
+        return this.#begin({ id: input.call, operation: input, deadlineMs }, nowMs);
       }
-      case "answer":
-        return this.#answered(input.from, input.answer, nowMs);
+      case "response":
+        return this.#onResponse(input.from, input.response, nowMs);
     }
   }
 
   advance(nowMs: number): readonly CoordinatorEffect[] {
     const hinted = this.#hints.advance(nowMs);
-    const effects = hinted.map((it): CoordinatorEffect => ({ type: "ask", ...it }));
+    const effects = hinted.map((it): CoordinatorEffect => ({ type: "request", ...it }));
     for (const [number, call] of this.#calls) {
       if (call.dueMs > nowMs) break;
       this.#calls.delete(number);
-      if (call.endsAtMs <= nowMs) {
+      if (call.deadlineMs <= nowMs) {
         effects.push(...done(call, { type: "unknown" }));
         continue;
       }
-      this.#calls.set(number, { ...call, dueMs: Math.min(nowMs + askAgainMs, call.endsAtMs) });
+      this.#calls.set(number, { ...call, dueMs: Math.min(nowMs + resendMs, call.deadlineMs) });
       effects.push(...requestsOf(number, call));
     }
     return effects;
@@ -132,118 +132,135 @@ export class Coordinator {
 
   /** Sends a call under the current view. Responses to its earlier attempts no longer count. */
   #begin(
-    begun: Pick<Call, "id" | "asked" | "endsAtMs">,
+    begun: Pick<Call, "id" | "operation" | "deadlineMs">,
     nowMs: number,
   ): readonly CoordinatorEffect[] {
-    const partition = partitionAsked(begun.asked);
-    this.#requests += 1;
+    const partition = partitionOfOperation(begun.operation);
+    this.#lastRequest += 1;
     const call: Call = {
       ...begun,
-      view: this.#knowledge.viewOf(partition),
-      owners: this.#knowledge.ownersOf(partition),
-      answers: new Map(),
-      dueMs: nowMs + askAgainMs,
+      view: this.#membership.viewOf(partition),
+      owners: this.#membership.ownersOf(partition),
+      responses: new Map(),
+      dueMs: nowMs + resendMs,
     };
-    this.#calls.set(this.#requests, call);
-    return requestsOf(this.#requests, call);
+    this.#calls.set(this.#lastRequest, call);
+    return requestsOf(this.#lastRequest, call);
   }
 
-  #answered(from: NodeId, answer: Answer, nowMs: number): readonly CoordinatorEffect[] {
-    if (answer.type === "outdated") this.#knowledge.learn(answer.view);
-    const call = this.#calls.get(answer.call);
-    if (call === undefined) return this.#answeredLate(from, answer, nowMs);
-    if (answer.type === "outdated") {
+  #onResponse(from: NodeId, response: RingResponse, nowMs: number): readonly CoordinatorEffect[] {
+    if (response.type === "outdated") this.#membership.learn(response.view);
+    const call = this.#calls.get(response.call);
+    if (call === undefined) return this.#onLateResponse(from, response, nowMs);
+    if (response.type === "outdated") {
       // Ignore an owner that rejects the newest view.
-      if (!this.#knowledge.isNewerThan(call.view)) return [];
-      this.#calls.delete(answer.call);
+      if (!this.#membership.isNewerThan(call.view)) return [];
+      this.#calls.delete(response.call);
       // An owner that keeps sending newer views must not delay the caller forever.
-      if (nowMs >= call.endsAtMs) return done(call, { type: "unknown" });
+      if (nowMs >= call.deadlineMs) return done(call, { type: "unknown" });
       return this.#begin(call, nowMs);
     }
-    call.answers.set(from, answer);
+    call.responses.set(from, response);
     const outcome = outcomeOf(call);
     if (outcome === undefined) return [];
-    this.#calls.delete(answer.call);
-    if (outcome.type === "written" && "entry" in call.asked) {
-      const silent = new Set(askedOf(call).filter((nodeId) => !call.answers.has(nodeId)));
-      this.#hints.add(answer.call, { entry: call.asked.entry, view: call.view, silent }, nowMs);
+    this.#calls.delete(response.call);
+    if (outcome.type === "written" && "entry" in call.operation) {
+      const unacknowledged = new Set(
+        recipientsOf(call).filter((nodeId) => !call.responses.has(nodeId)),
+      );
+      this.#hints.add(
+        response.call,
+        { entry: call.operation.entry, view: call.view, unacknowledged },
+        nowMs,
+      );
     }
     return done(call, outcome);
   }
 
   /** Handles a response to a write that already has its quorum, and is now a hint. */
-  #answeredLate(from: NodeId, answer: Answer, nowMs: number): readonly CoordinatorEffect[] {
-    if (answer.type === "written") {
-      this.#hints.answered(answer.call, from);
+  #onLateResponse(
+    from: NodeId,
+    response: RingResponse,
+    nowMs: number,
+  ): readonly CoordinatorEffect[] {
+    if (response.type === "written") {
+      this.#hints.acknowledge(response.call, from);
       return [];
     }
-    const view = this.#hints.viewOf(answer.call);
+    const view = this.#hints.viewOf(response.call);
     // An owner that rejects the newest view would otherwise cause endless rewrites.
-    const isNews = view !== undefined && this.#knowledge.isNewerThan(view);
-    if (answer.type === "outdated" && !isNews) return [];
-    const entry = this.#hints.takeOut(answer.call);
+    const hasNewerView = view !== undefined && this.#membership.isNewerThan(view);
+    if (response.type === "outdated" && !hasNewerView) return [];
+    const entry = this.#hints.takeOut(response.call);
     if (entry === undefined) return [];
     return this.#begin(
-      { id: nobody, asked: { type: "write", entry }, endsAtMs: nowMs + callMs },
+      { id: noCaller, operation: { type: "write", entry }, deadlineMs: nowMs + callTimeoutMs },
       nowMs,
     );
   }
 }
 
 function done({ id: call }: Call, outcome: CallOutcome): readonly CoordinatorEffect[] {
-  return call === nobody ? [] : [{ type: "done", call, outcome }];
+  return call === noCaller ? [] : [{ type: "done", call, outcome }];
 }
 
-function partitionAsked(asked: Asked): number {
-  if (asked.type === "search") return asked.partition;
-  return partitionOf(asked.type === "read" ? asked.key : asked.entry[0]);
+function partitionOfOperation(operation: Operation): number {
+  if (operation.type === "search") return operation.partition;
+  return partitionOf(operation.type === "read" ? operation.key : operation.entry[0]);
 }
 
 /** The current and the next owners. */
-function askedOf({ owners }: Call): readonly NodeId[] {
-  return [...new Set([...owners.now, ...owners.next])];
+function recipientsOf({ owners }: Call): readonly NodeId[] {
+  return [...new Set([...owners.current, ...owners.next])];
 }
 
 /** One request for each owner that has not responded. */
 function requestsOf(number: number, call: Call): CoordinatorEffect[] {
-  const { asked, view, answers } = call;
-  const request = requestOf(asked, { call: number, view });
-  return askedOf(call).flatMap((to) => (answers.has(to) ? [] : [{ type: "ask", to, request }]));
+  const { operation, view, responses } = call;
+  const request = requestOf(operation, { call: number, view });
+  return recipientsOf(call).flatMap((to) =>
+    responses.has(to) ? [] : [{ type: "request", to, request }],
+  );
 }
 
-function requestOf(asked: Asked, base: { readonly call: number; readonly view: View }): Request {
-  switch (asked.type) {
+function requestOf(
+  operation: Operation,
+  base: { readonly call: number; readonly view: View },
+): RingRequest {
+  switch (operation.type) {
     case "write":
-      return { ...base, type: "write", entry: asked.entry, term: asked.term };
+      return { ...base, type: "write", entry: operation.entry, term: operation.term };
     case "read":
-      return { ...base, type: "read", key: asked.key, term: asked.term };
+      return { ...base, type: "read", key: operation.key, term: operation.term };
     case "search": {
-      const { tag, partition, after } = asked;
+      const { tag, partition, after } = operation;
       return { ...base, type: "search", tag, partition, after };
     }
   }
 }
 
 /** While owners change, a call needs a majority of the current owners and one of the next. */
-function outcomeOf({ asked, owners, answers }: Call): CallOutcome | undefined {
-  const has = (nodeId: NodeId): boolean => answers.has(nodeId);
+function outcomeOf({ operation, owners, responses }: Call): CallOutcome | undefined {
+  const has = (nodeId: NodeId): boolean => responses.has(nodeId);
   const isInSync = (nodeId: NodeId): boolean => {
-    const answer = answers.get(nodeId);
-    return answer !== undefined && "inSync" in answer && answer.inSync;
+    const response = responses.get(nodeId);
+    return response !== undefined && "inSync" in response && response.inSync;
   };
-  if (!isMajority(owners.now, isInSync) || !isMajority(owners.next, has)) return undefined;
-  const all = [...answers.values()];
-  switch (asked.type) {
+  if (!isMajority(owners.current, isInSync) || !isMajority(owners.next, has)) return undefined;
+  const all = [...responses.values()];
+  switch (operation.type) {
     case "write":
       return { type: "written" };
     case "read": {
-      const records = all.map((answer) => (answer.type === "found" ? answer.record : undefined));
+      const records = all.map((response) =>
+        response.type === "found" ? response.record : undefined,
+      );
       return { type: "found", record: records.reduce(newerRecord, undefined) };
     }
     case "search":
       return {
         type: "searched",
-        ...joinFound(all.flatMap((it) => (it.type === "searched" ? [it] : []))),
+        ...mergeSearchResults(all.flatMap((it) => (it.type === "searched" ? [it] : []))),
       };
   }
 }

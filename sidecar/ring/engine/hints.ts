@@ -1,27 +1,27 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { View } from "./knowledge.ts";
-import type { Entry, Request } from "./messages.ts";
+import type { View } from "./membership.ts";
+import type { Entry, RingRequest } from "./messages.ts";
 
 interface Hint {
   readonly entry: Entry;
   readonly view: View;
   /** The owners that have not acknowledged the write. */
-  readonly silent: ReadonlySet<NodeId>;
+  readonly unacknowledged: ReadonlySet<NodeId>;
   readonly dueMs: number;
-  readonly endsAtMs: number;
+  readonly expiresAtMs: number;
 }
 
 /** A request to be sent again. */
 export interface HintedRequest {
   readonly to: NodeId;
-  readonly request: Request;
+  readonly request: RingRequest;
 }
 
 const periodMs = 2_000;
 /** An owner that is unavailable for longer has most likely restarted. */
-const keptMs = 60_000;
+const retentionMs = 60_000;
 /** Beyond this number of hints, or this size of their values, the oldest are dropped. */
-const most = { hints: 4_096, bytes: 16 * 1_048_576 } as const;
+const limits = { hints: 4_096, bytes: 16 * 1_048_576 } as const;
 
 /**
  * Hinted handoff: resends a write that has its quorum to the owners that did not acknowledge it, so
@@ -34,26 +34,32 @@ export class Hints {
   #bytes = 0;
 
   /** @param call The number of the request, to which the owners may still respond. */
-  add(call: number, hint: Pick<Hint, "entry" | "view" | "silent">, nowMs: number): void {
-    if (hint.silent.size === 0) return;
-    const { entry, view, silent } = hint;
-    this.#put(call, { entry, view, silent, dueMs: nowMs + periodMs, endsAtMs: nowMs + keptMs });
-    if (this.#hints.size <= most.hints && this.#bytes <= most.bytes) return;
+  add(call: number, hint: Pick<Hint, "entry" | "view" | "unacknowledged">, nowMs: number): void {
+    if (hint.unacknowledged.size === 0) return;
+    const { entry, view, unacknowledged } = hint;
+    this.#put(call, {
+      entry,
+      view,
+      unacknowledged,
+      dueMs: nowMs + periodMs,
+      expiresAtMs: nowMs + retentionMs,
+    });
+    if (this.#hints.size <= limits.hints && this.#bytes <= limits.bytes) return;
     for (const first of this.#hints.keys()) {
-      if (this.#hints.size <= most.hints && this.#bytes <= most.bytes) break;
-      this.#take(first);
+      if (this.#hints.size <= limits.hints && this.#bytes <= limits.bytes) break;
+      this.#remove(first);
     }
   }
 
   /** Records that an owner has stored the write. */
-  answered(call: number, from: NodeId): void {
+  acknowledge(call: number, from: NodeId): void {
     const hint = this.#hints.get(call);
     if (hint === undefined) return;
-    const silent = new Set(hint.silent);
-    silent.delete(from);
-    if (silent.size === 0) this.#take(call);
+    const unacknowledged = new Set(hint.unacknowledged);
+    unacknowledged.delete(from);
+    if (unacknowledged.size === 0) this.#remove(call);
     // Updated in place, so that the order stays.
-    else this.#hints.set(call, { ...hint, silent });
+    else this.#hints.set(call, { ...hint, unacknowledged });
   }
 
   /** The view with which a write was sent. */
@@ -64,7 +70,7 @@ export class Hints {
   /** Removes a hint whose owners have changed, and returns its entry to be sent to the new ones. */
   takeOut(call: number): Entry | undefined {
     const hint = this.#hints.get(call);
-    this.#take(call);
+    this.#remove(call);
     return hint?.entry;
   }
 
@@ -78,14 +84,15 @@ export class Hints {
     const requests: HintedRequest[] = [];
     for (const [call, hint] of this.#hints) {
       if (hint.dueMs > nowMs) break;
-      this.#take(call);
-      if (hint.endsAtMs <= nowMs) continue;
+      this.#remove(call);
+      if (hint.expiresAtMs <= nowMs) continue;
       // The value is only copied now, because nearly every hint is acknowledged within
       // milliseconds.
       const entry = withOwnBytes(hint.entry);
       this.#put(call, { ...hint, entry, dueMs: nowMs + periodMs });
-      const { view, silent } = hint;
-      for (const to of silent) requests.push({ to, request: { type: "write", call, entry, view } });
+      const { view, unacknowledged } = hint;
+      for (const to of unacknowledged)
+        requests.push({ to, request: { type: "write", call, entry, view } });
     }
     return requests;
   }
@@ -95,7 +102,7 @@ export class Hints {
     this.#bytes += bytesOf(hint);
   }
 
-  #take(call: number): void {
+  #remove(call: number): void {
     const hint = this.#hints.get(call);
     if (hint === undefined) return;
     this.#hints.delete(call);

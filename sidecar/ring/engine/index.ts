@@ -10,9 +10,9 @@ export {
   type CoordinatorEffect,
   type CoordinatorInput,
 } from "./coordinator.ts";
-export { joinFound } from "./found-entries.ts";
-export type { View } from "./knowledge.ts";
-export type { Answer, Entry, Place, Request } from "./messages.ts";
+export { mergeSearchResults } from "./found-entries.ts";
+export type { View } from "./membership.ts";
+export type { RingResponse, Entry, Cursor, RingRequest } from "./messages.ts";
 export {
   Owner,
   type OwnerComponents,
@@ -35,9 +35,9 @@ export {
 } from "./owners.ts";
 export {
   compareRecords,
-  keptUntilMs,
+  retainedUntilMs,
   latestExpiryMs,
   maxFormerTags,
   type SessionRecord,
 } from "./record.ts";
-export { sumBytes, type Sums } from "./sums.ts";
+export { digestBytes, type Digests } from "./digests.ts";

@@ -40,13 +40,13 @@ function multiply(one: Word, other: Word): Word {
 }
 
 /** @param bits 1 … 31. */
-function turn({ high, low }: Word, bits: number): Word {
+function rotateLeft({ high, low }: Word, bits: number): Word {
   const rest = 32 - bits;
   return { high: (high << bits) | (low >>> rest), low: (low << bits) | (high >>> rest) };
 }
 
 /** A rotation by 32 bits. */
-function changed({ high, low }: Word): Word {
+function swapHalves({ high, low }: Word): Word {
   return { high: low, low: high };
 }
 
@@ -64,26 +64,28 @@ function wordAt(bytes: Uint8Array, at: number): Word {
 }
 
 /** `x ^= x >>> 33`. */
-function fold(it: Word): Word {
+function shiftXor(it: Word): Word {
   return { high: it.high, low: it.low ^ (it.high >>> 1) };
 }
 
 function mix(it: Word): Word {
-  const once = fold(multiply(fold(it), { high: 0xff51afd7, low: 0xed558ccd }));
-  return fold(multiply(once, { high: 0xc4ceb9fe, low: 0x1a85ec53 }));
+  const once = shiftXor(multiply(shiftXor(it), { high: 0xff51afd7, low: 0xed558ccd }));
+  return shiftXor(multiply(once, { high: 0xc4ceb9fe, low: 0x1a85ec53 }));
 }
 
 /** Returns unsigned halves. It takes less than 1 µs for 32 bytes. */
 export function keyHash(bytes: Uint8Array): Word {
   let h1 = seed;
   let h2 = seed;
-  const whole = bytes.length & ~15;
-  for (let at = 0; at <= whole; at += 16) {
-    h1 = xor(h1, multiply(turn(multiply(wordAt(bytes, at), c1), 31), c2));
-    const second = multiply(turn(changed(multiply(wordAt(bytes, at + 8), c2)), 1), c1);
-    if (at < whole) h1 = add(multiply(add(turn(h1, 27), h2), five), { high: 0, low: 0x52dce729 });
+  const blockBytes = bytes.length & ~15;
+  for (let at = 0; at <= blockBytes; at += 16) {
+    h1 = xor(h1, multiply(rotateLeft(multiply(wordAt(bytes, at), c1), 31), c2));
+    const second = multiply(rotateLeft(swapHalves(multiply(wordAt(bytes, at + 8), c2)), 1), c1);
+    if (at < blockBytes)
+      h1 = add(multiply(add(rotateLeft(h1, 27), h2), five), { high: 0, low: 0x52dce729 });
     h2 = xor(h2, second);
-    if (at < whole) h2 = add(multiply(add(turn(h2, 31), h1), five), { high: 0, low: 0x38495ab5 });
+    if (at < blockBytes)
+      h2 = add(multiply(add(rotateLeft(h2, 31), h1), five), { high: 0, low: 0x38495ab5 });
   }
   const length = { high: 0, low: bytes.length };
   const sum = add(xor(h1, length), xor(h2, length));

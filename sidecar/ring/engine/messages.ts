@@ -1,13 +1,13 @@
 /** The messages between the pods of a ring. Any of them may be lost. */
 import type { SessionRecord } from "./record.ts";
-import type { View } from "./knowledge.ts";
-import type { Sums } from "./sums.ts";
+import type { View } from "./membership.ts";
+import type { Digests } from "./digests.ts";
 
 /** A key and its record. */
 export type Entry = readonly [key: string, record: SessionRecord];
 
 /** A position in the order of partitions and keys. */
-export interface Place {
+export interface Cursor {
   readonly partition: number;
   /** Absent: the start of the partition. */
   readonly after?: string;
@@ -17,11 +17,11 @@ export interface Place {
 export interface FoundEntries {
   readonly entries: readonly Entry[];
   /** False if more may follow after the last one. */
-  readonly isWhole: boolean;
+  readonly isComplete: boolean;
 }
 
 /** A request to an owner. */
-export type Request =
+export type RingRequest =
   | {
       readonly type: "write";
       readonly call: number;
@@ -53,14 +53,14 @@ export type Request =
   | {
       readonly type: "copy";
       readonly call: number;
-      readonly from: Place;
+      readonly from: Cursor;
       /** The sender's digests of the partitions that start at `from`. */
-      readonly sums: Sums;
+      readonly digests: Digests;
       readonly view: View;
     };
 
 /** The response of an owner. */
-export type Answer =
+export type RingResponse =
   /** The owner has the record, or a newer one. */
   | { readonly type: "written"; readonly call: number; readonly inSync: boolean }
   /** If `inSync` is false, the owner has not caught up and may lack the newest record. */
@@ -86,7 +86,7 @@ export type Answer =
       readonly call: number;
       readonly entries: readonly Entry[];
       /** Absent on the last page. */
-      readonly next?: Place | undefined;
+      readonly next?: Cursor | undefined;
       /** The highest term of each partition that has one. */
       readonly terms: ReadonlyMap<number, number>;
       readonly inSync: boolean;

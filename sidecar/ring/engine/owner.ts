@@ -32,12 +32,20 @@
  * merely missed an epoch must not forget: if two did, one could accept a replaced store again.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { Copying, type CopyRequest } from "./copying.ts";
-import { Knowledge, type View } from "./knowledge.ts";
-import type { Answer, Entry, FoundEntries, Place, Request } from "./messages.ts";
+import { AntiEntropy, type CopyRequest } from "./anti-entropy.ts";
+import { Membership, type View } from "./membership.ts";
+import type { RingResponse, Entry, FoundEntries, Cursor, RingRequest } from "./messages.ts";
 import { type Epoch, hasMember, partitionCount, partitionOf } from "./owners.ts";
 import { compareRecords, type SessionRecord } from "./record.ts";
-import { isUnwanted, joinSums, lackingBy, sumBytes, sumsOf, type Sums, unwanted } from "./sums.ts";
+import {
+  isUnwanted,
+  joinDigests,
+  diffDigests,
+  digestBytes,
+  digestOf,
+  type Digests,
+  unwanted,
+} from "./digests.ts";
 
 /** An owner's records. A record that was put is visible to the next call. */
 export interface RecordStore {
@@ -45,7 +53,7 @@ export interface RecordStore {
   /** @param before What `get` returns for the key. */
   put(entry: Entry, before: SessionRecord | undefined): void;
   /** Iterates lazily over the rest of a partition, in the order of keys. */
-  list(from: Place): Iterable<Entry>;
+  list(from: Cursor): Iterable<Entry>;
   /**
    * Iterates lazily over the entries that have a tag, by partition and key. Values may be left
    * empty.
@@ -54,7 +62,7 @@ export interface RecordStore {
    */
   tagged(tag: string, partitions: ReadonlySet<number>, after?: string): Iterable<Entry>;
   /** Records that expired before this time may have been purged. In ms since 1970. */
-  readonly forgottenBeforeMs: number;
+  readonly purgedBeforeMs: number;
   /** Deletes up to `count` entries of a partition, and returns how many it found. */
   drop(partition: number, count: number): number;
 }
@@ -86,13 +94,13 @@ export interface StateStore {
 export type OwnerInput =
   /** From the operator or `spillway up`, which decide on epochs. */
   | { readonly type: "epoch"; readonly epoch: Epoch }
-  | { readonly type: "request"; readonly from: NodeId; readonly request: Request }
-  | { readonly type: "answer"; readonly from: NodeId; readonly answer: Answer };
+  | { readonly type: "request"; readonly from: NodeId; readonly request: RingRequest }
+  | { readonly type: "response"; readonly from: NodeId; readonly response: RingResponse };
 
 /** The effects of an owner. */
 export type OwnerEffect =
-  | { readonly type: "ask"; readonly to: NodeId; readonly request: Request }
-  | { readonly type: "answer"; readonly to: NodeId; readonly answer: Answer };
+  | { readonly type: "request"; readonly to: NodeId; readonly request: RingRequest }
+  | { readonly type: "response"; readonly to: NodeId; readonly response: RingResponse };
 
 /** The identity, the first epoch and the stores of an owner. */
 export interface OwnerComponents {
@@ -117,24 +125,24 @@ const page = { entries: 1_000, bytes: 4 * 1_048_576 } as const;
 const enoughEntries = 200;
 /** This part of `newGeneration` keeps two pods from choosing the same higher generation. */
 const generationSpread = 2 ** 20;
-const nothing = new Uint8Array(0);
+const emptyValue = new Uint8Array(0);
 /** Owners purge expired records at times that differ by less than this. */
-const toleratedMs = 5_000;
+const maxPurgeSkewMs = 5_000;
 
 /** Tracks how full a page is. */
-class PageRoom {
+class PageBudget {
   #entries = 0;
   #sizeBytes = 0;
 
-  take([, { value }]: Entry): void {
+  add([, { value }]: Entry): void {
     this.#entries += 1;
     this.#sizeBytes += value?.length ?? 0;
   }
 
   /** Passes entries through, and adds each to the page. */
-  *taking(entries: Iterable<Entry>): Iterable<Entry> {
+  *counting(entries: Iterable<Entry>): Iterable<Entry> {
     for (const entry of entries) {
-      this.take(entry);
+      this.add(entry);
       yield entry;
     }
   }
@@ -154,10 +162,10 @@ export class Owner {
   readonly #store: RecordStore;
   readonly #terms: TermStore;
   readonly #components: OwnerComponents;
-  readonly #knowledge: Knowledge;
-  readonly #copying: Copying;
+  readonly #membership: Membership;
+  readonly #antiEntropy: AntiEntropy;
   /** The partitions that this pod no longer owns, but of which it may still have records. */
-  readonly #left = new Set<number>();
+  readonly #disowned = new Set<number>();
   #generation: number;
   #acceptedPod: string | undefined;
   #isReplaced = false;
@@ -171,18 +179,18 @@ export class Owner {
     this.#components = components;
     this.#generation = saved?.generation ?? newGeneration;
     this.#acceptedPod = saved?.acceptedPod;
-    this.#knowledge = new Knowledge(epoch);
-    this.#knowledge.learn({ epoch, generations: new Map([[self, this.#generation]]) });
+    this.#membership = new Membership(epoch);
+    this.#membership.learn({ epoch, generations: new Map([[self, this.#generation]]) });
     if (saved !== undefined) {
-      this.#knowledge.learn(saved.view);
+      this.#membership.learn(saved.view);
       this.#forgetIfJoining(saved.view.epoch, epoch);
     }
-    const marks = saved && { epochNumber: saved.view.epoch.number, partitions: saved.inSync };
-    this.#copying = new Copying(self, this.#knowledge, marks);
+    const synced = saved && { epochNumber: saved.view.epoch.number, partitions: saved.inSync };
+    this.#antiEntropy = new AntiEntropy(self, this.#membership, synced);
     this.#review(nowMs);
     // The previous process may have stopped before it had deleted their records.
     for (let partition = 0; partition < partitionCount; partition += 1) {
-      if (!this.#keeps(partition)) this.#left.add(partition);
+      if (!this.#owns(partition)) this.#disowned.add(partition);
     }
   }
 
@@ -193,12 +201,12 @@ export class Owner {
 
   /** Whether it is in sync in all partitions that it owns now or next. */
   get inSync(): boolean {
-    return this.#copying.isDone;
+    return this.#antiEntropy.isDone;
   }
 
   /** Whether it may still have records of partitions that it no longer owns. */
-  get hasOthers(): boolean {
-    return this.#left.size > 0;
+  get hasDisowned(): boolean {
+    return this.#disowned.size > 0;
   }
 
   /**
@@ -206,35 +214,35 @@ export class Owner {
    * seconds, on every pod at the same time. They do no harm meanwhile, because the newer of two
    * records wins.
    */
-  forgetOthers(count: number): void {
-    let rest = count;
-    for (const partition of this.#left) {
-      if (rest <= 0) return;
-      const found = this.#keeps(partition) ? 0 : this.#store.drop(partition, rest);
-      if (found === 0) this.#left.delete(partition);
-      rest -= found;
+  purgeDisowned(count: number): void {
+    let remaining = count;
+    for (const partition of this.#disowned) {
+      if (remaining <= 0) return;
+      const found = this.#owns(partition) ? 0 : this.#store.drop(partition, remaining);
+      if (found === 0) this.#disowned.delete(partition);
+      remaining -= found;
     }
   }
 
   /** The newest epoch that it knows. */
   get epoch(): Epoch {
-    return this.#knowledge.epoch;
+    return this.#membership.epoch;
   }
 
   /** The epoch and all generations, for a message to another owner. */
   get view(): View {
-    return this.#knowledge.whole();
+    return this.#membership.fullView();
   }
 
   /** Learns from the view of another pod. @returns false if that view is outdated. */
   observe(from: NodeId, view: View, nowMs: number): boolean {
     this.#learnFrom(from, view, nowMs);
-    return !this.#knowledge.isNewerThan(view);
+    return !this.#membership.isNewerThan(view);
   }
 
   /** Whether it is an owner of the partition, now or next, and has caught up with the others. */
   isInSync(partition: number): boolean {
-    return !this.#isReplaced && this.#copying.isWhole(partition);
+    return !this.#isReplaced && this.#antiEntropy.isInSync(partition);
   }
 
   /** The highest term of a partition that it has voted for or seen. 0: none. */
@@ -248,11 +256,11 @@ export class Owner {
   }
 
   nextDeadlineMs(): number {
-    return this.#isReplaced ? Infinity : this.#copying.nextDeadlineMs();
+    return this.#isReplaced ? Infinity : this.#antiEntropy.nextDeadlineMs();
   }
 
   advance(nowMs: number): readonly OwnerEffect[] {
-    return this.#isReplaced ? [] : this.#asked(this.#copying.advance(nowMs));
+    return this.#isReplaced ? [] : this.#toEffects(this.#antiEntropy.advance(nowMs));
   }
 
   handle(input: OwnerInput, nowMs: number): readonly OwnerEffect[] {
@@ -261,30 +269,30 @@ export class Owner {
         this.#learn({ epoch: input.epoch, generations: new Map() }, nowMs);
         return [];
       case "request":
-        return this.#answer(input, nowMs);
-      case "answer":
-        return this.#asked(this.#answered(input.from, input.answer, nowMs));
+        return this.#onRequest(input, nowMs);
+      case "response":
+        return this.#toEffects(this.#onResponse(input.from, input.response, nowMs));
     }
   }
 
-  #answer(
+  #onRequest(
     { from, request }: Extract<OwnerInput, { readonly type: "request" }>,
     nowMs: number,
   ): readonly OwnerEffect[] {
     const { call, view } = request;
     this.#learnFrom(from, view, nowMs);
     if (this.#isReplaced) return [];
-    if (this.#knowledge.isNewerThan(view)) {
-      const answer: Answer = { type: "outdated", call, view: this.#knowledge.whole() };
-      return [{ type: "answer", to: from, answer }];
+    if (this.#membership.isNewerThan(view)) {
+      const response: RingResponse = { type: "outdated", call, view: this.#membership.fullView() };
+      return [{ type: "response", to: from, response }];
     }
     // The sender is not a member, and may or may not be right that this store has been replaced.
     if ((view.generations.get(this.#self) ?? 0) > this.#generation) return [];
     if (!this.#passesFence(request)) return [];
-    return [{ type: "answer", to: from, answer: this.#execute(from, request) }];
+    return [{ type: "response", to: from, response: this.#execute(from, request) }];
   }
 
-  #passesFence(request: Request): boolean {
+  #passesFence(request: RingRequest): boolean {
     if (request.type === "search" || request.type === "copy") return true;
     if (request.term === undefined) return true;
     const partition = partitionOf(request.type === "read" ? request.key : request.entry[0]);
@@ -292,20 +300,20 @@ export class Owner {
     return request.term === this.termOf(partition);
   }
 
-  #execute(sender: NodeId, request: Request): Answer {
+  #execute(sender: NodeId, request: RingRequest): RingResponse {
     const { call } = request;
     switch (request.type) {
       case "write":
-        this.#take(request.entry);
+        this.#storeIfNewer(request.entry);
         return { type: "written", call, inSync: this.isInSync(partitionOf(request.entry[0])) };
       case "read": {
         const record = this.#store.get(request.key);
-        const inSync = this.#copying.isWhole(partitionOf(request.key));
+        const inSync = this.#antiEntropy.isInSync(partitionOf(request.key));
         return { type: "found", call, record, inSync };
       }
       case "search": {
-        const partitions = this.#knowledge.alikeTo(request.partition);
-        const inSync = partitions.every((partition) => this.#copying.isWhole(partition));
+        const partitions = this.#membership.groupOf(request.partition);
+        const inSync = partitions.every((partition) => this.#antiEntropy.isInSync(partition));
         return { type: "searched", call, ...this.#tagged(request, partitions), inSync };
       }
       case "copy":
@@ -314,8 +322,8 @@ export class Owner {
           call,
           ...this.#page(sender, request),
           terms: new Map(this.#terms.all),
-          inSync: this.#copying.givesAll,
-          view: this.#knowledge.whole(),
+          inSync: this.#antiEntropy.isInSyncAsSource,
+          view: this.#membership.fullView(),
         };
     }
   }
@@ -324,51 +332,51 @@ export class Owner {
    * The client searches all groups of partitions at once, so each returns only its share of a page.
    */
   #tagged(
-    { tag, after }: Extract<Request, { readonly type: "search" }>,
+    { tag, after }: Extract<RingRequest, { readonly type: "search" }>,
     partitions: readonly number[],
   ): FoundEntries {
-    const most = Math.ceil((page.entries * partitions.length) / partitionCount);
+    const limit = Math.ceil((page.entries * partitions.length) / partitionCount);
     const entries: Entry[] = [];
     for (const [key, record] of this.#store.tagged(tag, new Set(partitions), after)) {
-      entries.push([key, { ...record, value: record.value && nothing }]);
-      if (entries.length >= most) return { entries, isWhole: false };
+      entries.push([key, { ...record, value: record.value && emptyValue }]);
+      if (entries.length >= limit) return { entries, isComplete: false };
     }
-    return { entries, isWhole: true };
+    return { entries, isComplete: true };
   }
 
-  #answered(from: NodeId, answer: Answer, nowMs: number): readonly CopyRequest[] {
-    if ("view" in answer) this.#learnFrom(from, answer.view, nowMs);
+  #onResponse(from: NodeId, response: RingResponse, nowMs: number): readonly CopyRequest[] {
+    if ("view" in response) this.#learnFrom(from, response.view, nowMs);
     if (this.#isReplaced) return [];
-    if (answer.type === "outdated") return this.#copying.advance(nowMs);
-    if (answer.type !== "copied") return [];
-    for (const [partition, term] of answer.terms) {
+    if (response.type === "outdated") return this.#antiEntropy.advance(nowMs);
+    if (response.type !== "copied") return [];
+    for (const [partition, term] of response.terms) {
       // The term of a candidate that has lost must not depose a primary at the next repair.
       if (!this.isInSync(partition)) this.raiseTerm(partition, term);
     }
-    for (const entry of answer.entries) {
+    for (const entry of response.entries) {
       // This pod may have lost the partition meanwhile, and would then never delete the record.
-      if (this.#keeps(partitionOf(entry[0]))) this.#take(entry);
+      if (this.#owns(partitionOf(entry[0]))) this.#storeIfNewer(entry);
     }
-    this.#copying.copied(from, answer, nowMs);
-    if (answer.next !== undefined) return [];
-    if (this.#copying.hasHeardAll) this.#acceptedPod = this.#components.pod;
+    this.#antiEntropy.copied(from, response, nowMs);
+    if (response.next !== undefined) return [];
+    if (this.#antiEntropy.hasCopiedFromAll) this.#acceptedPod = this.#components.pod;
     this.#save();
     return [];
   }
 
   /** Stores a record, unless the same or a newer one is there. */
-  #take(entry: Entry): void {
+  #storeIfNewer(entry: Entry): void {
     const found = this.#store.get(entry[0]);
     if (found === undefined || compareRecords(entry[1], found) > 0) this.#store.put(entry, found);
   }
 
-  #keeps(partition: number): boolean {
-    return !this.#isReplaced && this.#copying.keeps(partition);
+  #owns(partition: number): boolean {
+    return !this.#isReplaced && this.#antiEntropy.owns(partition);
   }
 
   #learnFrom(from: NodeId, view: View, nowMs: number): void {
     const { epoch, generations } = view;
-    const isFormerStore = (generations.get(from) ?? Infinity) < this.#knowledge.generationOf(from);
+    const isFormerStore = (generations.get(from) ?? Infinity) < this.#membership.generationOf(from);
     const isMember = hasMember(epoch, from) && !isFormerStore;
     this.#learn(isMember ? view : { epoch, generations: new Map() }, nowMs);
   }
@@ -376,100 +384,109 @@ export class Owner {
   #learn(view: View, nowMs: number): void {
     if (this.#isReplaced || view.epoch.number < this.epoch.number) return;
     this.#forgetIfJoining(this.epoch, view.epoch);
-    if (this.#knowledge.learn(view)) this.#review(nowMs);
+    if (this.#membership.learn(view)) this.#review(nowMs);
   }
 
   #forgetIfJoining(former: Epoch, epoch: Epoch): void {
     if (epoch.number <= former.number || !hasMember(epoch, this.#self)) return;
     const isJoining = epoch.members.every(({ nodeId }) => nodeId !== this.#self);
-    if (isJoining) this.#knowledge.forgetAllBut(this.#self);
+    if (isJoining) this.#membership.forgetAllBut(this.#self);
   }
 
   #review(nowMs: number): void {
-    for (const partition of this.#copying.review(nowMs)) this.#left.add(partition);
-    const highest = this.#knowledge.generationOf(this.#self);
-    if (highest > this.#generation) this.#meetGeneration(highest, nowMs);
+    for (const partition of this.#antiEntropy.review(nowMs)) this.#disowned.add(partition);
+    const highest = this.#membership.generationOf(this.#self);
+    if (highest > this.#generation) this.#onHigherGeneration(highest, nowMs);
     this.#save();
   }
 
   /** Another store of this member has a higher generation. */
-  #meetGeneration(other: number, nowMs: number): void {
+  #onHigherGeneration(other: number, nowMs: number): void {
     const { pod, newGeneration } = this.#components;
     this.#isReplaced = this.#acceptedPod === pod;
     if (this.#isReplaced) {
-      for (let partition = 0; partition < partitionCount; partition += 1) this.#left.add(partition);
+      for (let partition = 0; partition < partitionCount; partition += 1)
+        this.#disowned.add(partition);
     } else {
       this.#generation = other + 1 + (newGeneration % generationSpread);
       const generations = new Map([[this.#self, this.#generation]]);
-      this.#knowledge.learn({ epoch: this.epoch, generations });
+      this.#membership.learn({ epoch: this.epoch, generations });
     }
-    this.#copying.startOver(nowMs);
+    this.#antiEntropy.startOver(nowMs);
   }
 
   #save(): void {
     this.#components.state.save({
       generation: this.#generation,
-      view: this.#knowledge.whole(),
-      inSync: this.#copying.wholePartitions,
+      view: this.#membership.fullView(),
+      inSync: this.#antiEntropy.syncedPartitions,
       acceptedPod: this.#acceptedPod,
     });
   }
 
-  #asked(requests: readonly CopyRequest[]): readonly OwnerEffect[] {
+  #toEffects(requests: readonly CopyRequest[]): readonly OwnerEffect[] {
     return requests.map(({ to, call, from }) => {
-      const view = this.#knowledge.whole();
-      const request = { type: "copy", call, from, sums: this.#sumsFrom(from, to), view } as const;
-      return { type: "ask", to, request };
+      const view = this.#membership.fullView();
+      const request = {
+        type: "copy",
+        call,
+        from,
+        digests: this.#digestsFrom(from, to),
+        view,
+      } as const;
+      return { type: "request", to, request };
     });
   }
 
   /** The digests of as many partitions as fit into a page, and of at least one. */
-  #sumsFrom({ partition: first }: Place, source: NodeId): Sums {
-    const endsAfterMs = this.#store.forgottenBeforeMs;
-    const sums: (Uint8Array | undefined)[] = [];
-    const room = new PageRoom();
-    for (let partition = first; partition < partitionCount && !room.hasEnough; partition += 1) {
-      const { now } = this.#knowledge.ownersOf(partition);
-      const isWanted = this.#copying.wants(partition) && now.includes(source);
-      const entries = isWanted ? room.taking(this.#store.list({ partition })) : undefined;
-      sums.push(entries === undefined ? unwanted : sumsOf(entries, endsAfterMs));
+  #digestsFrom({ partition: first }: Cursor, source: NodeId): Digests {
+    const cutoffMs = this.#store.purgedBeforeMs;
+    const digests: (Uint8Array | undefined)[] = [];
+    const budget = new PageBudget();
+    for (let partition = first; partition < partitionCount && !budget.hasEnough; partition += 1) {
+      const { current } = this.#membership.ownersOf(partition);
+      const isWanted = this.#antiEntropy.wants(partition) && current.includes(source);
+      const entries = isWanted ? budget.counting(this.#store.list({ partition })) : undefined;
+      digests.push(entries === undefined ? unwanted : digestOf(entries, cutoffMs));
     }
-    return { bytes: joinSums(sums), endsAfterMs };
+    return { bytes: joinDigests(digests), cutoffMs };
   }
 
   /** The next page of the records that both pods own and the sender lacks. */
   #page(
     sender: NodeId,
-    { from, sums }: Extract<Request, { readonly type: "copy" }>,
-  ): Pick<Extract<Answer, { readonly type: "copied" }>, "entries" | "next"> {
+    { from, digests }: Extract<RingRequest, { readonly type: "copy" }>,
+  ): Pick<Extract<RingResponse, { readonly type: "copied" }>, "entries" | "next"> {
     const entries: Entry[] = [];
-    const room = new PageRoom();
-    const told = sums.bytes.length / sumBytes;
-    const end = told === 0 ? partitionCount : Math.min(from.partition + told, partitionCount);
+    const budget = new PageBudget();
+    const digestCount = digests.bytes.length / digestBytes;
+    const end =
+      digestCount === 0 ? partitionCount : Math.min(from.partition + digestCount, partitionCount);
     for (let { partition } = from; partition < end; partition += 1) {
-      if (room.hasEnough) return { entries, next: { partition } };
-      const { now, next } = this.#knowledge.ownersOf(partition);
-      if (!now.includes(this.#self) || !(now.includes(sender) || next.includes(sender))) continue;
-      const mayLack = this.#lackingOf(partition, sums, partition - from.partition);
+      if (budget.hasEnough) return { entries, next: { partition } };
+      const { current, next } = this.#membership.ownersOf(partition);
+      if (!current.includes(this.#self) || !(current.includes(sender) || next.includes(sender)))
+        continue;
+      const mayLack = this.#lackingOf(partition, digests, partition - from.partition);
       if (mayLack === undefined) continue;
-      const place = partition === from.partition ? from : { partition };
-      for (const entry of this.#store.list(place)) {
+      const cursor = partition === from.partition ? from : { partition };
+      for (const entry of this.#store.list(cursor)) {
         if (!mayLack(entry[0])) continue;
-        room.take(entry);
+        budget.add(entry);
         entries.push(entry);
-        if (room.isFull) return { entries, next: { partition, after: entry[0] } };
+        if (budget.isFull) return { entries, next: { partition, after: entry[0] } };
       }
     }
     return { entries, next: end < partitionCount ? { partition: end } : undefined };
   }
 
   /** A filter for the keys that the sender may lack, or undefined if it lacks none. */
-  #lackingOf(partition: number, { bytes, endsAfterMs }: Sums, index: number) {
-    const theirs = bytes.subarray(sumBytes * index, sumBytes * (index + 1));
+  #lackingOf(partition: number, { bytes, cutoffMs }: Digests, index: number) {
+    const theirs = bytes.subarray(digestBytes * index, digestBytes * (index + 1));
     if (isUnwanted(theirs)) return undefined;
     // If the sender's clock is ahead, its digests leave out live sessions, so everything is sent.
-    const isAhead = endsAfterMs > this.#store.forgottenBeforeMs + toleratedMs;
-    const own = isAhead ? undefined : sumsOf(this.#store.list({ partition }), endsAfterMs);
-    return lackingBy(own, theirs);
+    const isAhead = cutoffMs > this.#store.purgedBeforeMs + maxPurgeSkewMs;
+    const own = isAhead ? undefined : digestOf(this.#store.list({ partition }), cutoffMs);
+    return diffDigests(own, theirs);
   }
 }

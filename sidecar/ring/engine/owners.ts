@@ -40,7 +40,7 @@ export function hasMember({ members, next = [] }: Epoch, nodeId: NodeId): boolea
 
 /** The pods that store a partition. */
 export interface Owners {
-  readonly now: readonly NodeId[];
+  readonly current: readonly NodeId[];
   /** Empty except during a membership change. */
   readonly next: readonly NodeId[];
 }
@@ -51,9 +51,9 @@ export const partitionCount = 1_024;
 const partitions = Array.from({ length: partitionCount }, (_, partition) => partition);
 
 /** The replication factor, if there are enough members. */
-export const copyCount = 3;
+export const replicaCount = 3;
 
-function bytesOf(text: string): Uint8Array {
+function encodeLatin1(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length);
   for (let at = 0; at < text.length; at += 1) bytes[at] = text.charCodeAt(at);
   return bytes;
@@ -64,7 +64,7 @@ let last = { key: "", partition: keyHash(new Uint8Array(0)).low % partitionCount
 
 /** @param key A Latin-1 string, one character for each byte. */
 export function partitionOf(key: string): number {
-  if (last.key !== key) last = { key, partition: keyHash(bytesOf(key)).low % partitionCount };
+  if (last.key !== key) last = { key, partition: keyHash(encodeLatin1(key)).low % partitionCount };
   return last.partition;
 }
 
@@ -73,7 +73,7 @@ interface ScoredMember extends Required<Member> {
 }
 
 function scored({ nodeId, zone = nodeId }: Member): ScoredMember {
-  return { nodeId, zone, hash: keyHash(bytesOf(nodeId)).low };
+  return { nodeId, zone, hash: keyHash(encodeLatin1(nodeId)).low };
 }
 
 /** A 32-bit hash of a member and a partition. Source: MurmurHash3, `fmix32`. */
@@ -87,21 +87,21 @@ function scoreOf({ hash }: ScoredMember, partition: number): number {
 /** The owners of each partition in one epoch, computed lazily. */
 export class Ring {
   readonly epoch: Epoch;
-  readonly #now: readonly ScoredMember[];
+  readonly #current: readonly ScoredMember[];
   readonly #next: readonly ScoredMember[];
   readonly #owners: (Owners | undefined)[] = [];
   #groups: ReadonlyMap<string, readonly number[]> | undefined;
 
   constructor(epoch: Epoch) {
     this.epoch = epoch;
-    this.#now = epoch.members.map(scored);
+    this.#current = epoch.members.map(scored);
     this.#next = (epoch.next ?? []).map(scored);
   }
 
   ownersOf(partition: number): Owners {
     return (this.#owners[partition] ??= {
-      now: chosen(this.#now, partition),
-      next: chosen(this.#next, partition),
+      current: chooseOwners(this.#current, partition),
+      next: chooseOwners(this.#next, partition),
     });
   }
 
@@ -111,12 +111,12 @@ export class Ring {
   }
 
   /** All partitions that have the same owners as this one. */
-  alikeTo(partition: number): readonly number[] {
-    return this.#byOwners().get(groupOf(this.ownersOf(partition))) ?? [];
+  groupOf(partition: number): readonly number[] {
+    return this.#byOwners().get(groupKeyOf(this.ownersOf(partition))) ?? [];
   }
 
   #byOwners(): ReadonlyMap<string, readonly number[]> {
-    return (this.#groups ??= Map.groupBy(partitions, (it) => groupOf(this.ownersOf(it))));
+    return (this.#groups ??= Map.groupBy(partitions, (it) => groupKeyOf(this.ownersOf(it))));
   }
 }
 
@@ -130,20 +130,20 @@ export function ringOf(epoch: Epoch): Ring {
 }
 
 /** A key that is equal for equal sets of owners, in any order. */
-function groupOf({ now, next }: Owners): string {
-  return [now, next].map((nodeIds) => nodeIds.toSorted().join(" ")).join("|");
+function groupKeyOf({ current, next }: Owners): string {
+  return [current, next].map((nodeIds) => nodeIds.toSorted().join(" ")).join("|");
 }
 
 /** Picks the members with the highest scores, and prefers zones that are not used yet. */
-function chosen(members: readonly ScoredMember[], partition: number): NodeId[] {
+function chooseOwners(members: readonly ScoredMember[], partition: number): NodeId[] {
   const owners: ScoredMember[] = [];
-  while (owners.length < copyCount) {
+  while (owners.length < replicaCount) {
     let best: ScoredMember | undefined;
     let bestScore = -1;
     for (const member of members) {
       if (owners.includes(member)) continue;
-      const isApart = owners.every(({ zone }) => zone !== member.zone);
-      const score = scoreOf(member, partition) + (isApart ? 2 ** 32 : 0);
+      const isNewZone = owners.every(({ zone }) => zone !== member.zone);
+      const score = scoreOf(member, partition) + (isNewZone ? 2 ** 32 : 0);
       if (score <= bestScore) continue;
       best = member;
       bestScore = score;
@@ -157,7 +157,7 @@ function chosen(members: readonly ScoredMember[], partition: number): NodeId[] {
 /** Whether a majority of the owners has responded. True for an empty list. */
 export function isMajority(
   owners: readonly NodeId[],
-  answered: (nodeId: NodeId) => boolean,
+  hasResponded: (nodeId: NodeId) => boolean,
 ): boolean {
-  return owners.filter(answered).length > owners.length / 2 || owners.length === 0;
+  return owners.filter(hasResponded).length > owners.length / 2 || owners.length === 0;
 }

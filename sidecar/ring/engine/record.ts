@@ -9,13 +9,13 @@ export interface SessionRecord {
   /** The term of the primary that wrote it. @default 0 */
   readonly term?: number | undefined;
   /** The version of the session's first write. For a tombstone, that of the deletion. */
-  readonly began: Stamp;
+  readonly firstVersion: Stamp;
   /** The version of the latest write. */
-  readonly stamp: Stamp;
+  readonly version: Stamp;
   /** When it expires unless it is touched, in ms since 1970. A tombstone lasts until then. */
-  readonly endsAtMs: number;
+  readonly expiresAtMs: number;
   /** When it expires even if it is touched, in ms since 1970. */
-  readonly hardEndsAtMs: number;
+  readonly hardExpiresAtMs: number;
   /** The latest expiry of the records that it replaced, ms since 1970. @default 0 */
   readonly formerExpiryMs?: number | undefined;
   /** How far a touch extends it. Absent if it uses the tier's TTL. */
@@ -47,19 +47,20 @@ export const maxFormerTags = 8;
  * the others have purged the expired session, the touched record comes back until its own expiry.
  * Ruling that out would mean retaining every record until its hard expiry.
  */
-const keptAfterEndMs = 5 * 60_000;
+const retentionMs = 5 * 60_000;
 
 /** The latest expiry that the key ever had, ms since 1970. A stale replica may still have it. */
-export function latestExpiryMs({ endsAtMs, formerExpiryMs = 0 }: SessionRecord): number {
-  return Math.max(endsAtMs, formerExpiryMs);
+export function latestExpiryMs({ expiresAtMs, formerExpiryMs = 0 }: SessionRecord): number {
+  return Math.max(expiresAtMs, formerExpiryMs);
 }
 
 /** When a record may be purged, in ms since 1970. */
-export function keptUntilMs(record: SessionRecord): number {
-  const { value, began } = record;
-  const endsAtMs = latestExpiryMs(record);
-  const countsMs = value === undefined ? Math.max(0, endsAtMs - stampMs(began)) : Infinity;
-  return endsAtMs + Math.min(countsMs, keptAfterEndMs);
+export function retainedUntilMs(record: SessionRecord): number {
+  const { value, firstVersion } = record;
+  const expiresAtMs = latestExpiryMs(record);
+  const lifetimeMs =
+    value === undefined ? Math.max(0, expiresAtMs - stampMs(firstVersion)) : Infinity;
+  return expiresAtMs + Math.min(lifetimeMs, retentionMs);
 }
 
 /**
@@ -69,8 +70,8 @@ export function keptUntilMs(record: SessionRecord): number {
 export function compareRecords(one: SessionRecord, other: SessionRecord): number {
   return (
     (one.term ?? 0) - (other.term ?? 0) ||
-    compareStamps(one.stamp, other.stamp) ||
-    one.endsAtMs - other.endsAtMs
+    compareStamps(one.version, other.version) ||
+    one.expiresAtMs - other.expiresAtMs
   );
 }
 

@@ -1,5 +1,5 @@
 import type { busy, conflict, Stamp } from "../../sessions/table/index.ts";
-import type { DepartureListener } from "../../sessions/shm/index.ts";
+import type { RemovalListener } from "../../sessions/shm/index.ts";
 import type {
   RevokedSessions,
   SessionsPage,
@@ -62,6 +62,6 @@ export interface ManagedSessions {
   list(which: SessionsToList): Promise<SessionsPage>;
   revoke(which: SessionsToRevoke): Promise<RevokedSessions>;
   /** Sets or clears the listener for sessions that this process removes. */
-  tellDepartures(listener: DepartureListener | undefined): void;
+  tellDepartures(listener: RemovalListener | undefined): void;
   close(): Promise<void>;
 }

@@ -25,8 +25,8 @@ export async function openSessions(
   const shm = await import("../../sessions/shm/index.ts");
   const table = await shm.SharedTable.open({
     file: tier.file,
-    isMaker: create,
-    isReader: readOnly,
+    isCreator: create,
+    isReadOnly: readOnly,
     waitMs,
     signal,
     request,
@@ -37,7 +37,7 @@ export async function openSessions(
     emitNodeWarning({ code: "VOLUME_TOO_SMALL", message });
   }
   const { ttlMs, maxAgeMs } = tier;
-  const opened = { table, life: { ttlMs, maxAgeMs }, whenFree: shm.whenFree };
+  const opened = { table, life: { ttlMs, maxAgeMs }, whenFree: shm.retryWhileBusy };
   if (!("tier" in place)) return new TableSessions(opened);
   const replaced = new AbortController();
   followTier(place, AbortSignal.any([signal, replaced.signal]), (current) => {

@@ -1,6 +1,12 @@
 /** The session API. All processes of a pod map the same table, and read it without a socket. */
 import { setImmediate } from "node:timers/promises";
-import { anyStamp, busy, conflict, type Departure, noStamp } from "../../sessions/table/index.ts";
+import {
+  anyStamp,
+  busy,
+  conflict,
+  type RemovalReason,
+  noStamp,
+} from "../../sessions/table/index.ts";
 import type {
   ListedSession,
   RevokedSessions,
@@ -278,7 +284,7 @@ export class SessionCacheManager {
 
   /** The table reports removals only while there is a listener, because that slows each write. */
   #noteDepartures(): void {
-    const tell = (id: string, reason: Departure): void => {
+    const tell = (id: string, reason: RemovalReason): void => {
       this.#events.left(id, reason);
     };
     this.#sessions?.tellDepartures(this.#events.hasListeners ? tell : undefined);

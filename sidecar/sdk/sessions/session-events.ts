@@ -1,5 +1,5 @@
 /** Events about the changes that this process makes to sessions. */
-import type { Departure } from "../../sessions/table/index.ts";
+import type { RemovalReason } from "../../sessions/table/index.ts";
 import { emitNodeWarning } from "../warning.ts";
 
 /** `arrive`: the session is new. The others say why it was removed. */
@@ -12,7 +12,7 @@ export type SessionSubject = { readonly id: string } | { readonly tag: string };
 export type SessionListener = (subject: SessionSubject) => void;
 
 /** The event for each reason of removal. A replaced entry has none. */
-const events: Readonly<Record<Departure, SessionEvent | undefined>> = {
+const events: Readonly<Record<RemovalReason, SessionEvent | undefined>> = {
   evict: "evict",
   expire: "expire",
   delete: "delete",
@@ -38,7 +38,7 @@ export class SessionEvents {
     return [...this.#listeners.values()].some((all) => all.size > 0);
   }
 
-  left(id: string, reason: Departure): void {
+  left(id: string, reason: RemovalReason): void {
     const event = events[reason];
     if (event !== undefined) this.tell(event, { id });
   }

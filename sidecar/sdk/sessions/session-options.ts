@@ -1,7 +1,7 @@
 /** Validates the options of a SessionCacheManager, applies defaults, and maps the older names. */
 import { createHash } from "node:crypto";
 import { isAbsolute, resolve } from "node:path";
-import { defaultLife, type HashSeed, wordsOf } from "../../sessions/table/index.ts";
+import { defaultLifetime, type HashSeed, parseHex64 } from "../../sessions/table/index.ts";
 import { maxDurationMs } from "../../../runtime/duration.ts";
 import type { SharedTableOptions } from "../../sessions/shm/index.ts";
 import { SdkError } from "../sdk-error.ts";
@@ -130,7 +130,7 @@ export function fromLruOptions(options: LruOptions): SessionCacheOptions {
 export function resolveSessionOptions(options: SessionCacheOptions): ResolvedSessionOptions {
   checkNames(options, optionNames);
   const { table, sidecar, create = false, readOnly = false, waitMs = 10_000 } = options;
-  const { ttlMs = defaultLife.ttlMs, maxAgeMs = defaultLife.maxAgeMs } = options;
+  const { ttlMs = defaultLifetime.ttlMs, maxAgeMs = defaultLifetime.maxAgeMs } = options;
   if ((table === undefined) === (sidecar === undefined)) {
     throw invalid("write either `table`, a path in shared memory, or `sidecar: { tier }`");
   }
@@ -199,7 +199,7 @@ function seedOf(text: string): HashSeed {
   if (!/^[0-9a-fA-F]{16}$/.test(text)) {
     throw invalid("hashSeed must have 16 hex digits");
   }
-  return wordsOf(text);
+  return parseHex64(text);
 }
 
 export function invalid(message: string): SdkError {

@@ -13,10 +13,10 @@ import {
   anyStamp,
   busy,
   conflict,
-  hexOf,
+  formatHex64,
   noStamp,
-  type SessionLife,
-  wordsOf,
+  type SessionLifetime,
+  parseHex64,
 } from "../../sessions/table/index.ts";
 import type {
   ListedSession,
@@ -25,7 +25,7 @@ import type {
   SessionsToList,
   SessionsToRevoke,
 } from "../../sessions/session-service.ts";
-import type { DepartureListener, SharedTable } from "../../sessions/shm/index.ts";
+import type { RemovalListener, SharedTable } from "../../sessions/shm/index.ts";
 import { sessionsMethod } from "../../sessions/streams/method.ts";
 import { pause } from "../retry.ts";
 import { SdkError, type SdkErrorCode } from "../sdk-error.ts";
@@ -64,7 +64,7 @@ const staleUpdate = "the relief pods do not respond. Nothing was changed. Try ag
 
 interface SharedRules {
   /** The tier's current lifetimes. */
-  readonly life: () => SessionLife;
+  readonly life: () => SessionLifetime;
   /** Writes are refused. */
   readonly readOnly: boolean;
 }
@@ -76,7 +76,7 @@ export class SharedSessions implements ManagedSessions {
   readonly #client: SessionsClient;
   readonly #closing = new AbortController();
   readonly #rules: SharedRules;
-  #departed: DepartureListener | undefined;
+  #departed: RemovalListener | undefined;
 
   constructor(table: SharedTable, place: TierPlace, rules: SharedRules) {
     this.#table = table;
@@ -94,7 +94,7 @@ export class SharedSessions implements ManagedSessions {
   async get(id: string): Promise<SessionEntry | undefined> {
     const value = this.getLocal(id, false);
     if (Buffer.isBuffer(value)) {
-      return { value, version: this.#table.versionRead, ttlMs: this.#table.cachedTtlReadMs };
+      return { value, version: this.#table.readVersion, ttlMs: this.#table.readCachedTtlMs };
     }
     this.#checkId(id);
     const response = await this.#client.call({ case: "read", value: id }, callMs);
@@ -104,7 +104,7 @@ export class SharedSessions implements ManagedSessions {
     // The value is copied, because a view would retain the whole message that it came in.
     return {
       value: Buffer.from(found.value),
-      version: wordsOf(found.version),
+      version: parseHex64(found.version),
       ttlMs: Number(found.ttlMs),
       ...(found.stale && { isStale: true }),
     };
@@ -132,7 +132,7 @@ export class SharedSessions implements ManagedSessions {
     if (codeOf(response) === "VERSION_CONFLICT") return conflict;
     if (codeOf(response) === "ID_REVOKED") return writtenRevoked(expected);
     if (response.case !== "written") throw errorOf(response, "change");
-    return { version: wordsOf(response.value.version), isNew: response.value.created };
+    return { version: parseHex64(response.value.version), isNew: response.value.created };
   }
 
   async change(
@@ -200,7 +200,7 @@ export class SharedSessions implements ManagedSessions {
     };
   }
 
-  tellDepartures(listener: DepartureListener | undefined): void {
+  tellDepartures(listener: RemovalListener | undefined): void {
     this.#departed = listener;
   }
 
@@ -294,7 +294,7 @@ function conditionOf(expected: ToWrite["expected"]): WriteSession["condition"] {
   if (expected === undefined) return { case: undefined };
   if (expected === noStamp) return { case: "ifExists", value: false };
   if (expected === anyStamp) return { case: "ifExists", value: true };
-  return { case: "ifVersion", value: hexOf(expected) };
+  return { case: "ifVersion", value: formatHex64(expected) };
 }
 
 function oneofOf(which: SessionsToRevoke): RevokeSessions["which"] {

@@ -1,5 +1,5 @@
 /** Asks a sidecar for the table path and the session lifetimes of a tier. */
-import type { SessionLife } from "../../sessions/table/index.ts";
+import type { SessionLifetime } from "../../sessions/table/index.ts";
 import { parseDuration } from "../../../runtime/duration.ts";
 import { Retry } from "../retry.ts";
 import { SdkError } from "../sdk-error.ts";
@@ -7,7 +7,7 @@ import type { TierPlace } from "./session-options.ts";
 import { getJson, type JsonResponse, reasonOf, text } from "./sidecar-get.ts";
 
 /** A tier as the sidecar describes it. Its table may not exist yet. */
-export interface SidecarTier extends SessionLife {
+export interface SidecarTier extends SessionLifetime {
   /** Path of its table. */
   readonly file: string;
   /** Whether the table is only a cache. Shared sessions are written through the sidecar. */

@@ -2,12 +2,12 @@ import {
   busy,
   conflict,
   full,
-  lifeToWrite,
+  resolveLifetime,
   noStamp,
   revoked,
-  type SessionLife,
+  type SessionLifetime,
 } from "../../sessions/table/index.ts";
-import type { DepartureListener, SharedTable, whenFree } from "../../sessions/shm/index.ts";
+import type { RemovalListener, SharedTable, retryWhileBusy } from "../../sessions/shm/index.ts";
 import { listTable, revokeInTable } from "../../sessions/listed-sessions.ts";
 import type {
   RevokedSessions,
@@ -31,11 +31,11 @@ import type { SetOptions } from "./set-options.ts";
 export interface OpenTable {
   readonly table: SharedTable;
   /** The current lifetimes. Those of a tier may change. */
-  readonly life: SessionLife;
-  readonly whenFree: typeof whenFree;
+  readonly life: SessionLifetime;
+  readonly whenFree: typeof retryWhileBusy;
 }
 
-type Attempt<T> = (table: SharedTable, life: SessionLife) => T | typeof busy;
+type Attempt<T> = (table: SharedTable, life: SessionLifetime) => T | typeof busy;
 
 /** The sessions of a local table, which this process reads and writes directly. */
 export class TableSessions implements ManagedSessions {
@@ -99,7 +99,7 @@ export class TableSessions implements ManagedSessions {
       this.#tellOfEnd(options, life);
       ({ expected } = entry);
       const outcome = table.set(id, {
-        ...lifeToWrite(options, life),
+        ...resolveLifetime(options, life),
         ...entry,
         tags: options.tags,
       });
@@ -130,8 +130,8 @@ export class TableSessions implements ManagedSessions {
     return { revokedAtMs };
   }
 
-  tellDepartures(listener: DepartureListener | undefined): void {
-    this.#opened.table.tellDepartures(listener);
+  tellDepartures(listener: RemovalListener | undefined): void {
+    this.#opened.table.setRemovalListener(listener);
   }
 
   close(): Promise<void> {
@@ -139,7 +139,7 @@ export class TableSessions implements ManagedSessions {
   }
 
   /** Warns once if a TTL exceeds the maximum age, which would sign users out unexpectedly early. */
-  #tellOfEnd({ ttlMs = 0 }: SetOptions, { maxAgeMs }: SessionLife): void {
+  #tellOfEnd({ ttlMs = 0 }: SetOptions, { maxAgeMs }: SessionLifetime): void {
     if (ttlMs <= maxAgeMs || this.#hasToldOfEnd) return;
     this.#hasToldOfEnd = true;
     const message =
@@ -167,7 +167,7 @@ export class TableSessions implements ManagedSessions {
 function entryOf(table: SharedTable, id: string): SessionEntry | undefined | typeof busy {
   const found = table.get(id);
   if (typeof found !== "object") return found === busy ? busy : undefined;
-  return { value: found, version: table.versionRead, ttlMs: table.ttlReadMs };
+  return { value: found, version: table.readVersion, ttlMs: table.readTtlMs };
 }
 
 function daysText(ms: number): string {

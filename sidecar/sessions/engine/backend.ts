@@ -1,6 +1,6 @@
 /** The port through which a relief pod reaches the records of its tier. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { Answer, Entry, SessionRecord, View } from "../../ring/engine/index.ts";
+import type { RingResponse, Entry, SessionRecord, View } from "../../ring/engine/index.ts";
 import type { CallResult, SearchCall } from "./messages.ts";
 
 /** A request of the primary. Each gets one `loaded` or `stored`, but never during its own call. */
@@ -68,7 +68,7 @@ export interface ServerEffect {
 /** A backend ignores the inputs that are meant for the other one. */
 export type BackendInput =
   | { readonly type: "view"; readonly view: View }
-  | { readonly type: "answer"; readonly from: NodeId; readonly answer: Answer }
+  | { readonly type: "response"; readonly from: NodeId; readonly response: RingResponse }
   | ServerInput;
 
 /** Stores records: the ring of relief pods (ring-backend.ts), or a Valkey (server-backend.ts). */

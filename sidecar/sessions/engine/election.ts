@@ -83,7 +83,7 @@ const handBackMs = 2_000;
 const withoutPrimaryMs = 5_000;
 
 /** Statistics for metrics and health. No election depends on them. */
-export interface ElectionFigures {
+export interface ElectionStats {
   /** Partitions whose primary this pod is. */
   readonly primaryPartitions: number;
   /** Partitions of this pod for which neither it nor a peer has heard a primary for 5 s. */
@@ -118,7 +118,7 @@ interface Partition {
 }
 
 interface Round {
-  readonly askedAtMs: number;
+  readonly sentAtMs: number;
   readonly epoch: Epoch;
   readonly terms: ReadonlyMap<number, number>;
   readonly responses: Map<NodeId, Status>;
@@ -187,7 +187,7 @@ export class Election {
     );
   }
 
-  figures(nowMs: number): ElectionFigures {
+  stats(nowMs: number): ElectionStats {
     let [primaryPartitions, partitionsWithoutPrimary] = [0, 0];
     for (const { lead, unledSinceMs } of this.#partitions.values()) {
       if (lead?.isWon === true) primaryPartitions += 1;
@@ -218,7 +218,7 @@ export class Election {
       if (!this.#owner.isInSync(id)) partition.readyAtMs = Infinity;
       else if (partition.readyAtMs === Infinity) partition.readyAtMs = nowMs + voteMs;
       this.#highestTerm = Math.max(this.#highestTerm, this.#owner.termOf(id));
-      const isBehind = this.#anySays(partition.role.earlier, id, flag.fit, nowMs);
+      const isBehind = this.#anyPeerHas(partition.role.earlier, id, flag.fit, nowMs);
       partition.earlierFitSinceMs = isBehind
         ? Math.min(partition.earlierFitSinceMs, nowMs)
         : Infinity;
@@ -304,7 +304,7 @@ export class Election {
     }
     const status = this.#vote(this.#self, claims, nowMs);
     const terms = new Map(claims.map(({ partition, term }) => [partition, term]));
-    const round = { askedAtMs: nowMs, epoch: this.#owner.epoch, terms, responses: new Map() };
+    const round = { sentAtMs: nowMs, epoch: this.#owner.epoch, terms, responses: new Map() };
     this.#lastRound += 1;
     this.#rounds.set(this.#lastRound, round);
     this.#rounds.delete(this.#lastRound - leadMs / heartbeatMs);
@@ -318,7 +318,7 @@ export class Election {
     if (!this.#isFit(partition, nowMs) || !isFree(partition, nowMs)) return false;
     const wouldVote = (nodeId: NodeId): boolean =>
       nodeId === this.#self || has(this.#recent(nodeId, nowMs), id, flag.ready | flag.free);
-    return isMajority(partition.role.now, wouldVote);
+    return isMajority(partition.role.current, wouldVote);
   }
 
   #vote(candidate: NodeId, claims: readonly Claim[], nowMs: number): Status {
@@ -346,18 +346,18 @@ export class Election {
     const own = round.responses.get(this.#self);
     for (const partition of this.#partitions.values()) {
       const { id, lead } = partition;
-      const { now, next } = partition.role;
-      if (partition.heardAtMs < round.askedAtMs && mostSay(now, round, id, flag.ready)) {
-        partition.heardAtMs = round.askedAtMs;
+      const { current, next } = partition.role;
+      if (partition.heardAtMs < round.sentAtMs && majorityHas(current, round, id, flag.ready)) {
+        partition.heardAtMs = round.sentAtMs;
       }
       if (lead === undefined || lead.term !== round.terms.get(id)) continue;
       if (has(status, id, flag.superseded)) superseded.push(partition);
-      const hasOld = mostSay(now, round, id, flag.ready | flag.granted);
-      const hasNext = mostSay(next, round, id, flag.granted);
+      const hasOld = majorityHas(current, round, id, flag.ready | flag.granted);
+      const hasNext = majorityHas(next, round, id, flag.granted);
       if (!has(own, id, flag.granted) || !hasOld || !hasNext) continue;
       if (!lead.isWon) this.#termsWon += 1;
       lead.isWon = true;
-      lead.untilMs = Math.max(lead.untilMs, round.askedAtMs + leadMs);
+      lead.untilMs = Math.max(lead.untilMs, round.sentAtMs + leadMs);
     }
     this.#resign(superseded, nowMs);
   }
@@ -409,10 +409,10 @@ export class Election {
   /** A pod that is cut off from the primary alone learns from the third owner that there is one. */
   #lacksPrimary({ id, role, ledAtMs }: Partition, nowMs: number): boolean {
     if (!role.isOwner || nowMs - ledAtMs < recentMs) return false;
-    return !this.#anySays(role.now, id, flag.led, nowMs);
+    return !this.#anyPeerHas(role.current, id, flag.led, nowMs);
   }
 
-  #anySays(peers: readonly NodeId[], id: number, bits: number, nowMs: number): boolean {
+  #anyPeerHas(peers: readonly NodeId[], id: number, bits: number, nowMs: number): boolean {
     for (const peer of peers) if (has(this.#recent(peer, nowMs), id, bits)) return true;
     return false;
   }
@@ -431,16 +431,16 @@ export class Election {
 
 /** Owners that are leaving come last, so that they have handed over by the time they go. */
 function roleOf(self: NodeId, epoch: Epoch, partition: number): Role {
-  const { now, next } = ringOf(epoch).ownersOf(partition);
+  const { current, next } = ringOf(epoch).ownersOf(partition);
   const leaves = (nodeId: NodeId): number => Number(!next.includes(nodeId));
-  const order = now.toSorted((one, other) => leaves(one) - leaves(other));
-  const isOwner = now.includes(self);
+  const order = current.toSorted((one, other) => leaves(one) - leaves(other));
+  const isOwner = current.includes(self);
   const earlier = isOwner ? order.slice(0, order.indexOf(self)) : order;
-  return { now, next, isOwner, isNextOwner: next.includes(self), earlier };
+  return { current, next, isOwner, isNextOwner: next.includes(self), earlier };
 }
 
 /** `isMajority` without its closure, because this runs thousands of times for each heartbeat. */
-function mostSay(owners: readonly NodeId[], round: Round, id: number, bits: number): boolean {
+function majorityHas(owners: readonly NodeId[], round: Round, id: number, bits: number): boolean {
   let count = 0;
   for (const owner of owners) if (has(round.responses.get(owner), id, bits)) count += 1;
   return count > owners.length / 2 || owners.length === 0;

@@ -16,7 +16,7 @@ export type ChannelEffect =
   | { readonly type: "close"; readonly channel: number };
 
 /** Counters since the start, for metrics. */
-export interface LeaseFigures {
+export interface LeaseStats {
   /** Invalidations and recalls that were sent to fronts. */
   readonly invalidations: number;
   /** Those that were not confirmed in time, so that the end of a lease was waited for. */
@@ -55,7 +55,7 @@ export class Leases {
   readonly #withUnconfirmed = new Set<Channel>();
   /** The least recently served key first. */
   readonly #holders = new Map<string, readonly Channel[]>();
-  readonly #figures = { invalidations: 0, leaseWaits: 0 };
+  readonly #stats = { invalidations: 0, leaseWaits: 0 };
 
   constructor(emit: (effect: ChannelEffect) => void) {
     this.#emit = emit;
@@ -66,8 +66,8 @@ export class Leases {
     return this.#holders;
   }
 
-  get figures(): LeaseFigures {
-    return this.#figures;
+  get stats(): LeaseStats {
+    return this.#stats;
   }
 
   /** Whether every front has confirmed or lost its channel, also those without a lease. */
@@ -174,7 +174,7 @@ export class Leases {
       }
       for (const invalidation of unconfirmed) {
         if (invalidation.leaseEndMs > nowMs) break;
-        if (invalidation.onDone !== undefined) this.#figures.leaseWaits += 1;
+        if (invalidation.onDone !== undefined) this.#stats.leaseWaits += 1;
         complete(invalidation, nowMs);
       }
       while (!channel.isOpen && unconfirmed.length > 0 && unconfirmed[0]?.onDone === undefined) {
@@ -198,7 +198,7 @@ export class Leases {
       if (!isLive(channel, nowMs)) continue;
       // A lapsed lease only hides entries, so they must be dropped before the next renewal.
       this.#send(channel, message);
-      this.#figures.invalidations += 1;
+      this.#stats.invalidations += 1;
       const { leaseEndMs } = channel;
       const isAwaited = leaseEndMs > nowMs;
       if (isAwaited) remaining += 1;

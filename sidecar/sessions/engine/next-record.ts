@@ -19,7 +19,7 @@ export interface RecordContext {
   /** In ms since 1970. */
   readonly nowMs: number;
   /** The tier's idle and absolute timeouts. */
-  readonly life: { readonly ttlMs: number; readonly maxAgeMs: number };
+  readonly lifetime: { readonly ttlMs: number; readonly maxAgeMs: number };
   /** The last version that this primary has assigned, for any key. @default none */
   readonly last?: Stamp | undefined;
 }
@@ -35,7 +35,7 @@ export interface RecordToWrite {
 }
 
 /** The clocks of two primaries differ by less than this. */
-const toleratedMs = 1_000;
+const maxSkewMs = 1_000;
 /** The lifetime of an unknown id's tombstone. A write of that id may still be in flight. */
 const shortTombstoneMs = 30_000;
 
@@ -44,33 +44,33 @@ export function isAlive(
   record: SessionRecord | undefined,
   nowMs: number,
 ): record is SessionRecord & { readonly value: Uint8Array } {
-  return record?.value !== undefined && record.endsAtMs > nowMs;
+  return record?.value !== undefined && record.expiresAtMs > nowMs;
 }
 
 /** Whether nothing may be written under the key. */
 export function isRevoked(record: SessionRecord | undefined, nowMs: number): boolean {
-  return record?.isRevoked === true && record.endsAtMs > nowMs;
+  return record?.isRevoked === true && record.expiresAtMs > nowMs;
 }
 
 /** The record after a write. */
-export function written(write: RecordToWrite, context: RecordContext): NextRecord {
-  const { found, nowMs, life } = context;
+export function afterWrite(write: RecordToWrite, context: RecordContext): NextRecord {
+  const { found, nowMs, lifetime } = context;
   if (isRevoked(found, nowMs)) return { ok: false, refusal: "revoked" };
   const before = isAlive(found, nowMs) ? found : undefined;
   const { value, expected } = write;
-  if (expected !== undefined && !isExpected(before?.stamp ?? noStamp, expected)) {
+  if (expected !== undefined && !isExpected(before?.version ?? noStamp, expected)) {
     return { ok: false, refusal: "conflict" };
   }
-  const stamp = nextVersion(context);
+  const version = nextVersion(context);
   const ownTtlMs = write.ttlMs ?? before?.ownTtlMs;
-  const maxAgeMs = Math.min(write.maxAgeMs ?? life.maxAgeMs, life.maxAgeMs);
-  const keepsEnd = before !== undefined && write.maxAgeMs === undefined;
-  const hardEndsAtMs = keepsEnd ? before.hardEndsAtMs : nowMs + maxAgeMs;
+  const maxAgeMs = Math.min(write.maxAgeMs ?? lifetime.maxAgeMs, lifetime.maxAgeMs);
+  const keepsHardExpiry = before !== undefined && write.maxAgeMs === undefined;
+  const hardExpiresAtMs = keepsHardExpiry ? before.hardExpiresAtMs : nowMs + maxAgeMs;
   const record = {
-    began: before?.began ?? stamp,
-    stamp,
-    endsAtMs: Math.min(nowMs + (ownTtlMs ?? life.ttlMs), hardEndsAtMs),
-    hardEndsAtMs,
+    firstVersion: before?.firstVersion ?? version,
+    version,
+    expiresAtMs: Math.min(nowMs + (ownTtlMs ?? lifetime.ttlMs), hardExpiresAtMs),
+    hardExpiresAtMs,
     ownTtlMs,
     tags: write.tags ?? before?.tags,
     value,
@@ -82,18 +82,18 @@ export function written(write: RecordToWrite, context: RecordContext): NextRecor
  * The record after a touch.
  * @param ttlMs If absent, the session's own TTL is used.
  */
-export function used(ttlMs: number | undefined, context: RecordContext): NextRecord {
-  const { found, nowMs, life } = context;
+export function afterTouch(ttlMs: number | undefined, context: RecordContext): NextRecord {
+  const { found, nowMs, lifetime } = context;
   if (isRevoked(found, nowMs)) return { ok: false, refusal: "revoked" };
   if (!isAlive(found, nowMs)) return { ok: false, refusal: "none" };
-  const endMs = nowMs + (ttlMs ?? found.ownTtlMs ?? life.ttlMs);
-  const endsAtMs = Math.min(endMs, found.hardEndsAtMs);
+  const endMs = nowMs + (ttlMs ?? found.ownTtlMs ?? lifetime.ttlMs);
+  const expiresAtMs = Math.min(endMs, found.hardExpiresAtMs);
   // Shortening the lifetime creates a new version, which would fail a conditional write. So an
   // expiry that is earlier only by the skew of two clocks is ignored.
-  const isSooner = endsAtMs <= found.endsAtMs - toleratedMs;
+  const isSooner = expiresAtMs <= found.expiresAtMs - maxSkewMs;
   const record = isSooner
-    ? { ...found, stamp: nextVersion(context), endsAtMs }
-    : { ...found, endsAtMs: Math.max(endsAtMs, found.endsAtMs) };
+    ? { ...found, version: nextVersion(context), expiresAtMs }
+    : { ...found, expiresAtMs: Math.max(expiresAtMs, found.expiresAtMs) };
   return { ok: true, record, isNew: false };
 }
 
@@ -101,19 +101,25 @@ export function used(ttlMs: number | undefined, context: RecordContext): NextRec
  * The tombstone of a session.
  * @param revokes Whether to refuse writes for as long as the session could have lived.
  */
-export function ended(revokes: boolean, context: RecordContext): SessionRecord {
-  const { found, nowMs, life } = context;
-  const stamp = nextVersion(context);
+export function tombstoneOf(revokes: boolean, context: RecordContext): SessionRecord {
+  const { found, nowMs, lifetime } = context;
+  const version = nextVersion(context);
   // A visitor can have invented ids revoked, by signing out. Long tombstones would fill the store.
-  const wasThere = found?.value !== undefined;
-  const otherwiseMs = nowMs + (revokes && wasThere ? life.maxAgeMs : shortTombstoneMs);
-  const untilMs = isAlive(found, nowMs) ? found.hardEndsAtMs : otherwiseMs;
+  const existed = found?.value !== undefined;
+  const otherwiseMs = nowMs + (revokes && existed ? lifetime.maxAgeMs : shortTombstoneMs);
+  const untilMs = isAlive(found, nowMs) ? found.hardExpiresAtMs : otherwiseMs;
   // A second sign-out does not shorten the tombstone of the first.
-  const endsAtMs = Math.max(untilMs, wasThere ? 0 : (found?.endsAtMs ?? 0));
+  const expiresAtMs = Math.max(untilMs, existed ? 0 : (found?.expiresAtMs ?? 0));
   const isStillRevoked = revokes || isRevoked(found, nowMs);
-  return { began: stamp, stamp, endsAtMs, hardEndsAtMs: endsAtMs, isRevoked: isStillRevoked };
+  return {
+    firstVersion: version,
+    version,
+    expiresAtMs,
+    hardExpiresAtMs: expiresAtMs,
+    isRevoked: isStillRevoked,
+  };
 }
 
 function nextVersion({ found, nowMs, last = noStamp }: RecordContext): Stamp {
-  return stampAfter(nowMs, laterStamp(found?.stamp ?? noStamp, last));
+  return stampAfter(nowMs, laterStamp(found?.version ?? noStamp, last));
 }

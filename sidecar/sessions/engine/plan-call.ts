@@ -1,7 +1,14 @@
 /** Decides what one call does to the record of its key. */
 import { compareStamps, stampMs } from "../../../runtime/pure/stamp.ts";
 import { latestExpiryMs, maxFormerTags, type SessionRecord } from "../../ring/engine/index.ts";
-import { ended, isAlive, isRevoked, type RecordContext, used, written } from "./next-record.ts";
+import {
+  tombstoneOf,
+  isAlive,
+  isRevoked,
+  type RecordContext,
+  afterTouch,
+  afterWrite,
+} from "./next-record.ts";
 import type { CallResult, KeyCall } from "./messages.ts";
 
 /** The response to a call, and the write that it needs. */
@@ -32,7 +39,7 @@ export function planCall(call: KeyCall, term: number, context: RecordContext): P
     const rewritten = found === undefined || isCommitted ? undefined : { ...found, term };
     return { result, record: rewritten, changes: "none" };
   }
-  const isSameVersion = found !== undefined && compareStamps(found.stamp, record.stamp) === 0;
+  const isSameVersion = found !== undefined && compareStamps(found.version, record.version) === 0;
   const earlierTags = [...(found?.tags ?? []), ...((isCommitted ? [] : found?.formerTags) ?? [])];
   const formerTags = [...new Set(earlierTags)].filter((tag) => record.tags?.includes(tag) !== true);
   if (found !== undefined && formerTags.length > maxFormerTags) {
@@ -59,24 +66,24 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
       return { result: { ...sessionOf(found, nowMs), value } };
     }
     case "reserve": {
-      const isFree = found === undefined || found.endsAtMs <= nowMs;
+      const isFree = found === undefined || found.expiresAtMs <= nowMs;
       if (!isFree && !isReserved(found, call.tags, nowMs)) return { result: conflict };
-      const record = { ...ended(false, context), tags: isFree ? call.tags : found.tags };
+      const record = { ...tombstoneOf(false, context), tags: isFree ? call.tags : found.tags };
       return { result: { type: "ended", wasAlive: false }, record };
     }
     case "write": {
       const { tags = [] } = call.session;
       if (call.ifReserved === true && !isReserved(found, tags, nowMs)) return { result: conflict };
-      const next = written(call.session, context);
+      const next = afterWrite(call.session, context);
       if (!next.ok) return { result: { type: "refused", reason: next.refusal } };
       const { record, isNew } = next;
       return { result: { ...sessionOf(record, nowMs), value: undefined, isNew }, record };
     }
     case "touch": {
-      const next = used(call.ttlMs, context);
+      const next = afterTouch(call.ttlMs, context);
       if (!next.ok || found === undefined) return { result: resultOf(found, nowMs) };
-      const gainMs = next.record.endsAtMs - found.endsAtMs;
-      const isSmall = gainMs >= 0 && gainMs < minTouchShare * (next.record.endsAtMs - nowMs);
+      const gainMs = next.record.expiresAtMs - found.expiresAtMs;
+      const isSmall = gainMs >= 0 && gainMs < minTouchShare * (next.record.expiresAtMs - nowMs);
       if (isSmall) return { result: sessionOf(found, nowMs) };
       return { result: sessionOf(next.record, nowMs), record: next.record };
     }
@@ -86,7 +93,7 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
         return { result: { type: "ended", wasAlive: false } };
       }
       const wasAlive = isAlive(found, nowMs);
-      const record = ended(revokes && (wasAlive || ifTagged === undefined), context);
+      const record = tombstoneOf(revokes && (wasAlive || ifTagged === undefined), context);
       return { result: { type: "ended", wasAlive }, record };
     }
   }
@@ -94,14 +101,16 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
 
 /** A reservation is a tombstone with tags. No other tombstone has any. */
 function isReserved(record: SessionRecord | undefined, tags: readonly string[], nowMs: number) {
-  if (record === undefined || record.value !== undefined || record.endsAtMs <= nowMs) return false;
+  if (record === undefined || record.value !== undefined || record.expiresAtMs <= nowMs)
+    return false;
   const { tags: reserved = [] } = record;
   return reserved.length > 0 && tags.every((tag) => reserved.includes(tag));
 }
 
 function resultOf(record: SessionRecord | undefined, nowMs: number): CallResult {
   if (isRevoked(record, nowMs)) return { type: "refused", reason: "revoked" };
-  const isTombstone = record !== undefined && record.value === undefined && record.endsAtMs > nowMs;
+  const isTombstone =
+    record !== undefined && record.value === undefined && record.expiresAtMs > nowMs;
   if (isAlive(record, nowMs)) return sessionOf(record, nowMs);
   return {
     type: "refused",
@@ -113,11 +122,11 @@ function sessionOf(record: SessionRecord, nowMs: number) {
   return {
     type: "session",
     value: record.value,
-    version: record.stamp,
-    expiresInMs: record.endsAtMs - nowMs,
-    hardExpiresInMs: record.hardEndsAtMs - nowMs,
+    version: record.version,
+    expiresInMs: record.expiresAtMs - nowMs,
+    hardExpiresInMs: record.hardExpiresAtMs - nowMs,
     ownTtlMs: record.ownTtlMs,
-    ageMs: Math.max(0, nowMs - stampMs(record.began)),
+    ageMs: Math.max(0, nowMs - stampMs(record.firstVersion)),
     isNew: false,
   } as const;
 }

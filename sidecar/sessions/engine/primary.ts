@@ -21,7 +21,7 @@ import { type Plan, planCall } from "./plan-call.ts";
 
 /** The settings that may change while a pod runs. */
 export interface PrimarySettings {
-  readonly life: RecordContext["life"];
+  readonly lifetime: RecordContext["lifetime"];
   /** The limit of calls that use the backend at once. @default no limit */
   readonly maxInFlight?: number;
 }
@@ -138,7 +138,7 @@ export class Primary implements BackendClient {
     const context = {
       found: found.record,
       nowMs: epochMsOf(nowMs),
-      life: this.#settings.life,
+      lifetime: this.#settings.lifetime,
       last: this.#lastVersion,
     };
     const plan = planCall(call, term, context);
@@ -148,7 +148,7 @@ export class Primary implements BackendClient {
       return;
     }
     running.plan = plan;
-    this.#lastVersion = laterStamp(this.#lastVersion, plan.record.stamp);
+    this.#lastVersion = laterStamp(this.#lastVersion, plan.record.version);
     emit({ type: "store", entry: [key, plan.record], term, over: found.record });
     if (plan.changes !== "version") return;
     running.isInvalidated = false;

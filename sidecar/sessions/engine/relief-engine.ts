@@ -47,22 +47,22 @@
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import {
-  type Answer,
+  type RingResponse,
   type Epoch,
   Owner,
   type OwnerComponents,
   type OwnerEffect,
-  type Request,
+  type RingRequest,
   type View,
 } from "../../ring/engine/index.ts";
 import type { Backend, BackendRequest, ServerEffect, ServerInput } from "./backend.ts";
 import {
   Election,
   type ElectionEffect,
-  type ElectionFigures,
+  type ElectionStats,
   type ElectionMessage,
 } from "./election.ts";
-import { type ChannelEffect, type LeaseFigures, Leases } from "./leases.ts";
+import { type ChannelEffect, type LeaseStats, Leases } from "./leases.ts";
 import type { CallResult, FrontMessage, SearchCall } from "./messages.ts";
 import { type Caller, Primary, type PrimaryOptions, type PrimarySettings } from "./primary.ts";
 import { RingBackend, type RingBackendOptions } from "./ring-backend.ts";
@@ -73,8 +73,8 @@ import { serverCacheMs } from "./timing.ts";
 export type PeerMessage =
   | { readonly type: "election"; readonly view: View; readonly message: ElectionMessage }
   /** `by` names the part of the requesting pod that gets the response. */
-  | { readonly type: "request"; readonly by: RingPart; readonly request: Request }
-  | { readonly type: "response"; readonly by: RingPart; readonly answer: Answer };
+  | { readonly type: "request"; readonly by: RingPart; readonly request: RingRequest }
+  | { readonly type: "response"; readonly by: RingPart; readonly response: RingResponse };
 
 type RingPart = "owner" | "coordinator";
 
@@ -108,7 +108,7 @@ export interface ReliefOptions
 }
 
 /** The statistics of a relief pod. */
-export interface ReliefFigures extends ElectionFigures, LeaseFigures {}
+export interface ReliefStats extends ElectionStats, LeaseStats {}
 
 type Step = ElectionEffect | BackendRequest | ReliefEffect;
 
@@ -143,7 +143,7 @@ export class ReliefEngine {
     });
     const client = this.#primary;
     const endTerms = (atMs: number): void => this.#election.endTerms(atMs);
-    const send = (to: NodeId, request: Request): void =>
+    const send = (to: NodeId, request: RingRequest): void =>
       emit({ type: "peer", to, message: { type: "request", by: "coordinator", request } });
     this.#backend =
       options.hasServer === true
@@ -177,7 +177,7 @@ export class ReliefEngine {
   }
 
   /** For the deletion of records that other pods own now. */
-  get owner(): Pick<Owner, "hasOthers" | "forgetOthers"> {
+  get owner(): Pick<Owner, "hasDisowned" | "purgeDisowned"> {
     return this.#owner;
   }
 
@@ -186,8 +186,8 @@ export class ReliefEngine {
     return this.#election.termOf(partition);
   }
 
-  figures(nowMs: number): ReliefFigures {
-    return { ...this.#election.figures(nowMs), ...this.#leases.figures };
+  stats(nowMs: number): ReliefStats {
+    return { ...this.#election.stats(nowMs), ...this.#leases.stats };
   }
 
   nextDeadlineMs(): number {
@@ -293,7 +293,7 @@ export class ReliefEngine {
       const input = { type: "request", from, request: message.request } as const;
       this.#fromOwner(this.#owner.handle(input, nowMs), message.by, nowMs);
     } else {
-      const input = { type: "answer", from, answer: message.answer } as const;
+      const input = { type: "response", from, response: message.response } as const;
       // The owner learns from every view, because it may say that this pod has been replaced.
       this.#fromOwner(this.#owner.handle(input, nowMs), "owner", nowMs);
       if (message.by === "coordinator") this.#backend.handle(input, nowMs);
@@ -304,11 +304,11 @@ export class ReliefEngine {
   #fromOwner(effects: readonly OwnerEffect[], by: RingPart, nowMs: number): void {
     this.#followView(nowMs);
     for (const effect of effects) {
-      if (effect.type === "ask") {
+      if (effect.type === "request") {
         const message = { type: "request", by: "owner", request: effect.request } as const;
         this.#steps.push({ type: "peer", to: effect.to, message });
       } else {
-        const message = { type: "response", by, answer: effect.answer } as const;
+        const message = { type: "response", by, response: effect.response } as const;
         this.#steps.push({ type: "peer", to: effect.to, message });
       }
     }

@@ -5,11 +5,11 @@ import {
   Coordinator,
   type CoordinatorEffect,
   type CoordinatorInput,
-  joinFound,
+  mergeSearchResults,
   type Owner,
   partitionOf,
   type RecordStore,
-  type Request,
+  type RingRequest,
   type SessionRecord,
 } from "../../ring/engine/index.ts";
 import type {
@@ -35,7 +35,7 @@ export interface RingBackendOptions {
    * Infinity for a new record. @default they have space
    */
   readonly isFullFor?: ((key: string, moreBytes: number) => boolean) | undefined;
-  readonly send: (to: NodeId, request: Request) => void;
+  readonly send: (to: NodeId, request: RingRequest) => void;
 }
 
 /** Loads and stores records at a majority of their owners. */
@@ -57,7 +57,7 @@ export class RingBackend implements Backend {
       client.loaded(key, { record }, nowMs);
       return;
     }
-    this.#askQuorum(
+    this.#callQuorum(
       (call) => ({ type: "read", call, key, term }),
       (outcome, atMs) => client.loaded(key, outcome.type === "found" ? outcome : undefined, atMs),
       nowMs,
@@ -79,7 +79,7 @@ export class RingBackend implements Backend {
     }
     // The other owners alone must not make a majority: reads are served from this pod's store.
     store.put(entry, before);
-    this.#askQuorum(
+    this.#callQuorum(
       (call) => ({ type: "write", call, entry, term }),
       ({ type }, atMs) => client.stored(key, type === "written" ? "stored" : "unknown", atMs),
       nowMs,
@@ -93,17 +93,17 @@ export class RingBackend implements Backend {
     const onOutcome = (outcome: CallOutcome, atMs: number): void => {
       if (outcomes.push(outcome) < groups.length) return;
       const found = outcomes.filter((it) => it.type === "searched");
-      const { entries, isWhole } = joinFound(found);
+      const { entries, isComplete } = mergeSearchResults(found);
       const keys = entries.map(([key]) => key);
       // In another epoch the partitions are grouped in another way.
       const result: CallResult =
         found.length === groups.length && this.#coordinator.epoch === epoch
-          ? { type: "keys", keys, next: isWhole ? undefined : keys.at(-1) }
+          ? { type: "keys", keys, next: isComplete ? undefined : keys.at(-1) }
           : { type: "moved" };
       onResult(result, atMs);
     };
     for (const [partition = 0] of groups) {
-      this.#askQuorum(
+      this.#callQuorum(
         (call) => ({ type: "search", call, tag, partition, after }),
         onOutcome,
         nowMs,
@@ -120,7 +120,7 @@ export class RingBackend implements Backend {
   }
 
   handle(input: BackendInput, nowMs: number): void {
-    if (input.type !== "view" && input.type !== "answer") return;
+    if (input.type !== "view" && input.type !== "response") return;
     this.#carryOut(this.#coordinator.handle(input, nowMs), nowMs);
   }
 
@@ -134,7 +134,7 @@ export class RingBackend implements Backend {
 
   #carryOut(effects: readonly CoordinatorEffect[], nowMs: number): void {
     for (const effect of effects) {
-      if (effect.type === "ask") this.#options.send(effect.to, effect.request);
+      if (effect.type === "request") this.#options.send(effect.to, effect.request);
       else {
         this.#quorumCalls.get(effect.call)?.(effect.outcome, nowMs);
         this.#quorumCalls.delete(effect.call);
@@ -142,7 +142,7 @@ export class RingBackend implements Backend {
     }
   }
 
-  #askQuorum(
+  #callQuorum(
     inputOf: (call: number) => CoordinatorInput,
     onOutcome: (outcome: CallOutcome, nowMs: number) => void,
     nowMs: number,

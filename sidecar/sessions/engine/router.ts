@@ -72,9 +72,9 @@ export type RouterEffect =
 /** A channel that has entries or calls renews its lease this often. */
 const renewMs = 400;
 /** A channel is given up when a request has waited this long and nothing has arrived. */
-const silenceMs = 1_500;
+const responseTimeoutMs = 1_500;
 /** Longer than a failover. */
-export const callMs = 6_000;
+export const callTimeoutMs = 6_000;
 /** The pause after all pods have responded with "moved". */
 const retryMs = 25;
 /** The entries whose time limits fall into one such interval are dropped together. */
@@ -83,7 +83,7 @@ const limitStepMs = 250;
 interface PendingCall {
   readonly id: number;
   readonly call: Call;
-  readonly endsAtMs: number;
+  readonly deadlineMs: number;
   readonly failsFast: boolean;
   /** The pods that have said "moved" in this round. */
   readonly tried: Set<NodeId>;
@@ -136,20 +136,20 @@ export class Router {
 
   nextDeadlineMs(): number {
     const [oldest] = this.#calls.values();
-    let deadlineMs = Math.min(oldest?.endsAtMs ?? Infinity, this.#retryAtMs);
+    let deadlineMs = Math.min(oldest?.deadlineMs ?? Infinity, this.#retryAtMs);
     for (const channel of this.#channels.values()) {
-      deadlineMs = Math.min(deadlineMs, silentAtMs(channel), nextRenewalMs(channel));
+      deadlineMs = Math.min(deadlineMs, timeoutAtMs(channel), nextRenewalMs(channel));
     }
     return deadlineMs;
   }
 
   advance(nowMs: number): readonly RouterEffect[] {
     for (const pending of this.#calls.values()) {
-      if (pending.endsAtMs > nowMs) break;
+      if (pending.deadlineMs > nowMs) break;
       this.#giveUp(pending);
     }
     for (const channel of this.#channels.values()) {
-      if (nowMs >= silentAtMs(channel)) {
+      if (nowMs >= timeoutAtMs(channel)) {
         this.#effects.push({ type: "reconnect", pod: channel.pod });
         this.#lose(channel.pod, nowMs);
       } else if (nowMs >= nextRenewalMs(channel)) this.#renew(channel, nowMs);
@@ -176,7 +176,7 @@ export class Router {
         const pending = {
           id,
           call,
-          endsAtMs: nowMs + callMs,
+          deadlineMs: nowMs + callTimeoutMs,
           tried: new Set<NodeId>(),
           failsFast,
           isSent: false,
@@ -276,7 +276,7 @@ export class Router {
     const known = usable(this.#primaries.get(partition));
     if (known !== undefined) return known;
     // The relief pods may know a newer epoch, so the other members are asked too.
-    const pods = [...ringOf(this.#epoch).ownersOf(partition).now, ...membersOf(this.#epoch)];
+    const pods = [...ringOf(this.#epoch).ownersOf(partition).current, ...membersOf(this.#epoch)];
     return usable(pods.find((pod) => usable(pod) !== undefined));
   }
 
@@ -398,9 +398,9 @@ function isReadOnly({ type }: Call): boolean {
   return type === "read" || type === "peek" || type === "search";
 }
 
-function silentAtMs({ requests, heardAtMs }: Channel): number {
+function timeoutAtMs({ requests, heardAtMs }: Channel): number {
   const [oldest] = requests.values();
-  return Math.max(oldest?.sentAtMs ?? Infinity, heardAtMs) + silenceMs;
+  return Math.max(oldest?.sentAtMs ?? Infinity, heardAtMs) + responseTimeoutMs;
 }
 
 /** While a call waits, renewals also show that the pod is alive. */

@@ -7,7 +7,7 @@ import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-sche
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
 import type { SessionContext, SessionView } from "../session-service.ts";
-import { sessionTextOf } from "../session-checks.ts";
+import { validateIdOrTag } from "../session-checks.ts";
 import { scopeSchema } from "./session-input.ts";
 
 const text = { type: "string" } as const;
@@ -42,7 +42,7 @@ export function explainSessionRoute(app: FastifyInstance, { node }: SessionConte
       },
     },
     handler: async ({ params, body: { id } }, reply) => {
-      const checked = sessionTextOf(id, "id");
+      const checked = validateIdOrTag(id, "id");
       if (!checked.ok) return sendProblem(reply, checked.refusal);
       const tier = node.sessions.sessions(params.tier);
       if (!tier.ok) return sendProblem(reply, tier.refusal);

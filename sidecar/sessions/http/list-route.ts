@@ -7,7 +7,7 @@ import type { PageQuery } from "../../http/page.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
 import type { ListedSession, SessionContext } from "../session-service.ts";
-import { sessionTextOf } from "../session-checks.ts";
+import { validateIdOrTag } from "../session-checks.ts";
 import { scopeSchema } from "./session-input.ts";
 
 const text = { type: "string" } as const;
@@ -54,7 +54,7 @@ interface ListQuery extends PageQuery {
 export function listSessionsRoute(
   app: FastifyInstance,
   { node }: SessionContext,
-  tellsValues: boolean,
+  allowsValues: boolean,
 ): void {
   app.route<{ Params: { tier: string }; Querystring: ListQuery }>({
     method: "GET",
@@ -73,7 +73,7 @@ export function listSessionsRoute(
         properties: {
           ...pageQuerySchema.properties,
           tag: { ...text, description: "The tag." },
-          ...(tellsValues ? { values: valuesSchema } : {}),
+          ...(allowsValues ? { values: valuesSchema } : {}),
         },
       },
       response: {
@@ -91,7 +91,7 @@ export function listSessionsRoute(
     },
     handler: async (request, reply) => {
       const { tag, values = false, limit = apiLimits.defaultPageItems, cursor } = request.query;
-      const checked = sessionTextOf(tag, "query.tag");
+      const checked = validateIdOrTag(tag, "query.tag");
       if (!checked.ok) return sendProblem(reply, checked.refusal);
       const found = node.sessions.sessions(request.params.tier);
       if (!found.ok) return sendProblem(reply, found.refusal);

@@ -1,7 +1,7 @@
 /** Validates the headers of session requests. */
 import { durationOf } from "../../http/duration-field.ts";
 import type { Result, Refusal } from "../../http/refusal.ts";
-import { expectedVersionOf, lifetimeOf, sessionTagsOf } from "../session-checks.ts";
+import { validateVersion, validateTimeout, validateTags } from "../session-checks.ts";
 import type { SessionToWrite } from "../session-service.ts";
 
 const ttl = {
@@ -71,20 +71,20 @@ export interface WriteHeaders {
 }
 
 /** Parses everything about a write except its value. Refusal: INVALID_ARGUMENT. */
-export function sessionOfHeaders(
+export function parseWriteHeaders(
   headers: WriteHeaders,
-  tagsOfQuery: string | readonly string[] | undefined,
+  queryTags: string | readonly string[] | undefined,
 ): Result<Omit<SessionToWrite, "value">> {
-  const ttlMs = timeOf(headers["spillway-ttl"], "headers.Spillway-Ttl");
+  const ttlMs = parseTimeout(headers["spillway-ttl"], "headers.Spillway-Ttl");
   if (!ttlMs.ok) return ttlMs;
-  const maxAgeMs = timeOf(headers["spillway-max-age"], "headers.Spillway-Max-Age");
+  const maxAgeMs = parseTimeout(headers["spillway-max-age"], "headers.Spillway-Max-Age");
   if (!maxAgeMs.ok) return maxAgeMs;
   const tags =
-    tagsOfQuery === undefined
-      ? tagsOf(headers["spillway-tags"])
-      : sessionTagsOf([tagsOfQuery].flat(), "query.tag");
+    queryTags === undefined
+      ? parseTags(headers["spillway-tags"])
+      : validateTags([queryTags].flat(), "query.tag");
   if (!tags.ok) return tags;
-  const expected = expectedOf(headers);
+  const expected = parseCondition(headers);
   if (!expected.ok) return expected;
   return {
     ok: true,
@@ -98,12 +98,15 @@ export function sessionOfHeaders(
 }
 
 /** Parses an optional positive duration into ms. Refusal: INVALID_ARGUMENT. */
-export function timeOf(text: string | undefined, fieldPath: string): Result<number | undefined> {
+export function parseTimeout(
+  text: string | undefined,
+  fieldPath: string,
+): Result<number | undefined> {
   const parsed = durationOf(text, fieldPath);
-  return parsed.ok ? lifetimeOf(parsed.value, fieldPath, text) : parsed;
+  return parsed.ok ? validateTimeout(parsed.value, fieldPath, text) : parsed;
 }
 
-function tagsOf(list: string | undefined): Result<readonly string[] | undefined> {
+function parseTags(list: string | undefined): Result<readonly string[] | undefined> {
   if (list === undefined) return { ok: true, value: undefined };
   const fieldPath = "headers.Spillway-Tags";
   // Other characters would arrive in an unknown encoding, and a revocation would not match them.
@@ -112,20 +115,20 @@ function tagsOf(list: string | undefined): Result<readonly string[] | undefined>
     return refused({ code: "INVALID_ARGUMENT", detail, fieldPath });
   }
   // Empty list elements are ignored: RFC 9110, section 5.6.1.2.
-  return sessionTagsOf(
+  return validateTags(
     list.split(",").map((tag) => tag.trim()),
     fieldPath,
   );
 }
 
-function expectedOf(headers: WriteHeaders): Result<string | undefined> {
+function parseCondition(headers: WriteHeaders): Result<string | undefined> {
   const etag = headers["if-match"];
   const hasNoneMatch = headers["if-none-match"] !== undefined;
   if (etag === undefined) return { ok: true, value: hasNoneMatch ? "none" : undefined };
   const expected: Result<string> =
     etag === "*"
       ? { ok: true, value: "any" }
-      : expectedVersionOf(/^"(.*)"$/.exec(etag)?.[1] ?? "", "headers.If-Match");
+      : validateVersion(/^"(.*)"$/.exec(etag)?.[1] ?? "", "headers.If-Match");
   if (!expected.ok || !hasNoneMatch) return expected;
   const detail = "If-Match and If-None-Match exclude each other; send one of them.";
   return refused({ code: "INVALID_ARGUMENT", detail, fieldPath: "headers.If-None-Match" });

@@ -10,10 +10,10 @@ import type { Result } from "../../http/refusal.ts";
 import { holderUntilSent } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
-import { sessionTextOf } from "../session-checks.ts";
+import { validateIdOrTag } from "../session-checks.ts";
 import {
-  sessionOfHeaders,
-  timeOf,
+  parseWriteHeaders,
+  parseTimeout,
   touchHeadersSchema,
   type WriteHeaders,
   writeHeadersSchema,
@@ -32,19 +32,19 @@ const params = closedObject(
 
 const etag = { ...text, description: "Version of the session. Each write changes it." } as const;
 const session = { [bytesMediaType]: { schema: { description: "Any bytes." } } } as const;
-const everyRoute = ["UNKNOWN_TIER", "TABLE_BUSY", "TABLE_UNUSABLE", "SESSIONS_AWAY"] as const;
+const commonRefusals = ["UNKNOWN_TIER", "TABLE_BUSY", "TABLE_UNUSABLE", "SESSIONS_AWAY"] as const;
 
-interface Place {
+interface SessionParams {
   readonly tier: string;
   readonly id: string;
 }
 
 /** Validates the id and looks up the tier. */
-function placeOf(
+function resolveSession(
   { node }: SessionContext,
-  { tier, id }: Place,
+  { tier, id }: SessionParams,
 ): Result<{ readonly sessions: TierSessions; readonly id: string }> {
-  const checked = sessionTextOf(id, "path.id");
+  const checked = validateIdOrTag(id, "path.id");
   if (!checked.ok) return checked;
   const found = node.sessions.sessions(tier);
   return found.ok ? { ok: true, value: { sessions: found.value, id } } : found;
@@ -66,7 +66,11 @@ function refuseTooLarge(error: Error, request: FastifyRequest, reply: FastifyRep
 
 /** Register it in a scope that parses bodies as bytes. */
 export function writeSessionRoute(app: FastifyInstance, context: SessionContext): void {
-  app.route<{ Params: Place; Headers: WriteHeaders; Querystring: { tag?: string | string[] } }>({
+  app.route<{
+    Params: SessionParams;
+    Headers: WriteHeaders;
+    Querystring: { tag?: string | string[] };
+  }>({
     method: "PUT",
     url: path,
     bodyLimit: apiLimits.sessionBytes,
@@ -83,7 +87,7 @@ export function writeSessionRoute(app: FastifyInstance, context: SessionContext)
         201: emptyAnswer("The session is new.", { ETag: etag }),
         204: emptyAnswer("The session was replaced.", { ETag: etag }),
         ...problemAnswers(
-          ...everyRoute,
+          ...commonRefusals,
           "ID_REVOKED",
           "VERSION_CONFLICT",
           "SESSION_TOO_LARGE",
@@ -92,11 +96,11 @@ export function writeSessionRoute(app: FastifyInstance, context: SessionContext)
       },
     },
     handler: async (request, reply) => {
-      const place = placeOf(context, request.params);
-      if (!place.ok) return sendProblem(reply, place.refusal);
-      const options = sessionOfHeaders(request.headers, request.query.tag);
+      const target = resolveSession(context, request.params);
+      if (!target.ok) return sendProblem(reply, target.refusal);
+      const options = parseWriteHeaders(request.headers, request.query.tag);
       if (!options.ok) return sendProblem(reply, options.refusal);
-      const { sessions, id } = place.value;
+      const { sessions, id } = target.value;
       const value = request.body instanceof Uint8Array ? request.body : new Uint8Array();
       const written = await sessions.write(id, { ...options.value, value });
       if (!written.ok) return sendProblem(reply, written.refusal);
@@ -126,7 +130,7 @@ async function readWithinBudget(
 }
 
 function readRoute(app: FastifyInstance, context: SessionContext): void {
-  app.route<{ Params: Place }>({
+  app.route<{ Params: SessionParams }>({
     method: "GET",
     exposeHeadRoute: true,
     url: path,
@@ -155,14 +159,14 @@ function readRoute(app: FastifyInstance, context: SessionContext): void {
           },
           content: session,
         },
-        ...problemAnswers(...everyRoute, "UNKNOWN_SESSION", "SESSION_REVOKED"),
+        ...problemAnswers(...commonRefusals, "UNKNOWN_SESSION", "SESSION_REVOKED"),
       },
     },
     handler: async (request, reply) => {
-      const place = placeOf(context, request.params);
-      if (!place.ok) return sendProblem(reply, place.refusal);
+      const target = resolveSession(context, request.params);
+      if (!target.ok) return sendProblem(reply, target.refusal);
       const found = await readWithinBudget(reply, context, () =>
-        place.value.sessions.read(place.value.id),
+        target.value.sessions.read(target.value.id),
       );
       if (!found.ok) return sendProblem(reply, found.refusal);
       const { value, version, ttlMs, source } = found.value;
@@ -179,7 +183,7 @@ function readRoute(app: FastifyInstance, context: SessionContext): void {
 }
 
 function touchRoute(app: FastifyInstance, context: SessionContext): void {
-  app.route<{ Params: Place; Headers: Pick<WriteHeaders, "spillway-ttl"> }>({
+  app.route<{ Params: SessionParams; Headers: Pick<WriteHeaders, "spillway-ttl"> }>({
     method: "POST",
     url: `${path}/touch`,
     schema: {
@@ -190,15 +194,15 @@ function touchRoute(app: FastifyInstance, context: SessionContext): void {
       headers: touchHeadersSchema,
       response: {
         204: emptyAnswer("The session was extended. Its version is the same."),
-        ...problemAnswers(...everyRoute, "UNKNOWN_SESSION", "SESSION_REVOKED"),
+        ...problemAnswers(...commonRefusals, "UNKNOWN_SESSION", "SESSION_REVOKED"),
       },
     },
     handler: async (request, reply) => {
-      const place = placeOf(context, request.params);
-      if (!place.ok) return sendProblem(reply, place.refusal);
-      const ttlMs = timeOf(request.headers["spillway-ttl"], "headers.Spillway-Ttl");
+      const target = resolveSession(context, request.params);
+      if (!target.ok) return sendProblem(reply, target.refusal);
+      const ttlMs = parseTimeout(request.headers["spillway-ttl"], "headers.Spillway-Ttl");
       if (!ttlMs.ok) return sendProblem(reply, ttlMs.refusal);
-      const { sessions, id } = place.value;
+      const { sessions, id } = target.value;
       const touched = await sessions.touch(id, ttlMs.value);
       return touched.ok ? reply.code(204).send() : sendProblem(reply, touched.refusal);
     },
@@ -206,7 +210,7 @@ function touchRoute(app: FastifyInstance, context: SessionContext): void {
 }
 
 function deleteRoute(app: FastifyInstance, context: SessionContext): void {
-  app.route<{ Params: Place }>({
+  app.route<{ Params: SessionParams }>({
     method: "DELETE",
     url: path,
     schema: {
@@ -216,13 +220,13 @@ function deleteRoute(app: FastifyInstance, context: SessionContext): void {
       params,
       response: {
         204: emptyAnswer("The session no longer exists."),
-        ...problemAnswers(...everyRoute),
+        ...problemAnswers(...commonRefusals),
       },
     },
     handler: async (request, reply) => {
-      const place = placeOf(context, request.params);
-      if (!place.ok) return sendProblem(reply, place.refusal);
-      const deleted = await place.value.sessions.delete(place.value.id);
+      const target = resolveSession(context, request.params);
+      if (!target.ok) return sendProblem(reply, target.refusal);
+      const deleted = await target.value.sessions.delete(target.value.id);
       return deleted.ok ? reply.code(204).send() : sendProblem(reply, deleted.refusal);
     },
   });

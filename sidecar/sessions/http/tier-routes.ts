@@ -7,7 +7,7 @@ import { pageOf, type PageQuery } from "../../http/page.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
 import { handlePattern } from "../session-handles.ts";
-import { revocationOf } from "../session-checks.ts";
+import { validateRevocation } from "../session-checks.ts";
 import { scopeSchema } from "./session-input.ts";
 
 const tag = { tags: ["Sessions"] } as const;
@@ -87,7 +87,7 @@ export function listTiersRoute(app: FastifyInstance, context: SessionContext): v
   });
 }
 
-function oneRoute(app: FastifyInstance, context: SessionContext): void {
+function getTierRoute(app: FastifyInstance, context: SessionContext): void {
   app.route<{ Params: { tier: string } }>({
     method: "GET",
     url: "/v1/tiers/:tier",
@@ -162,7 +162,7 @@ function revokeRoute(app: FastifyInstance, context: SessionContext): void {
       },
     },
     handler: async (request, reply) => {
-      const which = revocationOf(request.body);
+      const which = validateRevocation(request.body);
       if (!which.ok) return sendProblem(reply, which.refusal);
       const found = context.node.sessions.sessions(request.params.tier);
       if (!found.ok) return sendProblem(reply, found.refusal);
@@ -177,6 +177,6 @@ function revokeRoute(app: FastifyInstance, context: SessionContext): void {
 
 export function tierRoutes(app: FastifyInstance, context: SessionContext): void {
   listTiersRoute(app, context);
-  oneRoute(app, context);
+  getTierRoute(app, context);
   revokeRoute(app, context);
 }

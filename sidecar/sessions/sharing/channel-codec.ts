@@ -123,13 +123,13 @@ export function variableBytesOf(message: ReliefMessage): number {
 
 function writeCall(writer: Writer, call: Call): void {
   if (call.type === "search") {
-    writer.text(call.tag, tagBytes);
-    writer.optionalText(call.after, keyBytes);
+    writer.latin1(call.tag, tagBytes);
+    writer.optionalLatin1(call.after, keyBytes);
     return;
   }
-  writer.text(call.key, keyBytes);
+  writer.latin1(call.key, keyBytes);
   if (call.type === "peek") {
-    writer.text(call.tag, tagBytes);
+    writer.latin1(call.tag, tagBytes);
     writer.flag(call.withValue);
   } else if (call.type === "write") {
     const { value, ttlMs, maxAgeMs, expected, tags } = call.session;
@@ -145,7 +145,7 @@ function writeCall(writer: Writer, call: Call): void {
   else if (call.type === "reserve") writer.tags(call.tags);
   else if (call.type === "end") {
     writer.flag(call.revokes);
-    writer.optionalText(call.ifTagged, tagBytes);
+    writer.optionalLatin1(call.ifTagged, tagBytes);
   }
 }
 
@@ -160,14 +160,14 @@ function readFrontMessage(reader: Reader): FrontMessage {
 
 function readCall(reader: Reader, code: number): Call {
   if (code === frontCodes.search) {
-    return { type: "search", tag: reader.text(tagBytes), after: reader.optionalText(keyBytes) };
+    return { type: "search", tag: reader.latin1(tagBytes), after: reader.optionalLatin1(keyBytes) };
   }
-  const key = reader.text(keyBytes);
+  const key = reader.latin1(keyBytes);
   switch (code) {
     case frontCodes.read:
       return { type: "read", key };
     case frontCodes.peek:
-      return { type: "peek", key, tag: reader.text(tagBytes), withValue: reader.flag() };
+      return { type: "peek", key, tag: reader.latin1(tagBytes), withValue: reader.flag() };
     case frontCodes.reserve:
       return { type: "reserve", key, tags: reader.tags() };
     case frontCodes.write: {
@@ -184,7 +184,12 @@ function readCall(reader: Reader, code: number): Call {
     case frontCodes.touch:
       return { type: "touch", key, ttlMs: reader.optionalDuration() };
     case frontCodes.end:
-      return { type: "end", key, revokes: reader.flag(), ifTagged: reader.optionalText(tagBytes) };
+      return {
+        type: "end",
+        key,
+        revokes: reader.flag(),
+        ifTagged: reader.optionalLatin1(tagBytes),
+      };
     default:
       return malformed();
   }
@@ -203,7 +208,7 @@ function writeResult(writer: Writer, result: CallResult): void {
   } else if (result.type === "ended") writer.flag(result.wasAlive);
   else if (result.type === "refused") writer.byte(reasons.indexOf(result.reason));
   else if (result.type === "keys") {
-    writer.optionalText(result.next, keyBytes);
+    writer.optionalLatin1(result.next, keyBytes);
     writer.keys(result.keys);
   }
 }
@@ -239,7 +244,7 @@ function readResult(reader: Reader, code: number): CallResult | undefined {
     case reliefCodes.refused:
       return { type: "refused", reason: reasons[reader.byte()] ?? malformed() };
     case reliefCodes.keys:
-      return { type: "keys", next: reader.optionalText(keyBytes), keys: reader.keys() };
+      return { type: "keys", next: reader.optionalLatin1(keyBytes), keys: reader.keys() };
     case reliefCodes.moved:
       return { type: "moved" };
     case reliefCodes.unknown:

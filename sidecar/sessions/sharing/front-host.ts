@@ -9,11 +9,11 @@ import { assertNever, type Clock } from "../../../runtime/pure/ports.ts";
 import { Scheduler } from "../../../runtime/scheduler.ts";
 import { KeptLink, type KeptLinkComponents } from "../../peers/named-links.ts";
 import { isMajority, membersOf, partitionOf } from "../../ring/engine/index.ts";
-import { MemberLinks } from "../../ring/member-links.ts";
+import { MemberChannels } from "../../ring/member-channels.ts";
 import type { Call, FrontMessage } from "../engine/messages.ts";
 import {
   type CacheEntry,
-  callMs,
+  callTimeoutMs,
   Router,
   type RouterEffect,
   type RouterInput,
@@ -40,7 +40,7 @@ export interface FrontComponents extends KeptLinkComponents {
 }
 
 /** One opening of a channel. Its queued messages must not be sent after a reconnect. */
-interface Channel {
+interface Opening {
   readonly pod: string;
   hasResponded: boolean;
 }
@@ -48,8 +48,8 @@ interface Channel {
 interface Pod {
   /** The number of its lease word. 0 if none was free: its responses are not cached. */
   readonly number: number;
-  link: KeptLink;
-  channel: Channel;
+  channel: KeptLink;
+  opening: Opening;
 }
 
 interface Caller {
@@ -70,16 +70,16 @@ const lateMs = 100;
 export class FrontHost {
   readonly #tier: Pick<TierHost, "name" | "table">;
   readonly #components: FrontComponents;
-  readonly #links: MemberLinks;
+  readonly #channels: MemberChannels;
   readonly #router: Router;
   readonly #scheduler: Scheduler;
   readonly #pods = new Map<string, Pod>();
-  readonly #outbox = new Outbox<Channel, FrontMessage>({
-    bytesOf,
+  readonly #outbox = new Outbox<Opening, FrontMessage>({
+    estimateSize,
     encode: encodeFrontMessages,
-    send: (channel, bytes) => {
-      const pod = this.#pods.get(channel.pod);
-      if (pod?.channel === channel) pod.link.send(bytes);
+    send: (opening, bytes) => {
+      const pod = this.#pods.get(opening.pod);
+      if (pod?.opening === opening) pod.channel.send(bytes);
     },
   });
   readonly #callers = new Map<number, Caller>();
@@ -101,7 +101,7 @@ export class FrontHost {
   ) {
     this.#tier = tier;
     this.#components = components;
-    this.#links = new MemberLinks(components.links, options.nodes);
+    this.#channels = new MemberChannels(components.links, options.nodes);
     this.#router = new Router(options.epoch);
     this.#scheduler = new Scheduler({
       clock: components.machineClock,
@@ -117,12 +117,12 @@ export class FrontHost {
     const calls = Math.min(window.calls, Math.ceil(window.bytes / entrySizeBytes));
     this.#handle({ type: "window", calls });
     this.#handle({ type: "epoch", epoch });
-    this.#links.configure(nodes);
+    this.#channels.configure(nodes);
     this.#members = epoch.members.map(({ nodeId }) => nodeId);
     const pods = membersOf(epoch);
-    for (const [pod, { link }] of this.#pods) {
+    for (const [pod, { channel }] of this.#pods) {
       if (pods.has(pod)) continue;
-      link.close();
+      channel.close();
       this.#perform({ type: "dropOfPod", pod });
       this.#lost(pod);
       this.#pods.delete(pod);
@@ -132,9 +132,11 @@ export class FrontHost {
   }
 
   /** Whether an outage has lasted longer than a failover. Calls then fail without waiting. */
-  get isAway(): boolean {
+  get isUnavailable(): boolean {
     const nowMs = this.#components.machineClock.nowMs();
-    return nowMs - this.#disconnectedAtMs > callMs || nowMs - this.#failedAtMs < callMs;
+    return (
+      nowMs - this.#disconnectedAtMs > callTimeoutMs || nowMs - this.#failedAtMs < callTimeoutMs
+    );
   }
 
   /**
@@ -146,7 +148,7 @@ export class FrontHost {
     return new Promise((resolve) => {
       const id = (this.#lastCall += 1);
       this.#callers.set(id, { resolve, sessionId });
-      this.#handle({ type: "call", id, call, failsFast: this.isAway });
+      this.#handle({ type: "call", id, call, failsFast: this.isUnavailable });
     });
   }
 
@@ -156,7 +158,7 @@ export class FrontHost {
     this.#flush();
     this.#isClosed = true;
     this.#scheduler.close();
-    for (const { link } of this.#pods.values()) link.close();
+    for (const { channel } of this.#pods.values()) channel.close();
   }
 
   #addPod(pod: string): void {
@@ -165,8 +167,8 @@ export class FrontHost {
     while (number > 0 && used.has(number)) number -= 1;
     this.#pods.set(pod, {
       number,
-      link: this.#connect(pod),
-      channel: { pod, hasResponded: false },
+      channel: this.#connect(pod),
+      opening: { pod, hasResponded: false },
     });
   }
 
@@ -177,7 +179,7 @@ export class FrontHost {
       lost: () => this.#lost(pod),
     };
     const target = { nodeId: pod, service: channelService, name: this.#tier.name };
-    return new KeptLink(target, events, { ...this.#components, links: this.#links });
+    return new KeptLink(target, events, { ...this.#components, links: this.#channels });
   }
 
   #lost(pod: string): void {
@@ -187,26 +189,26 @@ export class FrontHost {
 
   #reset(pod: string): void {
     const known = this.#pods.get(pod);
-    if (known !== undefined) known.channel = { pod, hasResponded: false };
+    if (known !== undefined) known.opening = { pod, hasResponded: false };
     this.#reviewConnections();
   }
 
   #reviewConnections(): void {
-    const isConnected = (pod: string) => this.#pods.get(pod)?.channel.hasResponded === true;
+    const isConnected = (pod: string) => this.#pods.get(pod)?.opening.hasResponded === true;
     this.#disconnectedAtMs = isMajority(this.#members, isConnected)
       ? Infinity
       : Math.min(this.#disconnectedAtMs, this.#components.machineClock.nowMs());
   }
 
   #receive(pod: string, bytes: Uint8Array): void {
-    const { link, channel } = this.#pods.get(pod) ?? {};
+    const { channel, opening } = this.#pods.get(pod) ?? {};
     const messages = decodeReliefMessages(bytes);
-    if (channel === undefined || messages === undefined) {
-      link?.refuse("a message of a relief pod is malformed");
+    if (opening === undefined || messages === undefined) {
+      channel?.refuse("a message of a relief pod is malformed");
       return;
     }
-    if (!channel.hasResponded) {
-      channel.hasResponded = true;
+    if (!opening.hasResponded) {
+      opening.hasResponded = true;
       this.#reviewConnections();
     }
     for (const message of messages) this.#handle({ type: "message", pod, message });
@@ -240,8 +242,8 @@ export class FrontHost {
   #perform(effect: RouterEffect): void {
     switch (effect.type) {
       case "send": {
-        const channel = this.#pods.get(effect.pod)?.channel;
-        if (channel !== undefined) this.#outbox.add(channel, effect.message);
+        const opening = this.#pods.get(effect.pod)?.opening;
+        if (opening !== undefined) this.#outbox.add(opening, effect.message);
         break;
       }
       case "reconnect":
@@ -272,8 +274,8 @@ export class FrontHost {
     if (known === undefined) return;
     const fields = { tier: this.#tier.name, pod };
     this.#components.logger.info(fields, "a relief pod is silent, so its channel is opened again");
-    known.link.close();
-    known.link = this.#connect(pod);
+    known.channel.close();
+    known.channel = this.#connect(pod);
     this.#reset(pod);
   }
 
@@ -306,7 +308,7 @@ export class FrontHost {
   }
 }
 
-function bytesOf(message: FrontMessage): number {
+function estimateSize(message: FrontMessage): number {
   const call = message.type === "request" ? message.call : undefined;
   return 64 + (call?.type === "write" ? call.session.value.length : 0);
 }

@@ -9,7 +9,7 @@ import { LogThrottle } from "../../../runtime/log-throttle.ts";
 import { Semaphore } from "../../../runtime/semaphore.ts";
 import { ByteBuffer } from "../../../runtime/pure/byte-buffer.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { sessionOfHeaders, type WriteHeaders } from "../http/session-input.ts";
+import { parseWriteHeaders, type WriteHeaders } from "../http/session-input.ts";
 import { unknownSession } from "../session-refusals.ts";
 import type { SessionToWrite, SessionView } from "../session-service.ts";
 
@@ -20,9 +20,9 @@ const maxCalls = 64;
  * connections, which reads of other sessions need.
  */
 const maxWaitingWhileDown = 256;
-const callMs = 3_000;
+const timeoutMs = 3_000;
 /** The headers that mean the same as in a write. */
-const told = ["spillway-ttl", "spillway-max-age", "spillway-tags"] as const;
+const sessionHeaders = ["spillway-ttl", "spillway-max-age", "spillway-tags"] as const;
 
 /** RFC 3339. `Date.parse` alone would read other forms in the local time zone. */
 const timePattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
@@ -39,10 +39,10 @@ export class Gateway {
   readonly url: string;
   /** Anyone can cause requests to the gateway by inventing ids, so warnings are rate-limited. */
   readonly #logGap = new LogThrottle(realClock);
-  readonly #asked = new Map<string, Promise<Result<SessionView>>>();
+  readonly #inFlight = new Map<string, Promise<Result<SessionView>>>();
   readonly #calls = new Semaphore({
     permits: maxCalls,
-    deadline: { maxWaitMs: callMs, timers: realTimers },
+    deadline: { maxWaitMs: timeoutMs, timers: realTimers },
   });
   /** Whether the latest call got no response. */
   #isDown = false;
@@ -59,12 +59,13 @@ export class Gateway {
    */
   async admit(
     id: string,
-    keep: (session: GatewaySession) => Promise<Result<SessionView>>,
+    store: (session: GatewaySession) => Promise<Result<SessionView>>,
   ): Promise<Result<SessionView>> {
-    if (this.#isDown && this.#waiting >= maxWaitingWhileDown) return away("does not answer");
+    if (this.#isDown && this.#waiting >= maxWaitingWhileDown)
+      return gatewayUnavailable("does not answer");
     this.#waiting += 1;
     try {
-      return await this.#admit(id, keep);
+      return await this.#admit(id, store);
     } finally {
       this.#waiting -= 1;
     }
@@ -72,61 +73,65 @@ export class Gateway {
 
   #admit(
     id: string,
-    keep: (session: GatewaySession) => Promise<Result<SessionView>>,
+    store: (session: GatewaySession) => Promise<Result<SessionView>>,
   ): Promise<Result<SessionView>> {
-    const known = this.#asked.get(id);
+    const known = this.#inFlight.get(id);
     if (known !== undefined) return known;
-    const running = this.#ask(id).then((found) => {
+    const running = this.#fetchSession(id).then((found) => {
       if (!found.ok) return found;
-      return found.value === undefined ? unknownSession : keep(found.value);
+      return found.value === undefined ? unknownSession : store(found.value);
     });
-    this.#asked.set(id, running);
+    this.#inFlight.set(id, running);
     const forget = (): void => {
-      this.#asked.delete(id);
+      this.#inFlight.delete(id);
     };
     running.then(forget, forget);
     return running;
   }
 
   /** Returns undefined if the gateway does not have the session. Refusal: SESSIONS_AWAY. */
-  async #ask(id: string): Promise<Result<GatewaySession | undefined>> {
+  async #fetchSession(id: string): Promise<Result<GatewaySession | undefined>> {
     try {
       const called = await this.#calls.run(() => this.#call(id));
       if (called.type === "done") return called.value;
-      return away(
-        `has been busy with ${String(maxCalls)} other calls for ${String(callMs / 1_000)} s`,
+      return gatewayUnavailable(
+        `has been busy with ${String(maxCalls)} other calls for ${String(timeoutMs / 1_000)} s`,
       );
     } catch (error) {
       this.#isDown = true;
       if (this.#logGap.shouldLog("")) {
         this.#logger.warn({ err: error }, "the gateway of a SessionTier did not answer");
       }
-      return away("does not answer");
+      return gatewayUnavailable("does not answer");
     }
   }
 
   async #call(id: string): Promise<Result<GatewaySession | undefined>> {
-    const answer = await fetch(this.url, {
+    const response = await fetch(this.url, {
       method: "POST",
       // The id is in the body, because paths appear in access logs.
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ id }),
       redirect: "error",
-      signal: AbortSignal.timeout(callMs),
+      signal: AbortSignal.timeout(timeoutMs),
     });
     this.#isDown = false;
-    if (answer.status !== 200) {
-      await answer.body?.cancel();
-      if (answer.status === 404) return { ok: true, value: undefined };
-      return away(`answered with the status ${String(answer.status)}`);
+    if (response.status !== 200) {
+      await response.body?.cancel();
+      if (response.status === 404) return { ok: true, value: undefined };
+      return gatewayUnavailable(`answered with the status ${String(response.status)}`);
     }
-    const value = await bytesOf(answer);
-    if (value === undefined) return away("answered with more than a session may have");
-    const session = sessionOfHeaders(headersOf(answer), undefined);
-    if (!session.ok) return away(`answered with a wrong header: ${session.refusal.detail}`);
-    const createdAtMs = createdAtMsOf(answer.headers.get("spillway-created-at"));
+    const value = await readBody(response);
+    if (value === undefined)
+      return gatewayUnavailable("answered with more than a session may have");
+    const session = parseWriteHeaders(headersOf(response), undefined);
+    if (!session.ok)
+      return gatewayUnavailable(`answered with a wrong header: ${session.refusal.detail}`);
+    const createdAtMs = createdAtMsOf(response.headers.get("spillway-created-at"));
     if (Number.isNaN(createdAtMs)) {
-      return away("sent a Spillway-Created-At that is not a time like 2026-01-31T09:30:00.250Z");
+      return gatewayUnavailable(
+        "sent a Spillway-Created-At that is not a time like 2026-01-31T09:30:00.250Z",
+      );
     }
     return { ok: true, value: { ...session.value, value, createdAtMs } };
   }
@@ -139,14 +144,14 @@ function createdAtMsOf(header: string | null): number {
 }
 
 function headersOf({ headers }: Response): WriteHeaders {
-  return told.reduce<WriteHeaders>((all, name) => {
+  return sessionHeaders.reduce<WriteHeaders>((all, name) => {
     const text = headers.get(name);
     return text === null ? all : { ...all, [name]: text };
   }, {});
 }
 
 /** Returns undefined if the body is larger than a session may be. */
-async function bytesOf({ body }: Response): Promise<Uint8Array | undefined> {
+async function readBody({ body }: Response): Promise<Uint8Array | undefined> {
   const joined = new ByteBuffer();
   const parts: AsyncIterable<Uint8Array> | readonly Uint8Array[] = body ?? [];
   for await (const part of parts) {
@@ -156,6 +161,6 @@ async function bytesOf({ body }: Response): Promise<Uint8Array | undefined> {
   return joined.bytes;
 }
 
-function away(why: string): ReturnType<typeof refusal> {
+function gatewayUnavailable(why: string): ReturnType<typeof refusal> {
   return refusal("SESSIONS_AWAY", `The gateway of the SessionTier ${why}. Try again in a second.`);
 }

@@ -6,7 +6,7 @@ const batchBytes = 262_144;
 /** How an outbox encodes and sends its batches. */
 export interface OutboxOptions<Target, Message> {
   /** An estimate of the encoded size. */
-  readonly bytesOf: (message: Message) => number;
+  readonly estimateSize: (message: Message) => number;
   readonly encode: (messages: readonly Message[]) => Uint8Array;
   readonly send: (target: Target, bytes: Uint8Array) => void;
 }
@@ -28,14 +28,14 @@ export class Outbox<Target, Message> {
 
   flush(): void {
     if (this.#messages.size === 0) return;
-    const { bytesOf, encode, send } = this.#options;
+    const { estimateSize, encode, send } = this.#options;
     const all = this.#messages;
     this.#messages = new Map();
     for (const [target, messages] of all) {
       let [first, end, sizeBytes] = [0, 0, 0];
       for (const message of messages) {
         end += 1;
-        sizeBytes += bytesOf(message);
+        sizeBytes += estimateSize(message);
         if (sizeBytes < batchBytes && end < messages.length) continue;
         send(target, encode(messages.slice(first, end)));
         [first, sizeBytes] = [end, 0];

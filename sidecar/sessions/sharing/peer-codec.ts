@@ -19,13 +19,13 @@
  *     view    a value: epoch member… next… (name generation)…, where a member is two names
  */
 import {
-  type Answer,
+  type RingResponse,
   type Entry,
   type Member,
   partitionCount,
-  type Place,
-  type Request,
-  sumBytes,
+  type Cursor,
+  type RingRequest,
+  digestBytes,
   type View,
 } from "../../ring/engine/index.ts";
 import { keyBytes, recordSize } from "../../store/record-bytes.ts";
@@ -48,7 +48,7 @@ export interface Pong {
 }
 
 /** A message on a channel between relief pods. */
-export type LinkMessage = PeerMessage | { readonly type: "ping"; readonly sentAtMs: number } | Pong;
+export type WireMessage = PeerMessage | { readonly type: "ping"; readonly sentAtMs: number } | Pong;
 
 const kinds = [
   ...["ping", "heartbeat", "release", "write", "read", "search", "copy"],
@@ -67,12 +67,12 @@ const maxMembers = 128;
 const maxEpochMs = 8.64e15;
 
 /** An upper bound of the bytes of a message. */
-export function maxBytesOf(message: LinkMessage): number {
+export function maxBytesOf(message: WireMessage): number {
   return maxFixedBytes + variableBytesOf(message);
 }
 
 /** Returns a new buffer, which the caller owns. */
-export function encodeLinkMessages(messages: readonly LinkMessage[]): Uint8Array {
+export function encodePeerMessages(messages: readonly WireMessage[]): Uint8Array {
   const writer = new Writer(messages.reduce((sum, it) => sum + maxBytesOf(it), 0));
   for (const message of messages) {
     if (message.type === "election") writeElection(writer, message.view, message.message);
@@ -83,19 +83,19 @@ export function encodeLinkMessages(messages: readonly LinkMessage[]): Uint8Array
       writer.double(message.epochMs);
       writer.double(message.growthBytes);
     } else {
-      const { type, call } = message.type === "request" ? message.request : message.answer;
+      const { type, call } = message.type === "request" ? message.request : message.response;
       writeKind(writer, type);
       writer.flag(message.by === "owner");
       writer.double(call);
       if (message.type === "request") writeRequest(writer, message.request);
-      else writeAnswer(writer, message.answer);
+      else writeResponse(writer, message.response);
     }
   }
   return writer.written;
 }
 
 /** @returns undefined if a message is malformed or out of bounds. Values are views of `bytes`. */
-export function decodeLinkMessages(bytes: Uint8Array): LinkMessage[] | undefined {
+export function decodePeerMessages(bytes: Uint8Array): WireMessage[] | undefined {
   return decodeAll(bytes, readMessage);
 }
 
@@ -103,7 +103,7 @@ function writeKind(writer: Writer, kind: (typeof kinds)[number]): void {
   writer.byte(codes.get(kind) ?? kinds.length);
 }
 
-function readMessage(reader: Reader): LinkMessage {
+function readMessage(reader: Reader): WireMessage {
   const type = kinds[reader.byte()] ?? malformed();
   switch (type) {
     case "ping":
@@ -123,7 +123,7 @@ function readMessage(reader: Reader): LinkMessage {
     case "copy":
       return { type: "request", by: readPart(reader), request: readRequest(reader, type) };
     default:
-      return { type: "response", by: readPart(reader), answer: readAnswer(reader, type) };
+      return { type: "response", by: readPart(reader), response: readResponse(reader, type) };
   }
 }
 
@@ -131,20 +131,20 @@ function readPart(reader: Reader): "owner" | "coordinator" {
   return reader.flag() ? "owner" : "coordinator";
 }
 
-function variableBytesOf(message: LinkMessage): number {
+function variableBytesOf(message: WireMessage): number {
   if (message.type === "ping" || message.type === "pong") return 0;
   if (message.type === "election") {
     const { view, message: election } = message;
     const claimCount = election.type === "votes" ? 0 : election.claims.length;
-    return bytesOfView(view).length + election.status.flags.length + 17 * claimCount;
+    return encodeView(view).length + election.status.flags.length + 17 * claimCount;
   }
-  const body = message.type === "request" ? message.request : message.answer;
-  const viewBytes = "view" in body ? bytesOfView(body.view).length : 0;
+  const body = message.type === "request" ? message.request : message.response;
+  const viewBytes = "view" in body ? encodeView(body.view).length : 0;
   switch (body.type) {
     case "write":
       return viewBytes + recordSize(body.entry[1]);
     case "copy":
-      return viewBytes + body.sums.bytes.length;
+      return viewBytes + body.digests.bytes.length;
     case "found":
       return body.record === undefined ? 0 : recordSize(body.record);
     case "searched":
@@ -162,7 +162,7 @@ function entryBytesOf(entries: readonly Entry[]): number {
 
 function writeElection(writer: Writer, view: View, message: ElectionMessage): void {
   writeKind(writer, message.type);
-  writer.value(bytesOfView(view));
+  writer.value(encodeView(view));
   writer.double(message.status.highestTerm);
   writer.value(message.status.flags);
   if (message.type !== "release") writer.double(message.round);
@@ -186,8 +186,8 @@ function readElection(reader: Reader, type: ElectionMessage["type"]): ElectionMe
   return { type, status, round, claims: reader.list(readClaim) };
 }
 
-function writeRequest(writer: Writer, request: Request): void {
-  writer.value(bytesOfView(request.view));
+function writeRequest(writer: Writer, request: RingRequest): void {
+  writer.value(encodeView(request.view));
   switch (request.type) {
     case "write":
       writer.flag(request.term !== undefined);
@@ -196,20 +196,20 @@ function writeRequest(writer: Writer, request: Request): void {
       return;
     case "read":
       writer.double(request.term);
-      writer.text(request.key, keyBytes);
+      writer.latin1(request.key, keyBytes);
       return;
     case "search":
-      writer.text(request.tag, tagBytes);
-      writePlace(writer, request);
+      writer.latin1(request.tag, tagBytes);
+      writeCursor(writer, request);
       return;
     case "copy":
-      writePlace(writer, request.from);
-      writer.double(request.sums.endsAfterMs);
-      writer.value(request.sums.bytes);
+      writeCursor(writer, request.from);
+      writer.double(request.digests.cutoffMs);
+      writer.value(request.digests.bytes);
   }
 }
 
-function readRequest(reader: Reader, type: Request["type"]): Request {
+function readRequest(reader: Reader, type: RingRequest["type"]): RingRequest {
   const call = reader.integer();
   const view = readView(reader);
   switch (type) {
@@ -218,39 +218,44 @@ function readRequest(reader: Reader, type: Request["type"]): Request {
       return { type, call, view, term, entry: readEntry(reader) };
     }
     case "read":
-      return { type, call, view, term: reader.integer(), key: reader.text(keyBytes) };
+      return { type, call, view, term: reader.integer(), key: reader.latin1(keyBytes) };
     case "search":
-      return { type, call, view, tag: reader.text(tagBytes), ...readPlace(reader) };
+      return { type, call, view, tag: reader.latin1(tagBytes), ...readCursor(reader) };
     case "copy": {
-      const from = readPlace(reader);
-      const sums = { endsAfterMs: reader.double(), bytes: reader.value(sumBytes * partitionCount) };
-      return sums.bytes.length % sumBytes === 0 ? { type, call, view, from, sums } : malformed();
+      const from = readCursor(reader);
+      const digests = {
+        cutoffMs: reader.double(),
+        bytes: reader.value(digestBytes * partitionCount),
+      };
+      return digests.bytes.length % digestBytes === 0
+        ? { type, call, view, from, digests }
+        : malformed();
     }
   }
 }
 
-function writeAnswer(writer: Writer, answer: Answer): void {
-  if (answer.type !== "outdated") writer.flag(answer.inSync);
-  if ("view" in answer) writer.value(bytesOfView(answer.view));
-  if (answer.type === "found") {
-    writer.flag(answer.record !== undefined);
-    if (answer.record !== undefined) writer.record(answer.record);
-  } else if (answer.type === "searched") writer.flag(answer.isWhole);
-  else if (answer.type === "copied") {
-    writer.flag(answer.next !== undefined);
-    if (answer.next !== undefined) writePlace(writer, answer.next);
-    writer.word(answer.terms.size);
-    for (const [partition, term] of answer.terms) {
+function writeResponse(writer: Writer, response: RingResponse): void {
+  if (response.type !== "outdated") writer.flag(response.inSync);
+  if ("view" in response) writer.value(encodeView(response.view));
+  if (response.type === "found") {
+    writer.flag(response.record !== undefined);
+    if (response.record !== undefined) writer.record(response.record);
+  } else if (response.type === "searched") writer.flag(response.isComplete);
+  else if (response.type === "copied") {
+    writer.flag(response.next !== undefined);
+    if (response.next !== undefined) writeCursor(writer, response.next);
+    writer.word(response.terms.size);
+    for (const [partition, term] of response.terms) {
       writer.double(partition);
       writer.double(term);
     }
   }
-  if (!("entries" in answer)) return;
-  writer.word(answer.entries.length);
-  for (const entry of answer.entries) writeEntry(writer, entry);
+  if (!("entries" in response)) return;
+  writer.word(response.entries.length);
+  for (const entry of response.entries) writeEntry(writer, entry);
 }
 
-function readAnswer(reader: Reader, type: Answer["type"]): Answer {
+function readResponse(reader: Reader, type: RingResponse["type"]): RingResponse {
   const call = reader.integer();
   if (type === "outdated") return { type, call, view: readView(reader) };
   const inSync = reader.flag();
@@ -260,12 +265,12 @@ function readAnswer(reader: Reader, type: Answer["type"]): Answer {
     case "found":
       return { type, call, inSync, record: reader.flag() ? reader.record() : undefined };
     case "searched": {
-      const isWhole = reader.flag();
-      return { type, call, inSync, isWhole, entries: reader.list(() => readEntry(reader)) };
+      const isComplete = reader.flag();
+      return { type, call, inSync, isComplete, entries: reader.list(() => readEntry(reader)) };
     }
     case "copied": {
       const view = readView(reader);
-      const next = reader.flag() ? readPlace(reader) : undefined;
+      const next = reader.flag() ? readCursor(reader) : undefined;
       const terms = new Map(reader.list(() => [readPartition(reader), reader.integer()] as const));
       const entries = reader.list(() => readEntry(reader));
       return { type, call, inSync, view, next, terms, entries };
@@ -274,25 +279,25 @@ function readAnswer(reader: Reader, type: Answer["type"]): Answer {
 }
 
 function writeEntry(writer: Writer, [key, record]: Entry): void {
-  writer.text(key, keyBytes);
+  writer.latin1(key, keyBytes);
   writer.record(record);
 }
 
 function readEntry(reader: Reader): Entry {
-  return [reader.text(keyBytes), reader.record()];
+  return [reader.latin1(keyBytes), reader.record()];
 }
 
-function writePlace(
+function writeCursor(
   writer: Writer,
   { partition, after }: { readonly partition: number; readonly after?: string | undefined },
 ): void {
   writer.double(partition);
-  writer.optionalText(after, keyBytes);
+  writer.optionalLatin1(after, keyBytes);
 }
 
-function readPlace(reader: Reader): Place {
+function readCursor(reader: Reader): Cursor {
   const partition = readPartition(reader);
-  const after = reader.optionalText(keyBytes);
+  const after = reader.optionalLatin1(keyBytes);
   return after === undefined ? { partition } : { partition, after };
 }
 
@@ -306,7 +311,7 @@ const decodedViews = new Map<string, View>();
 const maxDecodedViews = 256;
 const maxViewBytes = 131_072;
 
-function bytesOfView(view: View): Uint8Array {
+function encodeView(view: View): Uint8Array {
   const known = encodedViews.get(view);
   if (known !== undefined) return known;
   const { number, members, next = [] } = view.epoch;

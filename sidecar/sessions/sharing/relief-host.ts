@@ -19,7 +19,7 @@ import {
   partitionOf,
   ringOf,
 } from "../../ring/engine/index.ts";
-import { MemberLinks } from "../../ring/member-links.ts";
+import { MemberChannels } from "../../ring/member-channels.ts";
 import { AgreedClock } from "../../store/agreed-clock.ts";
 import type { RecordFile } from "../../store/record-file.ts";
 import type { ValkeyStatus } from "../../store/valkey-connection.ts";
@@ -30,14 +30,14 @@ import {
   type PeerMessage,
   type ReliefEffect,
   ReliefEngine,
-  type ReliefFigures,
+  type ReliefStats,
   type ReliefInput,
 } from "../engine/relief-engine.ts";
-import { lifeOf, memberAt, ownersOf, type SharedTierResource } from "../tier-state.ts";
+import { lifetimeOf, memberAt, reliefNodesOf, type SharedTierResource } from "../tier-state.ts";
 import { decodeFrontMessages, encodeReliefMessages, variableBytesOf } from "./channel-codec.ts";
 import { Outbox } from "./outbox.ts";
 import type { Pong } from "./peer-codec.ts";
-import { type PeerLink, PeerLinks } from "./peer-links.ts";
+import { type PeerChannel, PeerChannels } from "./peer-channels.ts";
 
 /** A connection to the external server that stores a tier's records. */
 interface ExternalServer {
@@ -79,7 +79,7 @@ export interface ReliefHostComponents extends KeptLinkComponents {
   readonly served: { readonly peers: NamedLinks; readonly fronts: NamedLinks };
 }
 
-type Input = ReliefInput & { readonly link?: PeerLink };
+type Input = ReliefInput & { readonly replyChannel?: PeerChannel };
 
 const partitions = Array.from({ length: partitionCount }, (_, partition) => partition);
 
@@ -104,8 +104,8 @@ export class ReliefHost {
   readonly #components: ReliefHostComponents;
   readonly #engine: ReliefEngine;
   readonly #pump: BatchPump<Input, never>;
-  readonly #memberLinks: MemberLinks;
-  readonly #peers: PeerLinks;
+  readonly #memberChannels: MemberChannels;
+  readonly #peers: PeerChannels;
   readonly #toFronts: Outbox<LinkId, ReliefMessage>;
   readonly #agreedClock: AgreedClock;
   readonly #server: ExternalServer | undefined;
@@ -113,7 +113,7 @@ export class ReliefHost {
   /** The last pong of each member. */
   readonly #pongs = new Map<NodeId, Pong>();
   readonly #cancelTimers = new Map<string, () => void>();
-  #linkedEpoch: Epoch | undefined;
+  #connectedEpoch: Epoch | undefined;
   #onStopped: (() => void) | undefined;
   #isClosed = false;
 
@@ -135,18 +135,19 @@ export class ReliefHost {
       },
       clock.nowMs(),
     );
-    this.#memberLinks = new MemberLinks(links, tier.sharing.nodes);
-    this.#peers = new PeerLinks(
+    this.#memberChannels = new MemberChannels(links, tier.sharing.nodes);
+    this.#peers = new PeerChannels(
       tier.name,
       {
-        onMessage: (from, message, link) => this.#pump.later({ type: "peer", from, message, link }),
+        onMessage: (from, message, replyChannel) =>
+          this.#pump.later({ type: "peer", from, message, replyChannel }),
         onPong: (from, pong) => this.#onPong(from, pong),
         ownState: () => ({ epochMs: wallClock.nowEpochMs(), growthBytes: file.growthBytes }),
       },
-      { ...components, links: this.#memberLinks },
+      { ...components, links: this.#memberChannels },
     );
     this.#toFronts = new Outbox({
-      bytesOf: variableBytesOf,
+      estimateSize: variableBytesOf,
       encode: encodeReliefMessages,
       send: (channel, bytes) => links.send(channel, bytes),
     });
@@ -182,24 +183,25 @@ export class ReliefHost {
    */
   get wholeEpoch(): number | undefined {
     const engine = this.#engine;
-    const isWhole = engine.isReady(this.#components.clock.nowMs()) && !engine.owner.hasOthers;
-    return isWhole && this.serverProblem === undefined ? engine.epoch.number : undefined;
+    const isInSync = engine.isReady(this.#components.clock.nowMs()) && !engine.owner.hasDisowned;
+    return isInSync && this.serverProblem === undefined ? engine.epoch.number : undefined;
   }
 
-  get figures(): ReliefFigures {
-    return this.#engine.figures(this.#components.clock.nowMs());
+  get stats(): ReliefStats {
+    return this.#engine.stats(this.#components.clock.nowMs());
   }
 
   configure(tier: SharedTierResource): void {
     const { name, sharing } = tier;
     const { served } = this.#components;
-    this.#memberLinks.configure(sharing.nodes);
+    this.#memberChannels.configure(sharing.nodes);
     this.#pump.handle({ type: "settings", settings: settingsOf(tier) });
     this.#pump.handle({ type: "epoch", epoch: sharing.epoch });
     if (this.#isClosed) return;
     served.peers.serve(name, {
-      from: ownersOf(sharing),
-      accept: (link, { nodeId }) => this.#peers.accept(link, memberAt(nodeId, sharing)),
+      from: reliefNodesOf(sharing),
+      accept: (replyChannel, { nodeId }) =>
+        this.#peers.accept(replyChannel, memberAt(nodeId, sharing)),
     });
     served.fronts.serve(name, {
       from: new Set(sharing.fronts),
@@ -244,9 +246,9 @@ export class ReliefHost {
         },
         take: (input, nowMs) => {
           if (this.#isClosed || (input.type === "peer" && !this.#fits(input.message))) return;
-          this.#queue(engine.handle(input, nowMs), input.link);
+          this.#queue(engine.handle(input, nowMs), input.replyChannel);
         },
-        finish: () => this.#finishTurn(),
+        finish: () => this.#finishBatch(),
       },
       {
         ...{ clock, timers, maxInputs },
@@ -259,9 +261,9 @@ export class ReliefHost {
     );
   }
 
-  #queue(effects: readonly ReliefEffect[], requestLink: PeerLink | undefined): void {
+  #queue(effects: readonly ReliefEffect[], requestChannel: PeerChannel | undefined): void {
     for (const effect of effects) {
-      if (effect.type === "peer") this.#peers.send(effect.to, effect.message, requestLink);
+      if (effect.type === "peer") this.#peers.send(effect.to, effect.message, requestChannel);
       else if (effect.type === "send") this.#toFronts.add(effect.channel, effect.message);
       else if (effect.type === "close") this.#closeChannel(effect.channel);
       else this.#sendToServer(effect);
@@ -281,13 +283,13 @@ export class ReliefHost {
       .then((response) => this.#pump.later({ type: "serverResponse", id, response }));
   }
 
-  #finishTurn(): readonly never[] {
+  #finishBatch(): readonly never[] {
     if (this.#isClosed) return [];
     this.#options.file.commit();
     this.#peers.flush();
     this.#toFronts.flush();
     // The engine may hear of an epoch from another pod.
-    if (this.#engine.epoch !== this.#linkedEpoch) this.#linkMembers(this.#engine.epoch);
+    if (this.#engine.epoch !== this.#connectedEpoch) this.#connectMembers(this.#engine.epoch);
     if (this.#engine.isStopped) this.#onStopped?.();
     return [];
   }
@@ -313,18 +315,18 @@ export class ReliefHost {
     };
   }
 
-  #linkMembers(epoch: Epoch): void {
-    this.#linkedEpoch = epoch;
+  #connectMembers(epoch: Epoch): void {
+    this.#connectedEpoch = epoch;
     const others = new Set(membersOf(epoch));
     others.delete(this.#options.self);
-    this.#peers.keep(others);
+    this.#peers.setMembers(others);
     for (const member of this.#pongs.keys()) {
       if (!membersOf(epoch).has(member)) this.#pongs.delete(member);
     }
   }
 
   get #knowsTime(): boolean {
-    return this.#agreedClock.knowsMostOf(this.#engine.epoch.members);
+    return this.#agreedClock.hasQuorum(this.#engine.epoch.members);
   }
 
   #ping(): number {
@@ -332,7 +334,7 @@ export class ReliefHost {
     const { clock, wallClock } = this.#components;
     const own = { epochMs: wallClock.nowEpochMs(), growthBytes: file.growthBytes };
     this.#onPong(self, { type: "pong", sentAtMs: clock.nowMs(), ...own });
-    this.#agreedClock.keep(membersOf(this.#engine.epoch));
+    this.#agreedClock.retainOnly(membersOf(this.#engine.epoch));
     this.#peers.pingAll();
     return periodMs;
   }
@@ -340,7 +342,7 @@ export class ReliefHost {
   #onPong(from: NodeId, pong: Pong): void {
     const atMs = this.#components.clock.nowMs();
     this.#pongs.set(from, pong);
-    this.#agreedClock.heard(from, pong.epochMs, (atMs - pong.sentAtMs) / 2);
+    this.#agreedClock.observe(from, pong.epochMs, (atMs - pong.sentAtMs) / 2);
   }
 
   /** A write needs space in this pod's store, and in those of a majority. */
@@ -348,7 +350,7 @@ export class ReliefHost {
     if (this.#options.file.growthBytes < moreBytes) return true;
     const isFull = (it: NodeId): boolean =>
       (this.#pongs.get(it)?.growthBytes ?? Infinity) < moreBytes;
-    return isMajority(ringOf(this.#engine.epoch).ownersOf(partitionOf(key)).now, isFull);
+    return isMajority(ringOf(this.#engine.epoch).ownersOf(partitionOf(key)).current, isFull);
   }
 
   /**
@@ -358,10 +360,10 @@ export class ReliefHost {
   #fits(message: PeerMessage): boolean {
     const { file } = this.#options;
     if (message.type === "request" && message.request.type === "write") {
-      return file.hasRoomFor([message.request.entry]);
+      return file.hasSpaceFor([message.request.entry]);
     }
-    if (message.type !== "response" || message.answer.type !== "copied") return true;
-    return file.hasRoomFor(message.answer.entries);
+    if (message.type !== "response" || message.response.type !== "copied") return true;
+    return file.hasSpaceFor(message.response.entries);
   }
 
   /** Deletes expired records, and those that other pods own now. Returns the pause in ms. */
@@ -371,9 +373,9 @@ export class ReliefHost {
     try {
       // With a wrong clock, live records could be deleted as expired.
       const count = this.#knowsTime ? sweep.count : 0;
-      const expired = file.forgetEnded(count, this.#agreedClock.nowEpochMs());
-      owner.forgetOthers(sweep.count);
-      return expired > 0 || owner.hasOthers ? sweep.soonMs : periodMs;
+      const expired = file.purgeExpired(count, this.#agreedClock.nowEpochMs());
+      owner.purgeDisowned(sweep.count);
+      return expired > 0 || owner.hasDisowned ? sweep.soonMs : periodMs;
     } catch (error) {
       this.#components.logger.error({ err: error, tier: tier.name }, "cannot delete old records");
       return 2 * periodMs;
@@ -389,5 +391,5 @@ export class ReliefHost {
 
 function settingsOf(tier: SharedTierResource): PrimarySettings {
   const largeCalls = Math.ceil(inFlight.bytes / tier.settings.table.entrySizeBytes);
-  return { life: lifeOf(tier), maxInFlight: Math.min(inFlight.calls, largeCalls) };
+  return { lifetime: lifetimeOf(tier), maxInFlight: Math.min(inFlight.calls, largeCalls) };
 }

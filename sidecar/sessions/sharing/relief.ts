@@ -7,7 +7,7 @@ import { memberAt, type SharedTierResource, type TierState } from "../tier-state
 import { ReliefHost, type ReliefHostComponents } from "./relief-host.ts";
 
 /** The node, and the folder of its store. */
-export interface ReliefPlace {
+export interface ReliefLocation {
   readonly nodeId: string;
   /** It outlives the process. */
   readonly folder: string;
@@ -25,7 +25,7 @@ const restartMs = 1_000;
 
 /** Keeps a host running for a tier, and starts another after a failure. */
 export class Relief {
-  readonly #place: ReliefPlace;
+  readonly #location: ReliefLocation;
   readonly #components: ReliefComponents;
   #tier: SharedTierResource;
   /** Undefined after a failure, until the next start. */
@@ -37,9 +37,9 @@ export class Relief {
   #cancelCheck: () => void = () => undefined;
 
   /** @throws LMDB's error if the file cannot be opened. */
-  constructor(tier: SharedTierResource, place: ReliefPlace, components: ReliefComponents) {
+  constructor(tier: SharedTierResource, location: ReliefLocation, components: ReliefComponents) {
     this.#tier = tier;
-    this.#place = place;
+    this.#location = location;
     this.#components = components;
     this.#start();
     this.#check();
@@ -55,11 +55,11 @@ export class Relief {
   get state(): TierState {
     const { host, file } = this.#running ?? {};
     // Only an external server knows how many records it has, and its capacity.
-    const ofFile = this.#components.openServer === undefined ? file?.figures : undefined;
+    const fileStats = this.#components.openServer === undefined ? file?.stats : undefined;
     const stored = {
-      ...(ofFile ?? { entries: 0, capacity: 0 }),
+      ...(fileStats ?? { entries: 0, capacity: 0 }),
       wholeEpoch: host?.wholeEpoch,
-      figures: host?.figures,
+      stats: host?.stats,
     };
     return { name: this.#tier.name, ...stored, hits: 0, misses: 0, evictions: 0 };
   }
@@ -79,7 +79,7 @@ export class Relief {
   }
 
   #start(): void {
-    const { nodeId, folder } = this.#place;
+    const { nodeId, folder } = this.#location;
     const tier = this.#tier;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const file = new RecordFile(join(folder, `${tier.name}.mdb`));
@@ -130,7 +130,7 @@ export class Relief {
     if (host.serverProblem !== undefined) return host.serverProblem;
     if (!host.isVoting) return "this pod is still catching up with the others";
     // The conditions of the tier rely on this, and so do budgets and rollouts.
-    if (host.figures.partitionsWithoutPrimary === 0) return undefined;
+    if (host.stats.partitionsWithoutPrimary === 0) return undefined;
     return "its sessions have no primary, because too few relief pods are in sync and reach each other";
   }
 }

@@ -8,7 +8,7 @@ import type { Health, Logger, Timers, WallClock } from "../../../runtime/index.t
 import { NamedLinks } from "../../peers/named-links.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
 
-import { ownersOf, type SharedTierResource, type TierState } from "../tier-state.ts";
+import { reliefNodesOf, type SharedTierResource, type TierState } from "../tier-state.ts";
 import { channelService } from "./channel-codec.ts";
 import { peerService } from "./peer-codec.ts";
 import type { Relief, ReliefComponents } from "./relief.ts";
@@ -56,10 +56,10 @@ export class Reliefs {
     // Fronts connect to the relief pods, and those connect to each other.
     neighbourhood.want(
       channelService,
-      new Set(tiers.flatMap((tier) => [...ownersOf(tier.sharing)])),
+      new Set(tiers.flatMap((tier) => [...reliefNodesOf(tier.sharing)])),
     );
-    const kept = tiers.filter((tier) => ownersOf(tier.sharing).has(nodeId));
-    this.#configuring = this.#configuring.then(() => this.#keep(kept));
+    const ownTiers = tiers.filter((tier) => reliefNodesOf(tier.sharing).has(nodeId));
+    this.#configuring = this.#configuring.then(() => this.#reconcile(ownTiers));
     return this.#configuring;
   }
 
@@ -78,7 +78,7 @@ export class Reliefs {
     await Promise.all([...this.#reliefs.values()].map((relief) => relief.close()));
   }
 
-  async #keep(tiers: readonly SharedTierResource[]): Promise<void> {
+  async #reconcile(tiers: readonly SharedTierResource[]): Promise<void> {
     const { health, logger } = this.#components;
     const names = new Set(tiers.map(({ name }) => name));
     for (const [name, relief] of this.#reliefs) {

@@ -1,12 +1,12 @@
 /** The refusals that a program gets for the results of calls to the relief pods. */
 import type { Refusal } from "../../http/refusal.ts";
 import type { RouterResult } from "../engine/router.ts";
-import { endedSession, otherVersion, unknownSession } from "../session-refusals.ts";
+import { endedSession, versionConflict, unknownSession } from "../session-refusals.ts";
 
 type Refused = { readonly ok: false; readonly refusal: Refusal };
 
 /** @param effect a sentence on whether the call has changed anything. */
-export function sessionsAway(effect: string): Refused {
+export function sessionsUnavailable(effect: string): Refused {
   const detail = `The SessionTier's relief pods do not respond. ${effect} Try again in a second.`;
   return { ok: false, refusal: { code: "SESSIONS_AWAY", detail, retryAfterMs: 1_000 } };
 }
@@ -23,8 +23,8 @@ export const storageFull: Refused = {
 };
 
 /** No primary has carried the call out. */
-export const unavailable = sessionsAway("Nothing was changed.");
-const unknown = sessionsAway("The change may have been saved, or may still take effect.");
+export const unavailable = sessionsUnavailable("Nothing was changed.");
+const unknown = sessionsUnavailable("The change may have been saved, or may still take effect.");
 
 /**
  * The refusal for a result that is not the one that its call expects.
@@ -37,7 +37,7 @@ export function refusalOf(result: RouterResult, revoked: Refused): Refused {
     none: unknownSession,
     ended: endedSession,
     revoked,
-    conflict: otherVersion,
+    conflict: versionConflict,
     full: storageFull,
   };
   return refusals[result.reason];

@@ -7,13 +7,13 @@ import { refusal, type Result } from "../../http/refusal.ts";
 import type { RouterResult } from "../engine/router.ts";
 import { expectedStamp } from "../session-calls.ts";
 import { handlePattern, keyOfHandle } from "../session-handles.ts";
-import { SessionKeys, textOfBytes } from "../session-keys.ts";
+import { SessionKeys, toLatin1 } from "../session-keys.ts";
 import {
-  otherVersion,
+  versionConflict,
   revokedId,
   revokedSession,
   unknownSession,
-  wrongCursor,
+  invalidCursor,
 } from "../session-refusals.ts";
 import type {
   RevokedSessions,
@@ -24,7 +24,7 @@ import type {
   SessionView,
   TierSessions,
 } from "../session-service.ts";
-import { hexOf, lifeToWrite, wordsOf } from "../table/index.ts";
+import { formatHex64, resolveLifetime, parseHex64 } from "../table/index.ts";
 import type { TierHost } from "../tier-host.ts";
 import { type FrontComponents, FrontHost, type FrontOptions } from "./front-host.ts";
 import { Gateway, type GatewaySession } from "./gateway.ts";
@@ -42,7 +42,7 @@ export interface SharedTierOptions extends FrontOptions {
   readonly gatewayUrl: string | undefined;
 }
 
-const isHandle = new RegExp(handlePattern);
+const handleRegExp = new RegExp(handlePattern);
 
 const missCodes: ReadonlySet<string> = new Set(["UNKNOWN_SESSION", "SESSION_REVOKED"]);
 
@@ -67,7 +67,7 @@ export class SharedTier implements TierSessions {
   constructor(host: TierHost, options: SharedTierOptions, components: FrontComponents) {
     this.#host = host;
     this.#components = components;
-    this.#keys = new SessionKeys(wordsOf(options.hashSeed));
+    this.#keys = new SessionKeys(parseHex64(options.hashSeed));
     this.#front = new FrontHost(host, options, components);
     this.configure(options);
   }
@@ -83,8 +83,8 @@ export class SharedTier implements TierSessions {
   }
 
   /** Whether calls have found no primary for longer than a failover takes. */
-  get isAway(): boolean {
-    return this.#front.isAway;
+  get isUnavailable(): boolean {
+    return this.#front.isUnavailable;
   }
 
   /** The table counts its own hits. This counts the reads that it could not serve. */
@@ -107,10 +107,10 @@ export class SharedTier implements TierSessions {
     ifReserved = false,
   ): Promise<Result<{ readonly version: string; readonly created: boolean }>> {
     const { value, tags, expected, ttlMs, maxAgeMs } = session;
-    const checked = await this.#host.ask((table, life) => {
+    const checked = await this.#host.run((table, lifetime) => {
       table.checkSession(id, value, tags ?? []);
       // Refuses one that would outlive the tier's sessions.
-      lifeToWrite(session, life);
+      resolveLifetime(session, lifetime);
       return done;
     });
     if (!checked.ok) return checked;
@@ -125,14 +125,14 @@ export class SharedTier implements TierSessions {
     const result = await this.#front.call({ type: "write", key, session: toWrite, ifReserved }, id);
     if (result.type !== "session") return refusalOf(result, revokedId);
     this.#host.table?.count("write");
-    return { ok: true, value: { version: hexOf(result.version), created: result.isNew } };
+    return { ok: true, value: { version: formatHex64(result.version), created: result.isNew } };
   }
 
   async touch(id: string, ttlMs?: number): Promise<Result<void>> {
     const isSmall = (staleMs: number) =>
-      this.#host.ask((table, life) => ({
+      this.#host.run((table, lifetime) => ({
         ok: true,
-        value: table.isSmallTouch(id, { ttlMs, tierTtlMs: life.ttlMs, staleMs }),
+        value: table.isSmallTouch(id, { ttlMs, tierTtlMs: lifetime.ttlMs, staleMs }),
       }));
     const skipped = await isSmall(0);
     if (!skipped.ok) return skipped;
@@ -150,9 +150,9 @@ export class SharedTier implements TierSessions {
 
   async list(which: SessionsToList): Promise<Result<SessionsPage>> {
     const { tag, cursor } = which;
-    if (cursor !== undefined && !isHandle.test(cursor)) return wrongCursor;
-    const after = cursor === undefined ? undefined : textOfBytes(keyOfHandle(cursor));
-    const tier = { ttlMs: this.#host.life.ttlMs, entrySizeBytes: this.#entrySizeBytes };
+    if (cursor !== undefined && !handleRegExp.test(cursor)) return invalidCursor;
+    const after = cursor === undefined ? undefined : toLatin1(keyOfHandle(cursor));
+    const tier = { ttlMs: this.#host.lifetime.ttlMs, entrySizeBytes: this.#entrySizeBytes };
     return listTagged(this.#front, { ...which, tag: this.#tagOf(tag), cursor: after }, tier);
   }
 
@@ -160,7 +160,7 @@ export class SharedTier implements TierSessions {
     if ("tag" in which) return this.#revokeTag(which.tag);
     const ended = await ("id" in which
       ? this.#endId(which.id, true)
-      : this.#end(textOfBytes(keyOfHandle(which.handle)), true));
+      : this.#end(toLatin1(keyOfHandle(which.handle)), true));
     return ended.ok ? { ok: true, value: { revokedAtMs: Date.now() } } : ended;
   }
 
@@ -186,16 +186,16 @@ export class SharedTier implements TierSessions {
       return refusalOf(result, revokedSession);
     }
     const { value, version, expiresInMs: ttlMs } = result;
-    return { ok: true, value: { value, version: hexOf(version), ttlMs, source: "relief" } };
+    return { ok: true, value: { value, version: formatHex64(version), ttlMs, source: "relief" } };
   }
 
   #readCache(id: string, staleMs: number): Promise<Result<SessionView | undefined>> {
-    return this.#host.ask<SessionView | undefined>((table) => {
+    return this.#host.run<SessionView | undefined>((table) => {
       const value = table.getCached(id, false, staleMs);
       if (value === undefined) return done;
-      const version = hexOf(table.versionRead);
+      const version = formatHex64(table.readVersion);
       const source = staleMs === 0 ? "front" : "stale";
-      return { ok: true, value: { value, version, ttlMs: table.cachedTtlReadMs, source } };
+      return { ok: true, value: { value, version, ttlMs: table.readCachedTtlMs, source } };
     });
   }
 
@@ -220,7 +220,7 @@ export class SharedTier implements TierSessions {
         ? await this.#refusalByTags(session)
         : refusalOf(reserved, revokedId);
     const written = refused ?? (await this.write(id, session, true));
-    if (!written.ok && written !== otherVersion) return written;
+    if (!written.ok && written !== versionConflict) return written;
     // After a conflict, another pod has stored or ended the session meanwhile.
     const found = await this.#readStored(id);
     return found === unknownSession && !written.ok ? notAdmitted : found;
@@ -236,15 +236,15 @@ export class SharedTier implements TierSessions {
       return refused === unknownSession ? undefined : refused;
     };
     const reads = tags.map((tag) =>
-      this.#front.call({ type: "read", key: textOfBytes(this.#keys.ofRevocation(tag)) }),
+      this.#front.call({ type: "read", key: toLatin1(this.#keys.forRevocation(tag)) }),
     );
     return (await Promise.all(reads)).map(refusalBy).find((refused) => refused !== undefined);
   }
 
   /** The record is an empty session that lives for the tier's `ttl.absolute`. */
   async #recordRevocation(tag: string): Promise<Result<void>> {
-    const { maxAgeMs } = this.#host.life;
-    const key = textOfBytes(this.#keys.ofRevocation(tag));
+    const { maxAgeMs } = this.#host.lifetime;
+    const key = toLatin1(this.#keys.forRevocation(tag));
     const session = { value: new Uint8Array(0), ttlMs: maxAgeMs, maxAgeMs };
     const result = await this.#front.call({ type: "write", key, session });
     return result.type === "session" ? done : refusalOf(result, revokedId);
@@ -278,10 +278,10 @@ export class SharedTier implements TierSessions {
   }
 
   #keyOf(id: string): string {
-    return textOfBytes(this.#keys.of(id));
+    return toLatin1(this.#keys.forId(id));
   }
 
   #tagOf(tag: string): string {
-    return textOfBytes(this.#keys.ofTag(tag));
+    return toLatin1(this.#keys.forTag(tag));
   }
 }

@@ -7,16 +7,16 @@ import type { Result } from "../../http/refusal.ts";
 import type { SessionResult } from "../engine/messages.ts";
 import { lastUsedAtMs, maxPageBytes } from "../listed-sessions.ts";
 import { handleOf } from "../session-handles.ts";
-import { bytesOfText } from "../session-keys.ts";
+import { fromLatin1 } from "../session-keys.ts";
 import type { ListedSession, SessionsPage, SessionsToList } from "../session-service.ts";
 import type { FrontHost } from "./front-host.ts";
-import { sessionsAway } from "./result-refusals.ts";
+import { sessionsUnavailable } from "./result-refusals.ts";
 
 /** The calls of one list or revocation in flight, and their values. Others wait behind them. */
 const inFlight = { calls: 32, bytes: 1_048_576 } as const;
 
-const listFailed = sessionsAway("The list may be incomplete, so none is returned.");
-const revocationFailed = sessionsAway("Some sessions of the tag may have been revoked.");
+const listFailed = sessionsUnavailable("The list may be incomplete, so none is returned.");
+const revocationFailed = sessionsUnavailable("Some sessions of the tag may have been revoked.");
 
 /** @param which Its tag and cursor must be in the form that the relief pods use. */
 export async function listTagged(
@@ -84,12 +84,12 @@ async function* keysOf(
 function listed(key: string, session: SessionResult, tierTtlMs: number): ListedSession {
   const nowMs = Date.now();
   const { value, ageMs, expiresInMs, ownTtlMs: ttlMs = tierTtlMs } = session;
-  const times = { beganAtMs: nowMs - ageMs, endsAtMs: nowMs + expiresInMs, ttlMs };
+  const times = { createdAtMs: nowMs - ageMs, expiresAtMs: nowMs + expiresInMs, ttlMs };
   return {
-    handle: handleOf(bytesOfText(key)),
-    createdAtMs: times.beganAtMs,
+    handle: handleOf(fromLatin1(key)),
+    createdAtMs: times.createdAtMs,
     lastUsedAtMs: lastUsedAtMs(times, nowMs),
-    expiresAtMs: times.endsAtMs,
+    expiresAtMs: times.expiresAtMs,
     value: value && Buffer.from(value.buffer, value.byteOffset, value.length),
   };
 }

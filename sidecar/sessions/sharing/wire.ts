@@ -1,7 +1,7 @@
 /** The fields of the binary messages about sessions. channel-codec.ts describes their format. */
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
 import type { SessionRecord } from "../../ring/engine/index.ts";
-import { keyBytes, recordOf, recordSize, writeRecord } from "../../store/record-bytes.ts";
+import { keyBytes, decodeRecord, recordSize, writeRecord } from "../../store/record-bytes.ts";
 import { tableLimits } from "../table/index.ts";
 
 /** A tag is a hash of this size. */
@@ -58,26 +58,26 @@ export class Writer {
   }
 
   /** For so few characters a loop is faster than `Buffer.write`. */
-  text(text: string, sizeBytes: number): void {
+  latin1(latin1: string, sizeBytes: number): void {
     const at = this.#skip(sizeBytes);
     for (let index = 0; index < sizeBytes; index += 1) {
-      this.#bytes[at + index] = text.charCodeAt(index);
+      this.#bytes[at + index] = latin1.charCodeAt(index);
     }
   }
 
-  optionalText(text: string | undefined, sizeBytes: number): void {
-    this.flag(text !== undefined);
-    if (text !== undefined) this.text(text, sizeBytes);
+  optionalLatin1(latin1: string | undefined, sizeBytes: number): void {
+    this.flag(latin1 !== undefined);
+    if (latin1 !== undefined) this.latin1(latin1, sizeBytes);
   }
 
   tags(tags: readonly string[]): void {
     this.byte(tags.length);
-    for (const tag of tags) this.text(tag, tagBytes);
+    for (const tag of tags) this.latin1(tag, tagBytes);
   }
 
   keys(keys: readonly string[]): void {
     this.word(keys.length);
-    for (const key of keys) this.text(key, keyBytes);
+    for (const key of keys) this.latin1(key, keyBytes);
   }
 
   partitions(partitions: readonly number[]): void {
@@ -145,23 +145,23 @@ export class Reader {
     return { low: this.word(), high: this.word() };
   }
 
-  text(sizeBytes: number): string {
+  latin1(sizeBytes: number): string {
     const at = this.#skip(sizeBytes);
     return this.#bytes.toString("latin1", at, at + sizeBytes);
   }
 
-  optionalText(sizeBytes: number): string | undefined {
-    return this.flag() ? this.text(sizeBytes) : undefined;
+  optionalLatin1(sizeBytes: number): string | undefined {
+    return this.flag() ? this.latin1(sizeBytes) : undefined;
   }
 
   tags(): string[] {
     const count = this.byte();
     if (count > tableLimits.maxTags) malformed();
-    return this.#list(count, () => this.text(tagBytes));
+    return this.#list(count, () => this.latin1(tagBytes));
   }
 
   keys(): string[] {
-    return this.list(() => this.text(keyBytes));
+    return this.list(() => this.latin1(keyBytes));
   }
 
   partitions(): number[] {
@@ -177,7 +177,7 @@ export class Reader {
   }
 
   record(): SessionRecord {
-    return recordOf(this.value(Infinity)) ?? malformed();
+    return decodeRecord(this.value(Infinity)) ?? malformed();
   }
 
   /** A whole number from 0 to `max`, sent as a double. */

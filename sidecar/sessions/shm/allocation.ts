@@ -4,9 +4,9 @@
  * free space is checked before each step.
  */
 import { statfsSync } from "node:fs";
-import { allocate, refused } from "./libc.ts";
-import { memoryRoom } from "./memory-room.ts";
-import { NoRoomError } from "./shm-error.ts";
+import { allocate, syscallError } from "./libc.ts";
+import { availableMemory } from "./available-memory.ts";
+import { NoSpaceError } from "./shm-error.ts";
 
 /** The size of one step. */
 const stepBytes = 16 * 1_048_576;
@@ -16,19 +16,19 @@ const marginBytes = 4 * 1_048_576;
 const noSpace = 28;
 
 /** Measures the space that is available for a table. */
-export interface Rooms {
+export interface FreeSpace {
   /** The free bytes of the file's volume. */
   volumeBytes(descriptor: number): number;
   /** The bytes that the container may still use. */
   memoryBytes(): number;
 }
 
-const realRooms: Rooms = {
+const realFreeSpace: FreeSpace = {
   volumeBytes: (descriptor) => {
     const { bavail, bsize } = statfsSync(`/proc/self/fd/${String(descriptor)}`);
     return bavail * bsize;
   },
-  memoryBytes: () => memoryRoom(),
+  memoryBytes: () => availableMemory(),
 };
 
 /**
@@ -39,40 +39,41 @@ const realRooms: Rooms = {
 export async function allocateFile(
   descriptor: number,
   totalBytes: number,
-  rooms: Rooms = realRooms,
+  freeSpace: FreeSpace = realFreeSpace,
 ): Promise<void> {
   for (let offset = 0; offset < totalBytes; offset += stepBytes) {
     // Check the whole remainder, so that a table that cannot fit fails before it uses up memory.
-    const missing = totalBytes - offset;
-    const volumeBytes = rooms.volumeBytes(descriptor);
-    if (volumeBytes < missing) throw volumeTooSmall(totalBytes, volumeBytes + offset);
-    const memoryBytes = rooms.memoryBytes();
-    if (memoryBytes - marginBytes < missing) throw memoryTooSmall(totalBytes, memoryBytes + offset);
-    const errno = await allocate(descriptor, offset, Math.min(stepBytes, missing));
+    const remaining = totalBytes - offset;
+    const volumeBytes = freeSpace.volumeBytes(descriptor);
+    if (volumeBytes < remaining) throw volumeTooSmall(totalBytes, volumeBytes + offset);
+    const memoryBytes = freeSpace.memoryBytes();
+    if (memoryBytes - marginBytes < remaining)
+      throw memoryTooSmall(totalBytes, memoryBytes + offset);
+    const errno = await allocate(descriptor, offset, Math.min(stepBytes, remaining));
     if (errno === noSpace) throw volumeTooSmall(totalBytes, volumeBytes + offset);
-    if (errno !== 0) throw refused(`allocating ${String(totalBytes)} bytes`, errno);
+    if (errno !== 0) throw syscallError(`allocating ${String(totalBytes)} bytes`, errno);
   }
 }
 
-function volumeTooSmall(needed: number, free: number): NoRoomError {
-  return new NoRoomError(
+function volumeTooSmall(needed: number, free: number): NoSpaceError {
+  return new NoSpaceError(
     "VOLUME_TOO_SMALL",
-    `the table needs ${inMib(needed)} of shared memory, but only ${inMib(free)} are free. ` +
+    `the table needs ${formatMib(needed)} of shared memory, but only ${formatMib(free)} are free. ` +
       "Make the volume larger, or the table smaller",
     needed - free,
   );
 }
 
-function memoryTooSmall(needed: number, free: number): NoRoomError {
-  return new NoRoomError(
+function memoryTooSmall(needed: number, free: number): NoSpaceError {
+  return new NoSpaceError(
     "MEMORY_LIMIT_TOO_SMALL",
-    `the table needs ${inMib(needed)} of memory and ${inMib(marginBytes)} must stay free, ` +
-      `but the container may use only ${inMib(free)} more. Raise its memory limit, or make the ` +
+    `the table needs ${formatMib(needed)} of memory and ${formatMib(marginBytes)} must stay free, ` +
+      `but the container may use only ${formatMib(free)} more. Raise its memory limit, or make the ` +
       "table smaller",
     needed + marginBytes - free,
   );
 }
 
-function inMib(bytes: number): string {
+function formatMib(bytes: number): string {
   return `${(bytes / 1_048_576).toFixed(1)} MiB`;
 }

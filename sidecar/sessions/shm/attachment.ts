@@ -20,7 +20,7 @@ import type { ProcessSlot } from "./process-slots.ts";
 import type { OpenGeneration } from "./table-files.ts";
 
 /** The locks that one `check` scans for stale owners. */
-const locksInOneGo = 16_384;
+const locksPerCheck = 16_384;
 
 /** One generation of a table, mapped into this process. */
 export class Attachment {
@@ -33,7 +33,7 @@ export class Attachment {
   readonly tag: TableKey;
   readonly #memory: TableMemory;
   readonly #mapping: Mapping;
-  readonly #isReader: boolean;
+  readonly #isReadOnly: boolean;
   #nextLock = 0;
 
   /**
@@ -48,9 +48,9 @@ export class Attachment {
     const { header, descriptor } = generation;
     this.header = header;
     this.layout = layoutOf(header.geometry);
-    this.#isReader = slot === undefined;
+    this.#isReadOnly = slot === undefined;
     try {
-      this.#mapping = mapFile(descriptor, this.layout.fileBytes, !this.#isReader);
+      this.#mapping = mapFile(descriptor, this.layout.fileBytes, !this.#isReadOnly);
     } finally {
       // The mapping outlives the descriptor.
       closeSync(descriptor);
@@ -65,7 +65,7 @@ export class Attachment {
       slot: slot?.number ?? -1,
       // A read-only process cannot repair, so it assumes that every lock holder is alive.
       liveness: slot ?? { isAlive: () => true },
-      newBytes,
+      allocateSlab,
       machineClock,
       clock: { nowMs: () => performance.now() },
       onCorrupt: () => {
@@ -74,7 +74,7 @@ export class Attachment {
     });
     if (slot === undefined) return;
     this.table.repairOwn(0, Number.POSITIVE_INFINITY);
-    this.table.counters.begin(process.pid);
+    this.table.counters.setProcessId(process.pid);
   }
 
   /** Whether this generation is neither retired nor corrupt. */
@@ -102,12 +102,12 @@ export class Attachment {
    * it periodically between operations, when this process holds no lock.
    */
   check(): void {
-    if (this.#isReader || !this.isReady) return;
+    if (this.#isReadOnly || !this.isReady) return;
     const read = readHeader(this.#memory, this.layout.fileBytes);
     // Geometry, seed and id must never change: a process that attached later would miss entries.
     if (!read.ok || !isDeepStrictEqual(read.header, this.header)) markCorrupt(this.#memory);
-    this.table.repairOwn(this.#nextLock, locksInOneGo);
-    this.#nextLock += locksInOneGo;
+    this.table.repairOwn(this.#nextLock, locksPerCheck);
+    this.#nextLock += locksPerCheck;
     if (this.#nextLock >= this.layout.sets + 1) this.#nextLock = 0;
   }
 
@@ -118,7 +118,7 @@ export class Attachment {
 }
 
 /** Values share a slab, so transferring one to a stream or thread must not detach the others. */
-function newBytes(byteLength: number): Buffer {
+function allocateSlab(byteLength: number): Buffer {
   const bytes = Buffer.allocUnsafeSlow(byteLength);
   markAsUntransferable(bytes.buffer);
   return bytes;

@@ -7,11 +7,11 @@
  */
 export { tryLockFile } from "./libc.ts";
 export {
-  type DepartureListener,
+  type RemovalListener,
   type SessionToWrite,
   SharedTable,
 } from "./shared-table.ts";
-export { NoRoomError, ShmError, type ShmErrorCode } from "./shm-error.ts";
+export { NoSpaceError, ShmError, type ShmErrorCode } from "./shm-error.ts";
 export {
   type AttachedProcess,
   type RemovedTable,
@@ -20,4 +20,4 @@ export {
   type TableReport,
 } from "./table-report.ts";
 export type { SharedTableOptions } from "./table-opener.ts";
-export { whenFree } from "./when-free.ts";
+export { retryWhileBusy } from "./retry-while-busy.ts";

@@ -26,7 +26,7 @@ type AsyncCall<First> = (
 ) => void;
 
 /** The functions, from whichever C library the process has loaded. */
-interface Calls {
+interface Libc {
   /** Descriptor, offset, length. */
   readonly allocate: AsyncCall<number>;
   /** Address, length, advice. */
@@ -38,17 +38,17 @@ interface Calls {
   readonly byteLock: unknown;
 }
 
-let found: Calls | undefined;
+let loaded: Libc | undefined;
 /** The mappings of this thread. */
 const mappings = new Set<Mapping>();
 
 /** Resolves the functions on first use, so that importing this module has no effect. */
-function calls(): Calls {
-  found ??= findCalls();
-  return found;
+function getLibc(): Libc {
+  loaded ??= loadLibc();
+  return loaded;
 }
 
-function findCalls(): Calls {
+function loadLibc(): Libc {
   // The kernel unmaps when a process exits, but not when one of its threads does.
   if (!isMainThread) process.on("exit", () => mappings.forEach((mapping) => mapping.close()));
   const libc = koffi.load(null);
@@ -81,9 +81,9 @@ const lockExclusiveNow = 2 | 4;
 /** `EAGAIN` and `EACCES`. POSIX allows either. */
 const lockedByOther = { again: 11, denied: 13 } as const;
 const mapFailed = 0xffff_ffff_ffff_ffffn;
-const collapse = 25;
+const madviseCollapse = 25;
 /** A huge page replaces 512 normal ones. */
-const largePageBytes = 2_097_152;
+const hugePageBytes = 2_097_152;
 
 /** A memory-mapped file. */
 export interface Mapping {
@@ -92,7 +92,7 @@ export interface Mapping {
    * Moves the file into huge pages for all processes, if the kernel has any (`MADV_COLLAPSE`, Linux
    * 6.1). Random reads then have fewer TLB misses. The content is unchanged.
    */
-  useLargePages(): Promise<void>;
+  useHugePages(): Promise<void>;
   /** Unmaps the file, and detaches all views of the buffer. */
   close(): void;
 }
@@ -104,15 +104,15 @@ export interface Mapping {
  * @param isWritable If false, a store into the mapping kills the process.
  * @throws {ShmError} `FILE_REFUSED`.
  */
-export function mapFile(descriptor: number, length: number, isWritten: boolean): Mapping {
-  const at = mapAligned(descriptor, length, isWritten ? protection.readWrite : protection.read);
+export function mapFile(descriptor: number, length: number, isWritable: boolean): Mapping {
+  const at = mapAligned(descriptor, length, isWritable ? protection.readWrite : protection.read);
   const buffer = koffi.view(at, length);
   const mapping: Mapping = {
     buffer,
-    useLargePages: () =>
+    useHugePages: () =>
       new Promise((resolve) => {
         // Errors are ignored: the memory works without huge pages.
-        calls().advise(at, length - (length % largePageBytes), collapse, () => {
+        getLibc().advise(at, length - (length % hugePageBytes), madviseCollapse, () => {
           resolve();
         });
       }),
@@ -120,7 +120,7 @@ export function mapFile(descriptor: number, length: number, isWritten: boolean):
       if (!mappings.delete(mapping)) return;
       // Detach the views first, because an access after `munmap` would kill the process.
       buffer.transfer(0);
-      calls().unmap(at, length);
+      getLibc().unmap(at, length);
     },
   };
   mappings.add(mapping);
@@ -129,15 +129,15 @@ export function mapFile(descriptor: number, length: number, isWritten: boolean):
 
 /** Huge pages are only used at addresses that are aligned to their size. */
 function mapAligned(descriptor: number, length: number, rights: number): bigint {
-  const { map, unmap } = calls();
+  const { map, unmap } = getLibc();
   const mapAt = (wanted: bigint | null): bigint => {
     const at = map(wanted, length, rights, mapShared, descriptor, 0);
-    if (at === mapFailed) throw refused(`mapping ${String(length)} bytes`, koffi.errno());
+    if (at === mapFailed) throw syscallError(`mapping ${String(length)} bytes`, koffi.errno());
     return at;
   };
   const at = mapAt(null);
-  const excess = at % BigInt(largePageBytes);
-  if (length < largePageBytes || excess === 0n) return at;
+  const excess = at % BigInt(hugePageBytes);
+  if (length < hugePageBytes || excess === 0n) return at;
   unmap(at, length);
   // This is only a hint. If the address is taken, the kernel chooses another.
   return mapAt(at - excess);
@@ -149,9 +149,9 @@ function mapAligned(descriptor: number, length: number, rights: number): bigint 
  */
 export function allocate(descriptor: number, offset: number, length: number): Promise<number> {
   return new Promise((resolve, reject) => {
-    calls().allocate(descriptor, offset, length, (error, errno) => {
+    getLibc().allocate(descriptor, offset, length, (error, errno) => {
       if (error === null || error === undefined) resolve(errno);
-      else reject(refused("allocating", undefined, error));
+      else reject(syscallError("allocating", undefined, error));
     });
   });
 }
@@ -162,7 +162,7 @@ export function allocate(descriptor: number, offset: number, length: number): Pr
  * @throws {ShmError} `FILE_REFUSED`.
  */
 export function tryLockFile(descriptor: number): boolean {
-  return isLockGiven(calls().lockFile(descriptor, lockExclusiveNow));
+  return wasLockGranted(getLibc().lockFile(descriptor, lockExclusiveNow));
 }
 
 /**
@@ -170,26 +170,26 @@ export function tryLockFile(descriptor: number): boolean {
  * `tryLockFile`.
  */
 export function tryLockByte(descriptor: number, byte: number): boolean {
-  const { control, byteLock } = calls();
-  return isLockGiven(control(descriptor, command.setLock, byteLock, lockOn(byte)));
+  const { control, byteLock } = getLibc();
+  return wasLockGranted(control(descriptor, command.setLock, byteLock, lockOn(byte)));
 }
 
 /** Other errors, such as a file system without locks, do not mean that the lock is held. */
-function isLockGiven(result: number): boolean {
+function wasLockGranted(result: number): boolean {
   if (result === 0) return true;
   const errno = koffi.errno();
   if (errno === lockedByOther.again || errno === lockedByOther.denied) return false;
-  throw refused("locking", errno);
+  throw syscallError("locking", errno);
 }
 
 /**
  * Whether another open file description has locked a byte. This descriptor's own lock is not seen.
  */
 export function isByteLocked(descriptor: number, byte: number): boolean {
-  const { control, byteLock } = calls();
+  const { control, byteLock } = getLibc();
   const lock = lockOn(byte);
   if (control(descriptor, command.getLock, byteLock, lock) !== 0) {
-    throw refused("asking for a lock", koffi.errno());
+    throw syscallError("asking for a lock", koffi.errno());
   }
   return lock.l_type !== lockType.none;
 }
@@ -202,7 +202,7 @@ function lockOn(byte: number): ByteLock {
  * Describes a failed system call.
  * @param errno Positive, as in the C library.
  */
-export function refused(what: string, errno: number | undefined, cause?: unknown): ShmError {
+export function syscallError(what: string, errno: number | undefined, cause?: unknown): ShmError {
   const known = errno === undefined ? undefined : getSystemErrorMap().get(-errno);
   const why = known === undefined ? `error ${String(errno ?? "unknown")}` : known[1];
   return new ShmError("FILE_REFUSED", `${what} failed: ${why}`, { cause });

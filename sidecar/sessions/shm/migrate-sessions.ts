@@ -5,7 +5,7 @@ import type { Attachment } from "./attachment.ts";
 import { ShmError } from "./shm-error.ts";
 
 /** How long to wait for a process that is paused in the middle of a write. */
-const drainWaitMs = 2_000;
+const drainTimeoutMs = 2_000;
 /** The event loop runs after about this many bytes of slots were copied. */
 const batchBytes = 1_048_576;
 
@@ -24,23 +24,23 @@ export async function migrateSessions(source: Attachment, target: Attachment): P
     hasSameSeed: isDeepStrictEqual(source.header.seed, target.header.seed),
   };
   const { sets, fileBytes } = source.layout;
-  const setsOfBatch = Math.ceil((sets * batchBytes) / fileBytes);
+  const setsPerBatch = Math.ceil((sets * batchBytes) / fileBytes);
   const nowMs = Date.now();
   for (let set = 0; set < sets; set += 1) {
     source.table.migration.copySet(set, into, nowMs);
-    if ((set + 1) % setsOfBatch === 0) await nextTurn();
+    if ((set + 1) % setsPerBatch === 0) await nextTurn();
   }
 }
 
 async function drain({ table, layout }: Attachment): Promise<void> {
-  const endMs = performance.now() + drainWaitMs;
+  const endMs = performance.now() + drainTimeoutMs;
   for (let set = 0; set <= layout.sets; set += 1) {
     while (!table.migration.isDrained(set)) {
       if (performance.now() >= endMs) {
         throw new ShmError(
           "TABLE_BUSY",
           "the sessions cannot move to a table with the new sizes, because another process has " +
-            `held a lock for ${String(drainWaitMs)} ms and is paused. The old table stays in use: ` +
+            `held a lock for ${String(drainTimeoutMs)} ms and is paused. The old table stays in use: ` +
             "try again",
         );
       }

@@ -17,7 +17,7 @@ const sharedMode = 0o660;
 const privateMode = 0o600;
 
 /** A symbolic link could lead to any file, and opening a pipe would block. */
-const asItIs = constants.O_NOFOLLOW | constants.O_NONBLOCK;
+const noFollowFlags = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 /**
  * Opens a file for reading and writing, and creates it if it is missing. It uses `node:fs`, whose
@@ -27,21 +27,21 @@ const asItIs = constants.O_NOFOLLOW | constants.O_NONBLOCK;
  * @returns The descriptor.
  * @throws {ShmError} `FILE_REFUSED` if another user owns it. Also Node's file system errors.
  */
-export function openShared(file: string, isAnybodys = false): number {
+export function openShared(file: string, allowsAnyOwner = false): number {
   try {
-    return makeShared(file);
+    return createShared(file);
   } catch (error) {
-    if (!isCode(error, "EEXIST")) throw error;
+    if (!hasErrorCode(error, "EEXIST")) throw error;
   }
-  const descriptor = openAsItIs(file, true);
+  const descriptor = openNoFollow(file, true);
   const stats = fstatSync(descriptor);
-  const isAllowed = isAnybodys || (isOurs(stats, file) && !isOpenToOthers(stats));
+  const isAllowed = allowsAnyOwner || (isTrusted(stats, file) && !isOpenToOthers(stats));
   if (stats.isFile() && isAllowed) return descriptor;
   closeSync(descriptor);
   throw new ShmError(
     "FILE_REFUSED",
     stats.isFile()
-      ? `${file} belongs to another user, or other users can open it; ${ownFolder}`
+      ? `${file} belongs to another user, or other users can open it; ${ownFolderRemedy}`
       : `${file} is not a file. Remove it`,
   );
 }
@@ -50,21 +50,21 @@ export function openShared(file: string, isAnybodys = false): number {
  * Opens an existing file.
  * @throws Node's errors, `ELOOP` for a symbolic link.
  */
-export function openAsItIs(file: string, isWritable: boolean): number {
-  return openSync(file, (isWritable ? constants.O_RDWR : constants.O_RDONLY) | asItIs);
+export function openNoFollow(file: string, isWritable: boolean): number {
+  return openSync(file, (isWritable ? constants.O_RDWR : constants.O_RDONLY) | noFollowFlags);
 }
 
 /**
  * Whether a file belongs to this user or to one of its groups. In a world-writable folder anyone
  * could have planted it, so only this user's own files are trusted there.
  */
-export function isOurs({ uid, gid }: Stats, file: string): boolean {
+export function isTrusted({ uid, gid }: Stats, file: string): boolean {
   if (uid === process.geteuid?.()) return true;
-  return !isInEverybodys(file) && process.getgroups?.().includes(gid) === true;
+  return !isInWorldWritableFolder(file) && process.getgroups?.().includes(gid) === true;
 }
 
 /** Whether the file's folder is world-writable, as /dev/shm is. */
-function isInEverybodys(file: string): boolean {
+function isInWorldWritableFolder(file: string): boolean {
   const folder = statSync(dirname(file), { throwIfNoEntry: false });
   return folder !== undefined && (folder.mode & 0o002) !== 0;
 }
@@ -78,32 +78,32 @@ export function isOpenToOthers({ mode }: Stats): boolean {
  * Creates a file.
  * @throws Node's errors, `EEXIST` if it exists.
  */
-export function makeShared(file: string): number {
+export function createShared(file: string): number {
   const { O_CREAT, O_EXCL, O_RDWR } = constants;
-  const mode = isInEverybodys(file) ? privateMode : sharedMode;
+  const mode = isInWorldWritableFolder(file) ? privateMode : sharedMode;
   const descriptor = openSync(file, O_CREAT | O_EXCL | O_RDWR, mode);
   // The mode of `open` was reduced by the umask.
   fchmodSync(descriptor, mode);
   return descriptor;
 }
 
-const ownFolder = "use a folder that belongs to the user or group of the programs";
+const ownFolderRemedy = "use a folder that belongs to the user or group of the programs";
 
 /** The remedy for each of Node's error codes. */
 const remedies: Readonly<Record<string, string>> = {
   ENOENT: "create the folder first",
-  EACCES: ownFolder,
-  EPERM: ownFolder,
+  EACCES: ownFolderRemedy,
+  EPERM: ownFolderRemedy,
 };
 
 /** Converts a file system error to `FILE_REFUSED`. Other errors are returned unchanged. */
-export function fileRefused(error: unknown): unknown {
+export function wrapFileError(error: unknown): unknown {
   if (!(error instanceof Error && "syscall" in error && "code" in error)) return error;
   const remedy = remedies[String(error.code)] ?? "correct that, or use another path";
   return new ShmError("FILE_REFUSED", `${error.message}; ${remedy}`, { cause: error });
 }
 
 /** Whether `error` is a Node error with this code. */
-export function isCode(error: unknown, code: string): boolean {
+export function hasErrorCode(error: unknown, code: string): boolean {
   return error instanceof Error && "code" in error && error.code === code;
 }

@@ -6,13 +6,13 @@
 import { closeSync, existsSync } from "node:fs";
 import { type Liveness, processSlots } from "../table/index.ts";
 import { isByteLocked, tryLockByte } from "./libc.ts";
-import { openAsItIs, openShared } from "./open-shared.ts";
+import { openNoFollow, openShared } from "./open-shared.ts";
 import { ShmError } from "./shm-error.ts";
 
 /** Returns the slots that are held now. */
 export function heldSlots(file: string): number[] {
   if (!existsSync(file)) return [];
-  const descriptor = openAsItIs(file, false);
+  const descriptor = openNoFollow(file, false);
   try {
     const slots = Array.from({ length: processSlots }, (_, slot) => slot);
     return slots.filter((slot) => isByteLocked(descriptor, slot));
@@ -37,7 +37,7 @@ export class ProcessSlot implements Liveness {
    * @param file Is created if it is missing.
    * @throws {ShmError} `NO_SLOT_FREE`, `FILE_REFUSED`. Also Node's file system errors.
    */
-  static take(file: string): ProcessSlot {
+  static acquire(file: string): ProcessSlot {
     const descriptor = openShared(file);
     try {
       for (let number = 0; number < processSlots; number += 1) {

@@ -2,30 +2,30 @@ import {
   busy,
   type Cache,
   capacityOf,
-  type Counted,
+  type CounterName,
   counter,
   type Counts,
-  type Departure,
-  type EntriesPart,
-  type Found,
+  type RemovalReason,
+  type EntryPage,
+  type ReadResult,
   type full,
   type HashSeed,
   type NewEntry,
   type SessionToCache,
   type Stamp,
-  touchedPart,
-  type WantedEntries,
-  type Written,
-  type WrittenLife,
+  minTouchFraction,
+  type EntryPageRequest,
+  type WriteResult,
+  type WriteLifetime,
 } from "../table/index.ts";
 import { maxDurationMs } from "../../../runtime/duration.ts";
 import { driftFactor } from "../engine/timing.ts";
 import type { Attachment } from "./attachment.ts";
 import { ShmError } from "./shm-error.ts";
-import { type Outdated, type SharedTableOptions, TableOpener } from "./table-opener.ts";
+import { type OutdatedTable, type SharedTableOptions, TableOpener } from "./table-opener.ts";
 
 /** A session to be written. */
-export interface SessionToWrite extends WrittenLife {
+export interface SessionToWrite extends WriteLifetime {
   readonly value: Uint8Array;
   /** The tags by which it can be revoked, 0 … 4. Absent: those of the session that it replaces. */
   readonly tags?: readonly string[] | undefined;
@@ -37,14 +37,14 @@ export interface SessionToWrite extends WrittenLife {
 }
 
 /** Called for each entry that this process removes. It must not throw. */
-export type DepartureListener = (id: string, reason: Departure) => void;
+export type RemovalListener = (id: string, reason: RemovalReason) => void;
 
 /** How often the cached time is refreshed and the table is checked. */
 const tickMs = 500;
 /** The sets that the table's creator sweeps in each tick. */
-const setsOfTick = 1_024;
+const setsPerTick = 1_024;
 /** For an expiry that is further away than this, the cached time is exact enough. */
-const farMs = 4 * tickMs;
+const cachedClockMarginMs = 4 * tickMs;
 
 /** A touch of a cached session. */
 export interface CachedTouch {
@@ -66,7 +66,7 @@ export class SharedTable {
   #attachment: Attachment;
   #reopening: Promise<void> | undefined;
   #nowMs = Date.now();
-  #listener: DepartureListener | undefined;
+  #listener: RemovalListener | undefined;
   #isClosed = false;
 
   private constructor(options: SharedTableOptions, opener: TableOpener, attachment: Attachment) {
@@ -75,8 +75,8 @@ export class SharedTable {
     this.#tick = setInterval(() => {
       this.#nowMs = Date.now();
       this.#attachment.check();
-      if (this.isMigrating && !opener.isReader) void opener.thawIfAbandoned(this.#attachment);
-      if (options.isMaker === true) this.#sweep();
+      if (this.isMigrating && !opener.isReadOnly) void opener.thawIfAbandoned(this.#attachment);
+      if (options.isCreator === true) this.#sweep();
       if (!this.#attachment.isReady) this.#reopenSoon();
     }, tickMs);
     this.#tick.unref();
@@ -102,13 +102,13 @@ export class SharedTable {
   }
 
   /** Why the table in use is not the requested one. Undefined if it is. */
-  get outdated(): Outdated | undefined {
+  get outdated(): OutdatedTable | undefined {
     return this.#opener.outdated;
   }
 
   /** Replaces an outdated table with the requested one, if there is enough memory now. */
-  async makeWanted(): Promise<void> {
-    if (this.outdated !== undefined && !this.#isClosed) await this.#opener.makeWanted();
+  async createRequested(): Promise<void> {
+    if (this.outdated !== undefined && !this.#isClosed) await this.#opener.createRequested();
   }
 
   /** Why the table is gone and could not be reopened. Calls return `busy` meanwhile. */
@@ -136,18 +136,19 @@ export class SharedTable {
    * was paused.
    * @param isView If true, the value is only valid until the next call.
    */
-  get(id: string, isView = false): Found<Buffer> {
+  get(id: string, isView = false): ReadResult<Buffer> {
     const attachment = this.#attachment;
-    if (!attachment.isReady) return this.#busySince();
+    if (!attachment.isReady) return this.#reopenAndReportBusy();
     const { table, key } = attachment;
-    key.take(id);
-    const askedMs = this.#nowMs;
-    const value = table.get(key, askedMs, isView);
+    key.load(id);
+    const cachedNowMs = this.#nowMs;
+    const value = table.get(key, cachedNowMs, isView);
     // If the clock was set back, the cached time makes new sessions look expired.
-    const isSetBack = value === undefined && this.#readClock() < askedMs;
+    const isSetBack = value === undefined && this.#readClock() < cachedNowMs;
     if (isSetBack) return table.get(key, this.#nowMs, isView);
-    if (typeof value !== "object" || table.endRead - this.#nowMs > farMs) return value;
-    return table.endRead > this.#readClock() ? value : undefined;
+    if (typeof value !== "object" || table.readExpiresAtMs - this.#nowMs > cachedClockMarginMs)
+      return value;
+    return table.readExpiresAtMs > this.#readClock() ? value : undefined;
   }
 
   /** Whether the last `set` created a session, and did not replace one. */
@@ -156,14 +157,14 @@ export class SharedTable {
   }
 
   /** The version of the session that was read last. */
-  get versionRead(): Stamp {
-    return this.#attachment.table.versionRead;
+  get readVersion(): Stamp {
+    return this.#attachment.table.readVersion;
   }
 
   /** The remaining lifetime of the session that `get` returned last, at most 100 years. */
-  get ttlReadMs(): number {
-    const restMs = this.#attachment.table.endRead - this.#readClock();
-    return Math.min(Math.max(0, restMs), maxDurationMs);
+  get readTtlMs(): number {
+    const remainingMs = this.#attachment.table.readExpiresAtMs - this.#readClock();
+    return Math.min(Math.max(0, remainingMs), maxDurationMs);
   }
 
   /**
@@ -171,21 +172,21 @@ export class SharedTable {
    * @returns The new version.
    * @throws {TableError} `KEY_REFUSED`, `ENTRY_TOO_LARGE`, `TOO_MANY_TAGS`. {ShmError} `READ_ONLY`.
    */
-  set(id: string, session: SessionToWrite): Written {
+  set(id: string, session: SessionToWrite): WriteResult {
     return this.#write((attachment, nowMs) => {
       const { table, key, tag } = attachment;
       const entry: NewEntry = {
         value: session.value,
         expiresAtMs: nowMs + Math.min(session.ttlMs, session.maxAgeMs),
         hardExpiresAtMs: nowMs + session.maxAgeMs,
-        keepsHardEnd: session.keepsEnd,
+        keepsHardExpiry: session.keepsHardExpiry,
         ownTtlMs: session.keepsTtl ? undefined : session.ttlMs,
         tags: session.tags?.map((text) => {
-          tag.take(text);
+          tag.load(text);
           return tag.asTag;
         }),
       };
-      key.take(id);
+      key.load(id);
       return table.set(key, entry, nowMs, session.expected);
     });
   }
@@ -193,7 +194,7 @@ export class SharedTable {
   /** Returns whether the session existed. Throws like `set`. */
   delete(id: string): boolean | typeof busy {
     return this.#write(({ table, key }, nowMs) => {
-      key.take(id);
+      key.load(id);
       return table.delete(key, nowMs);
     });
   }
@@ -205,7 +206,7 @@ export class SharedTable {
    */
   touch(id: string, ttlMs: number, keepsTtl = false): boolean | typeof busy {
     return this.#write(({ table, key }, nowMs) => {
-      key.take(id);
+      key.load(id);
       return table.touch(key, ttlMs, nowMs, keepsTtl);
     });
   }
@@ -217,7 +218,7 @@ export class SharedTable {
    */
   revoke(id: string, maxAgeMs: number): number | typeof busy | typeof full {
     return this.#write(({ table, key }, nowMs) => {
-      key.take(id);
+      key.load(id);
       return table.revoke(key, nowMs + maxAgeMs, nowMs);
     });
   }
@@ -228,25 +229,25 @@ export class SharedTable {
    */
   revokeTag(text: string): number | typeof busy | typeof full {
     return this.#write(({ table, tag }, nowMs) => {
-      tag.take(text);
+      tag.load(text);
       return table.revokeTag(tag.asTag, nowMs);
     });
   }
 
   /** Lists a page of the entries that have a tag. One call scans a few thousand sets. */
-  tagged(text: string, wanted: WantedEntries): EntriesPart<Buffer> | typeof busy {
+  tagged(text: string, request: EntryPageRequest): EntryPage<Buffer> | typeof busy {
     const { isReady, table, tag } = this.#attachment;
-    if (!isReady) return this.#busySince();
-    tag.take(text);
-    return table.search.tagged(tag.asTag, wanted, this.#readClock()) ?? busy;
+    if (!isReady) return this.#reopenAndReportBusy();
+    tag.load(text);
+    return table.search.tagged(tag.asTag, request, this.#readClock()) ?? busy;
   }
 
   /** The ids that match this hash under the table's seed. There is very rarely more than one. */
   idsWithHash(hash: HashSeed): readonly string[] | typeof busy {
     const { isReady, table, key } = this.#attachment;
-    if (!isReady) return this.#busySince();
-    key.takeHash(hash);
-    const keys = table.search.keysLike(key, this.#readClock());
+    if (!isReady) return this.#reopenAndReportBusy();
+    key.loadHash(hash);
+    const keys = table.search.keysMatchingHash(key, this.#readClock());
     return keys?.map((bytes) => Buffer.from(bytes).toString("utf8")) ?? busy;
   }
 
@@ -263,14 +264,14 @@ export class SharedTable {
   getCached(id: string, isView = false, staleMs = 0): Buffer | undefined {
     if (!this.#isReady()) return undefined;
     const { table, key } = this.#attachment;
-    key.take(id);
+    key.load(id);
     return table.getCached(key, isView, staleMs);
   }
 
   /** About how long the session that `getCached` returned last lives if nobody touches it. */
-  get cachedTtlReadMs(): number {
+  get readCachedTtlMs(): number {
     // An entry expires early, in case this host's clock is slow.
-    return Math.min(this.#attachment.table.restReadMs * driftFactor, maxDurationMs);
+    return Math.min(this.#attachment.table.readRemainingMs * driftFactor, maxDurationMs);
   }
 
   /**
@@ -279,17 +280,20 @@ export class SharedTable {
   isSmallTouch(id: string, { ttlMs, tierTtlMs, staleMs = 0 }: CachedTouch): boolean {
     if (!this.#isReady()) return false;
     const { table, key } = this.#attachment;
-    key.take(id);
-    const life = table.cachedLife(key, staleMs);
-    if (life === undefined) return false;
-    const wantedMs = ttlMs ?? life.ownTtlMs ?? tierTtlMs;
-    const gainMs = Math.min(wantedMs - life.restMs * driftFactor, life.slackMs * driftFactor);
+    key.load(id);
+    const lifetime = table.cachedLifetime(key, staleMs);
+    if (lifetime === undefined) return false;
+    const wantedMs = ttlMs ?? lifetime.ownTtlMs ?? tierTtlMs;
+    const gainMs = Math.min(
+      wantedMs - lifetime.remainingMs * driftFactor,
+      lifetime.slackMs * driftFactor,
+    );
     // A touch that shortens the lifetime is a write. One millisecond covers rounding.
-    return gainMs > -1 && gainMs < wantedMs * touchedPart;
+    return gainMs > -1 && gainMs < wantedMs * minTouchFraction;
   }
 
   /** Counts the result of a call about a shared session. */
-  count(what: Counted): void {
+  count(what: CounterName): void {
     this.#write(({ table }) => {
       table.counters.add(counter[what]);
     });
@@ -305,12 +309,12 @@ export class SharedTable {
 
   /** @throws {TableError} `KEY_REFUSED`. */
   checkId(id: string): void {
-    this.#attachment.key.take(id);
+    this.#attachment.key.load(id);
   }
 
   /** @throws {TableError} `KEY_REFUSED`. */
   checkTag(text: string): void {
-    this.#attachment.tag.take(text);
+    this.#attachment.tag.load(text);
   }
 
   /** For the one process that writes the cache. Undefined: no reader uses this table any more. */
@@ -321,7 +325,7 @@ export class SharedTable {
   /** Caches a shared session, unless its set is busy. */
   putCached(id: string, session: SessionToCache): void {
     const { key } = this.#attachment;
-    key.take(id);
+    key.load(id);
     this.cache?.put(key, session);
   }
 
@@ -331,14 +335,14 @@ export class SharedTable {
    */
   dropCached(hash: HashSeed, partition: number): void {
     const { key } = this.#attachment;
-    key.takeHash(hash);
+    key.loadHash(hash);
     this.cache?.drop(key, partition);
   }
 
   /** Sets or clears the listener for entries that this process removes. */
-  tellDepartures(listener: DepartureListener | undefined): void {
+  setRemovalListener(listener: RemovalListener | undefined): void {
     this.#listener = listener;
-    this.#attachment.table.departures.isNoted = listener !== undefined;
+    this.#attachment.table.removals.recordsKeys = listener !== undefined;
   }
 
   /**
@@ -368,31 +372,31 @@ export class SharedTable {
   /** The creator frees expired entries, and counts the live ones. */
   #sweep(): void {
     // The removal log only holds two sets' entries, so a listener is notified every two sets.
-    const step = this.#listener === undefined ? setsOfTick : 2;
-    const sets = Math.min(setsOfTick, this.#attachment.layout.sets);
+    const step = this.#listener === undefined ? setsPerTick : 2;
+    const sets = Math.min(setsPerTick, this.#attachment.layout.sets);
     for (let swept = 0; swept < sets; swept += step) {
       this.#write(({ table }, nowMs) => {
-        table.sweep.goOn(step, nowMs);
+        table.sweep.advance(step, nowMs);
       });
     }
   }
 
-  #write<T>(act: (attachment: Attachment, nowMs: number) => T): T | typeof busy {
+  #write<T>(action: (attachment: Attachment, nowMs: number) => T): T | typeof busy {
     const attachment = this.#attachment;
-    if (this.#opener.isReader) {
+    if (this.#opener.isReadOnly) {
       throw new ShmError(
         "READ_ONLY",
         "the table was opened with `readOnly`. Leave it out to write",
       );
     }
-    if (!attachment.isReady) return this.#busySince();
-    const result = act(attachment, this.#readClock());
-    if (this.#listener !== undefined) this.#tell(attachment, this.#listener);
+    if (!attachment.isReady) return this.#reopenAndReportBusy();
+    const result = action(attachment, this.#readClock());
+    if (this.#listener !== undefined) this.#notify(attachment, this.#listener);
     return result;
   }
 
-  #tell(attachment: Attachment, listener: DepartureListener): void {
-    for (const { key, reason } of attachment.table.departures.take()) {
+  #notify(attachment: Attachment, listener: RemovalListener): void {
+    for (const { key, reason } of attachment.table.removals.drain()) {
       listener(Buffer.from(key).toString("utf8"), reason);
     }
   }
@@ -408,7 +412,7 @@ export class SharedTable {
     return false;
   }
 
-  #busySince(): typeof busy {
+  #reopenAndReportBusy(): typeof busy {
     this.#reopenSoon();
     return busy;
   }
@@ -429,7 +433,7 @@ export class SharedTable {
       before.close();
       return;
     }
-    next.table.departures.isNoted = this.#listener !== undefined;
+    next.table.removals.recordsKeys = this.#listener !== undefined;
     this.#attachment = next;
     before.close();
   }

@@ -28,7 +28,7 @@ export class ShmError extends CodedError<ShmErrorCode> {
 }
 
 /** There is not enough memory for a new table. Nothing was changed. */
-export class NoRoomError extends ShmError {
+export class NoSpaceError extends ShmError {
   readonly missingBytes: number;
 
   constructor(

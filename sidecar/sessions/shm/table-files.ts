@@ -13,7 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import {
   headerBytes,
   layoutOf,
-  type ReadHeader,
+  type HeaderResult,
   readHeader,
   retire,
   type TableHeader,
@@ -23,26 +23,26 @@ import {
 import { allocateFile } from "./allocation.ts";
 import { mapFile, tryLockFile } from "./libc.ts";
 import {
-  isCode,
+  hasErrorCode,
   isOpenToOthers,
-  isOurs,
-  makeShared,
-  openAsItIs,
+  isTrusted,
+  createShared,
+  openNoFollow,
   openShared,
 } from "./open-shared.ts";
 import { ShmError } from "./shm-error.ts";
 
 /** How long a removal waits for a process that is creating a generation. */
-const removalWaitMs = 10_000;
+const removalTimeoutMs = 10_000;
 /** The highest generation number. File names with more digits are ignored. */
-const lastNumber = 999_999_999_999_999;
+const maxGeneration = 999_999_999_999_999;
 /** How often the file lock is tried while another process holds it. */
 const lockPeriodMs = 10;
 
 /** The unit of `Stats.blocks`, whatever the file system's block size. */
 const blockBytes = 512;
 /** The errors from opening a link, a folder, a socket or another user's file. */
-const oddFileCodes = ["ELOOP", "EISDIR", "ENXIO", "EACCES"] as const;
+const unusableFileCodes = ["ELOOP", "EISDIR", "ENXIO", "EACCES"] as const;
 
 /** An open generation file with a valid header. */
 export interface OpenGeneration {
@@ -52,7 +52,7 @@ export interface OpenGeneration {
 }
 
 /** Why a file with the name of a generation cannot be used. */
-export interface Obstacle {
+export interface UnusableFile {
   /** The actual and the expected value. */
   readonly problem: string;
   /** Its header has the layout version of another release. */
@@ -64,8 +64,8 @@ export interface Obstacle {
 /** The lock file, the slot file and the generations of one table. table-opener.ts explains them. */
 export class TableFiles {
   readonly #file: string;
-  readonly #isAnybodys: boolean;
-  #obstacle: Obstacle | undefined;
+  readonly #allowsAnyOwner: boolean;
+  #unusableFile: UnusableFile | undefined;
 
   /**
    * @param file The table's path, without a suffix.
@@ -73,7 +73,10 @@ export class TableFiles {
    *   content.
    * @throws {ShmError} `FILE_REFUSED` if the path names a folder.
    */
-  constructor(file: string, { isAnybodys = false }: { readonly isAnybodys?: boolean } = {}) {
+  constructor(
+    file: string,
+    { allowsAnyOwner = false }: { readonly allowsAnyOwner?: boolean } = {},
+  ) {
     if (file === "" || file.endsWith("/")) {
       throw new ShmError(
         "FILE_REFUSED",
@@ -81,15 +84,15 @@ export class TableFiles {
       );
     }
     this.#file = file;
-    this.#isAnybodys = isAnybodys;
+    this.#allowsAnyOwner = allowsAnyOwner;
   }
 
-  get #lock(): string {
+  get #lockPath(): string {
     return `${this.#file}.lock`;
   }
 
   /** The file in which processes hold their slots. */
-  get live(): string {
+  get livePath(): string {
     return `${this.#file}.live`;
   }
 
@@ -98,12 +101,12 @@ export class TableFiles {
    * logs.
    */
   get isUsed(): boolean {
-    return existsSync(this.#lock) || existsSync(this.live);
+    return existsSync(this.#lockPath) || existsSync(this.livePath);
   }
 
   /** The first unusable file that the last call of `current` skipped. */
-  get obstacle(): Obstacle | undefined {
-    return this.#obstacle;
+  get unusableFile(): UnusableFile | undefined {
+    return this.#unusableFile;
   }
 
   /**
@@ -111,7 +114,7 @@ export class TableFiles {
    * @returns undefined if there is no usable one. `unusableFile` may say why.
    */
   current(isWritable: boolean): OpenGeneration | undefined {
-    this.#obstacle = undefined;
+    this.#unusableFile = undefined;
     for (const number of this.#generations()) {
       const opened = this.#open(number, isWritable);
       if (opened !== undefined) return opened;
@@ -125,26 +128,29 @@ export class TableFiles {
    *   descriptor.
    * @throws {ShmError} `VOLUME_TOO_SMALL`, `MEMORY_LIMIT_TOO_SMALL`. Nothing was changed then.
    */
-  async make(header: TableHeader, fill?: (made: OpenGeneration) => Promise<void>): Promise<void> {
+  async create(
+    header: TableHeader,
+    fill?: (created: OpenGeneration) => Promise<void>,
+  ): Promise<void> {
     const number = (this.#generations()[0] ?? 0) + 1;
-    if (number > lastNumber) {
+    if (number > maxGeneration) {
       throw new ShmError(
         "FILE_REFUSED",
-        `${this.#pathOf(lastNumber)} has the last number that there is; remove it`,
+        `${this.#pathOf(maxGeneration)} has the last number that there is; remove it`,
       );
     }
     const unfinished = `${this.#file}.tmp`;
     // A process that died while creating a generation may have left it.
     rmSync(unfinished, { force: true });
-    const descriptor = makeShared(unfinished);
+    const descriptor = createShared(unfinished);
     try {
       const { fileBytes } = layoutOf(header.geometry);
       await allocateFile(descriptor, fileBytes);
       const mapping = mapFile(descriptor, fileBytes, true);
-      await mapping.useLargePages();
+      await mapping.useHugePages();
       writeHeader(new TableMemory(mapping.buffer), header);
       mapping.close();
-      await fill?.({ descriptor: openAsItIs(unfinished, true), number, header });
+      await fill?.({ descriptor: openNoFollow(unfinished, true), number, header });
       // In this order, no process reads an old generation after the new one was written to.
       this.retireBefore(number);
       renameSync(unfinished, this.#pathOf(number));
@@ -162,8 +168,8 @@ export class TableFiles {
    * @param signal Aborts the wait.
    * @throws {ShmError} `TABLE_MISSING` if the wait times out.
    */
-  async locked<T>(waitMs: number, act: () => Promise<T>, signal?: AbortSignal): Promise<T> {
-    const descriptor = openShared(this.#lock, this.#isAnybodys);
+  async locked<T>(waitMs: number, action: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    const descriptor = openShared(this.#lockPath, this.#allowsAnyOwner);
     try {
       const endMs = performance.now() + waitMs;
       while (!tryLockFile(descriptor)) {
@@ -176,7 +182,7 @@ export class TableFiles {
         }
         await sleep(lockPeriodMs, undefined, { signal });
       }
-      return await act();
+      return await action();
     } finally {
       closeSync(descriptor);
     }
@@ -198,7 +204,7 @@ export class TableFiles {
 
   /** Retires all generations. Returns like `retireBefore`, and throws like `locked`. */
   remove(): Promise<number> {
-    return this.locked(removalWaitMs, async () => this.retireBefore(Number.POSITIVE_INFINITY));
+    return this.locked(removalTimeoutMs, async () => this.retireBefore(Number.POSITIVE_INFINITY));
   }
 
   /** The numbers of the existing generations, the newest first. */
@@ -222,7 +228,7 @@ export class TableFiles {
     let opened: OpenGeneration | undefined;
     try {
       const read = this.#read(descriptor);
-      if (!read.ok) this.#obstacle ??= { ...read, number };
+      if (!read.ok) this.#unusableFile ??= { ...read, number };
       else if (!read.isRetired) opened = { descriptor, number, header: read.header };
       return opened;
     } finally {
@@ -230,13 +236,13 @@ export class TableFiles {
     }
   }
 
-  #read(descriptor: number): ReadHeader {
+  #read(descriptor: number): HeaderResult {
     const stats = fstatSync(descriptor);
     if (isOpenToOthers(stats) || !this.#mayUse(stats)) {
       const problem = "the file belongs to another user, or other users can open it";
       return { ok: false, problem, isOtherLayout: false };
     }
-    if (!isWhole(stats)) {
+    if (!isFullyAllocated(stats)) {
       const problem = "it is not a file that has all its memory";
       return { ok: false, problem, isOtherLayout: false };
     }
@@ -251,7 +257,7 @@ export class TableFiles {
     if (descriptor === undefined) return 0;
     const stats = fstatSync(descriptor);
     // The owner of a planted file could truncate it while it is mapped, which kills this process.
-    if (stats.size >= headerBytes && isWhole(stats) && this.#mayUse(stats)) {
+    if (stats.size >= headerBytes && isFullyAllocated(stats) && this.#mayUse(stats)) {
       const mapping = mapFile(descriptor, headerBytes, true);
       retire(new TableMemory(mapping.buffer));
       mapping.close();
@@ -261,24 +267,24 @@ export class TableFiles {
       rmSync(this.#pathOf(number), { force: true });
     } catch (error) {
       // In /dev/shm only a file's owner can remove it. Its header still says that it is retired.
-      if (!isCode(error, "EPERM") && !isCode(error, "EACCES")) throw error;
+      if (!hasErrorCode(error, "EPERM") && !hasErrorCode(error, "EACCES")) throw error;
     }
     return stats.size;
   }
 
   #mayUse(stats: Stats): boolean {
-    return this.#isAnybodys || isOurs(stats, this.#file);
+    return this.#allowsAnyOwner || isTrusted(stats, this.#file);
   }
 
   /** Returns undefined if the file was removed meanwhile, or is unusable. */
   #descriptorOf(number: number, isWritable: boolean): number | undefined {
     try {
-      return openAsItIs(this.#pathOf(number), isWritable);
+      return openNoFollow(this.#pathOf(number), isWritable);
     } catch (error) {
-      if (isCode(error, "ENOENT")) return undefined;
-      if (!oddFileCodes.some((code) => isCode(error, code))) throw error;
+      if (hasErrorCode(error, "ENOENT")) return undefined;
+      if (!unusableFileCodes.some((code) => hasErrorCode(error, code))) throw error;
       const problem = `${this.#pathOf(number)} is a link, a folder, a socket or a file of another user`;
-      this.#obstacle ??= { problem, isOtherLayout: false, number };
+      this.#unusableFile ??= { problem, isOtherLayout: false, number };
       return undefined;
     }
   }
@@ -288,7 +294,7 @@ export class TableFiles {
  * Whether a file has no holes. Touching a hole allocates memory, and kills the process if there is
  * none left.
  */
-function isWhole(stats: Stats): boolean {
+function isFullyAllocated(stats: Stats): boolean {
   return stats.isFile() && stats.blocks * blockBytes >= stats.size;
 }
 
@@ -297,12 +303,15 @@ function namesIn(folder: string): string[] {
   try {
     return readdirSync(folder);
   } catch (error) {
-    if (isCode(error, "ENOENT")) return [];
+    if (hasErrorCode(error, "ENOENT")) return [];
     throw error;
   }
 }
 
-export function unusable(file: string, { problem, isOtherLayout }: Obstacle): ShmError {
+export function unusableTableError(
+  file: string,
+  { problem, isOtherLayout }: UnusableFile,
+): ShmError {
   const whose = isOtherLayout ? ", because another version of Spillway created it" : "";
   return new ShmError("TABLE_CORRUPT", `${file} cannot be used as a table: ${problem}${whose}`);
 }

@@ -39,7 +39,7 @@ import {
   geometryOf,
   type HashSeed,
   layoutOf,
-  mismatch,
+  describeMismatch,
   requestOf,
   type TableHeader,
   type TableRequest,
@@ -47,9 +47,9 @@ import {
 import { Attachment } from "./attachment.ts";
 import { migrateSessions } from "./migrate-sessions.ts";
 import { ProcessSlot } from "./process-slots.ts";
-import { fileRefused } from "./open-shared.ts";
-import { NoRoomError, ShmError } from "./shm-error.ts";
-import { type OpenGeneration, TableFiles, unusable } from "./table-files.ts";
+import { wrapFileError } from "./open-shared.ts";
+import { NoSpaceError, ShmError } from "./shm-error.ts";
+import { type OpenGeneration, TableFiles, unusableTableError } from "./table-files.ts";
 
 /** Which table to open, and how. */
 export interface SharedTableOptions {
@@ -63,9 +63,9 @@ export interface SharedTableOptions {
    * Creates the table if it is missing, corrupt, or not the requested one.
    * @default false: waits for another process to create it
    */
-  readonly isMaker?: boolean;
+  readonly isCreator?: boolean;
   /** Maps the table read-only. @default false */
-  readonly isReader?: boolean;
+  readonly isReadOnly?: boolean;
   /** How long to wait for a missing table. @default 10,000 */
   readonly waitMs?: number;
   /** Aborts the wait, so that `open` rejects. @default none */
@@ -75,24 +75,24 @@ export interface SharedTableOptions {
 }
 
 /** The requested table does not fit beside the existing one, which stays in use. */
-export interface Outdated {
+export interface OutdatedTable {
   readonly message: string;
   /** Whether it would fit once all processes have released the existing one. */
-  readonly fitsInItsPlace: boolean;
+  readonly fitsAfterRestart: boolean;
 }
 
 const defaultWaitMs = 10_000;
-const newTable = { entryCount: 10_000, entrySizeBytes: 1_024 } as const;
+const defaultRequest = { entryCount: 10_000, entrySizeBytes: 1_024 } as const;
 /** How often to look for a missing table. */
-const lookPeriodMs = 20;
+const pollPeriodMs = 20;
 
 /** Finds or creates the generation that this process is to use. */
 export class TableOpener {
-  readonly isReader: boolean;
+  readonly isReadOnly: boolean;
   readonly #options: SharedTableOptions;
   readonly #files: TableFiles;
   #slot: ProcessSlot | undefined;
-  #outdated: Outdated | undefined;
+  #outdated: OutdatedTable | undefined;
   #refusal: Error | undefined;
   /** The number of the generation that was attached last. */
   #lastNumber = 0;
@@ -101,13 +101,13 @@ export class TableOpener {
   /** @throws {TableError} `OUT_OF_BOUNDS`. {ShmError} `FILE_REFUSED`. */
   constructor(options: SharedTableOptions) {
     this.#options = options;
-    this.isReader = options.isReader ?? false;
+    this.isReadOnly = options.isReadOnly ?? false;
     this.#files = new TableFiles(options.file);
-    geometryOf(this.#wantedAfter(undefined));
+    geometryOf(this.#resolveRequest(undefined));
   }
 
   /** Why the table in use is not the requested one. Undefined if it is. */
-  get outdated(): Outdated | undefined {
+  get outdated(): OutdatedTable | undefined {
     return this.#outdated;
   }
 
@@ -122,7 +122,7 @@ export class TableOpener {
       return this.#attach(await this.#find(this.#options.waitMs ?? defaultWaitMs, true));
     } catch (error) {
       this.close();
-      throw fileRefused(error);
+      throw wrapFileError(error);
     }
   }
 
@@ -132,24 +132,24 @@ export class TableOpener {
    */
   async reopen(): Promise<Attachment | undefined> {
     try {
-      const attachment = this.#attach(await this.#find(lookPeriodMs, false));
+      const attachment = this.#attach(await this.#find(pollPeriodMs, false));
       this.#refusal = undefined;
       return attachment;
     } catch (error) {
-      const refusal = fileRefused(error);
+      const refusal = wrapFileError(error);
       this.#refusal = refusal instanceof Error ? refusal : new Error(String(refusal));
       return undefined;
     }
   }
 
   /** Tries to create the requested table. All attached processes, this one too, then move to it. */
-  async makeWanted(): Promise<void> {
+  async createRequested(): Promise<void> {
     try {
-      closeSync((await this.#make(lookPeriodMs, true)).descriptor);
+      closeSync((await this.#create(pollPeriodMs, true)).descriptor);
     } catch (error) {
       // Another process is creating one, or the file system refuses. The existing table stays in
       // use.
-      if (!(fileRefused(error) instanceof ShmError)) throw error;
+      if (!(wrapFileError(error) instanceof ShmError)) throw error;
     }
   }
 
@@ -161,7 +161,7 @@ export class TableOpener {
       });
     } catch (error) {
       // The migration is still running, or the file system refuses. The next tick tries again.
-      if (!(fileRefused(error) instanceof ShmError)) throw error;
+      if (!(wrapFileError(error) instanceof ShmError)) throw error;
     }
   }
 
@@ -176,56 +176,59 @@ export class TableOpener {
     try {
       await this.#files.remove();
     } catch (error) {
-      throw fileRefused(error);
+      throw wrapFileError(error);
     }
   }
 
   /** @param isFirst True for the first open, which refuses or replaces a table with other sizes. */
   async #find(waitMs: number, isFirst: boolean): Promise<OpenGeneration> {
     const endMs = performance.now() + waitMs;
-    const { isMaker = false, file, signal } = this.#options;
+    const { isCreator = false, file, signal } = this.#options;
     for (;;) {
-      const found = this.#files.current(!this.isReader);
+      const found = this.#files.current(!this.isReadOnly);
       const difference = found === undefined ? undefined : this.#differenceOf(found.header);
-      const isRight = found !== undefined && (difference === undefined || !isFirst);
-      if (isRight && !(isMaker && this.#files.hasBefore(found.number))) return found;
+      const isAcceptable = found !== undefined && (difference === undefined || !isFirst);
+      if (isAcceptable && !(isCreator && this.#files.hasBefore(found.number))) return found;
       if (found !== undefined) closeSync(found.descriptor);
-      const { obstacle } = this.#files;
+      const { unusableFile } = this.#files;
       // Two releases that run side by side would replace each other's table forever. But if the
       // generation that was in use here claims another layout, it is damaged.
-      const isTaken =
-        !isFirst && obstacle?.isOtherLayout === true && obstacle.number > this.#lastNumber;
-      const isForeign = obstacle?.isOtherLayout === false && !this.#files.isUsed;
-      if (isMaker && isFirst && isForeign) throw unusable(file, obstacle);
-      if (isMaker && !isTaken) return this.#make(waitMs, isFirst);
+      const isOtherRelease =
+        !isFirst && unusableFile?.isOtherLayout === true && unusableFile.number > this.#lastNumber;
+      const isForeign = unusableFile?.isOtherLayout === false && !this.#files.isUsed;
+      if (isCreator && isFirst && isForeign) throw unusableTableError(file, unusableFile);
+      if (isCreator && !isOtherRelease) return this.#create(waitMs, isFirst);
       if (difference !== undefined) {
         const remedy = "leave out the sizes and hashSeed to use the existing table";
         throw new ShmError("GEOMETRY_DIFFERS", `${difference}; ${remedy}`);
       }
       if (performance.now() >= endMs) {
-        if (obstacle !== undefined) throw unusable(file, obstacle);
-        throw missing(file, isFirst ? `after ${String(waitMs)} ms` : "any more");
+        if (unusableFile !== undefined) throw unusableTableError(file, unusableFile);
+        throw missingTableError(file, isFirst ? `after ${String(waitMs)} ms` : "any more");
       }
-      await sleep(lookPeriodMs, undefined, { signal });
+      await sleep(pollPeriodMs, undefined, { signal });
     }
   }
 
   /** Creates the requested table, unless another process has done so meanwhile. */
-  #make(waitMs: number, isFirst: boolean): Promise<OpenGeneration> {
-    const act = async (): Promise<OpenGeneration> => {
+  #create(waitMs: number, isFirst: boolean): Promise<OpenGeneration> {
+    const action = async (): Promise<OpenGeneration> => {
       const before = this.#files.current(true);
       try {
-        return await this.#makeAfter(before, isFirst);
+        return await this.#createLocked(before, isFirst);
       } catch (error) {
         if (before !== undefined) closeSync(before.descriptor);
         throw error;
       }
     };
-    return this.#files.locked(waitMs, act, this.#options.signal);
+    return this.#files.locked(waitMs, action, this.#options.signal);
   }
 
   /** @param before The current generation. It is returned if it stays in use. */
-  async #makeAfter(before: OpenGeneration | undefined, isFirst: boolean): Promise<OpenGeneration> {
+  async #createLocked(
+    before: OpenGeneration | undefined,
+    isFirst: boolean,
+  ): Promise<OpenGeneration> {
     const difference = before === undefined ? undefined : this.#differenceOf(before.header);
     if (before !== undefined && (difference === undefined || !isFirst)) {
       this.#files.retireBefore(before.number);
@@ -234,38 +237,39 @@ export class TableOpener {
       return before;
     }
     try {
-      await this.#makeSuccessor(before?.header);
+      await this.#createSuccessor(before?.header);
     } catch (error) {
-      const isKept = before !== undefined && difference !== undefined;
-      if (!isKept || !(error instanceof NoRoomError)) throw error;
+      const canKeepExisting = before !== undefined && difference !== undefined;
+      if (!canKeepExisting || !(error instanceof NoSpaceError)) throw error;
       // The existing table still works. Its memory is only freed when all its users have exited.
       this.#outdated = {
         message: `${difference}; beside the existing one ${error.message}`,
-        fitsInItsPlace: error.missingBytes <= layoutOf(before.header.geometry).fileBytes,
+        fitsAfterRestart: error.missingBytes <= layoutOf(before.header.geometry).fileBytes,
       };
       return before;
     }
     this.#outdated = undefined;
-    const made = this.#files.current(true);
-    if (made === undefined) throw new ShmError("FILE_REFUSED", "the table that was made is gone");
+    const created = this.#files.current(true);
+    if (created === undefined)
+      throw new ShmError("FILE_REFUSED", "the table that was made is gone");
     if (before !== undefined) closeSync(before.descriptor);
-    return made;
+    return created;
   }
 
   /** Creates the next generation, with the sessions of the current one if there is one. */
-  async #makeSuccessor(before: TableHeader | undefined): Promise<void> {
+  async #createSuccessor(before: TableHeader | undefined): Promise<void> {
     const header = {
-      geometry: geometryOf(this.#wantedAfter(before?.geometry ?? this.#lastGeometry)),
+      geometry: geometryOf(this.#resolveRequest(before?.geometry ?? this.#lastGeometry)),
       // Tags are stored as hashes, which are only valid with the same seed.
       seed: this.#options.hashSeed ?? before?.seed ?? randomWords(),
       id: randomWords(),
     };
     const current = this.#files.current(true);
-    if (current === undefined) return this.#files.make(header);
+    if (current === undefined) return this.#files.create(header);
     const source = this.#map(current);
     try {
-      await this.#files.make(header, async (made) => {
-        const target = this.#map(made);
+      await this.#files.create(header, async (created) => {
+        const target = this.#map(created);
         try {
           await migrateSessions(source, target);
         } finally {
@@ -279,9 +283,9 @@ export class TableOpener {
   }
 
   /** The requested sizes, with absent ones taken from the existing table. */
-  #wantedAfter(there: Geometry | undefined): TableRequest {
+  #resolveRequest(existing: Geometry | undefined): TableRequest {
     const { entryCount, entrySizeBytes } = this.#options.request ?? {};
-    const other = there === undefined ? newTable : requestOf(there);
+    const other = existing === undefined ? defaultRequest : requestOf(existing);
     return {
       entryCount: entryCount ?? other.entryCount,
       entrySizeBytes: entrySizeBytes ?? other.entrySizeBytes,
@@ -298,7 +302,7 @@ export class TableOpener {
   /** Closes the generation's descriptor. */
   #map(generation: OpenGeneration): Attachment {
     try {
-      if (!this.isReader) this.#slot ??= ProcessSlot.take(this.#files.live);
+      if (!this.isReadOnly) this.#slot ??= ProcessSlot.acquire(this.#files.livePath);
     } catch (error) {
       closeSync(generation.descriptor);
       throw error;
@@ -307,16 +311,16 @@ export class TableOpener {
   }
 
   #differenceOf({ geometry, seed }: TableHeader): string | undefined {
-    const { isMaker = false, request, hashSeed } = this.#options;
-    if (request === undefined && hashSeed === undefined && !isMaker) return undefined;
+    const { isCreator = false, request, hashSeed } = this.#options;
+    if (request === undefined && hashSeed === undefined && !isCreator) return undefined;
     const isOtherSeed =
       hashSeed !== undefined && (hashSeed.low !== seed.low || hashSeed.high !== seed.high);
-    const difference = mismatch(geometry, this.#wantedAfter(geometry));
+    const difference = describeMismatch(geometry, this.#resolveRequest(geometry));
     return difference ?? (isOtherSeed ? "the table has another hashSeed" : undefined);
   }
 }
 
-function missing(file: string, when: string): ShmError {
+function missingTableError(file: string, when: string): ShmError {
   return new ShmError(
     "TABLE_MISSING",
     `there is no table ${file} ${when}. Start the program that creates it, for example a ` +

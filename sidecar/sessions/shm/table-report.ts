@@ -8,13 +8,13 @@ import {
   type Counts,
   type Geometry,
   processSlots,
-  type Survey,
+  type TableStats,
 } from "../table/index.ts";
 import { Attachment } from "./attachment.ts";
-import { fileRefused } from "./open-shared.ts";
+import { wrapFileError } from "./open-shared.ts";
 import { heldSlots } from "./process-slots.ts";
 import { ShmError } from "./shm-error.ts";
-import { TableFiles, unusable } from "./table-files.ts";
+import { TableFiles, unusableTableError } from "./table-files.ts";
 
 /** A process or worker thread that is, or was, attached. */
 export interface AttachedProcess {
@@ -28,7 +28,7 @@ export interface AttachedProcess {
 }
 
 /** The statistics of a table. */
-export interface TableReport extends Survey {
+export interface TableReport extends TableStats {
   readonly generation: number;
   readonly geometry: Geometry;
   readonly fileBytes: number;
@@ -49,7 +49,7 @@ export function reportTable(file: string, nowMs: number): TableReport {
   try {
     return reportOf(filesOf(file), file, nowMs);
   } catch (error) {
-    throw fileRefused(error);
+    throw wrapFileError(error);
   }
 }
 
@@ -70,18 +70,18 @@ export async function removeTable(file: string): Promise<RemovedTable> {
     const generation = files.current(false);
     if (generation !== undefined) closeSync(generation.descriptor);
     // Other programs also have numbered files, such as logs, which must not be removed.
-    else if (files.obstacle?.isOtherLayout !== true) throw whyNone(files, file);
-    const attachedCount = heldSlots(files.live).length;
+    else if (files.unusableFile?.isOtherLayout !== true) throw noTableError(files, file);
+    const attachedCount = heldSlots(files.livePath).length;
     return { fileBytes: await files.remove(), attachedCount };
   } catch (error) {
-    throw fileRefused(error);
+    throw wrapFileError(error);
   }
 }
 
 /** A table's own name may end in a number, so that reading of the path is tried first. */
 function filesOf(file: string): TableFiles {
   // Root may manage the tables of all users, such as those of pods.
-  const options = { isAnybodys: process.geteuid?.() === 0 };
+  const options = { allowsAnyOwner: process.geteuid?.() === 0 };
   const files = new TableFiles(file, options);
   const isTable = files.hasBefore(Number.POSITIVE_INFINITY);
   return isTable ? files : new TableFiles(file.replace(/\.\d+$/, ""), options);
@@ -89,7 +89,7 @@ function filesOf(file: string): TableFiles {
 
 function reportOf(files: TableFiles, file: string, nowMs: number): TableReport {
   const generation = files.current(false);
-  if (generation === undefined) throw whyNone(files, file);
+  if (generation === undefined) throw noTableError(files, file);
   const attachment = new Attachment(generation, undefined);
   try {
     const { table, layout, header } = attachment;
@@ -98,10 +98,10 @@ function reportOf(files: TableFiles, file: string, nowMs: number): TableReport {
       geometry: header.geometry,
       fileBytes: layout.fileBytes,
       capacity: capacityOf(header.geometry),
-      ...table.survey(nowMs),
+      ...table.stats(nowMs),
       revokedTags: table.revocations.count(nowMs),
       counts: table.counters.total,
-      processes: processesOf(attachment, heldSlots(files.live)),
+      processes: processesOf(attachment, heldSlots(files.livePath)),
     };
   } finally {
     attachment.close();
@@ -112,12 +112,12 @@ function processesOf({ table }: Attachment, held: readonly number[]): AttachedPr
   return Array.from({ length: processSlots }, (_, slot) => ({
     slot,
     isAttached: held.includes(slot),
-    ...table.counters.of(slot),
+    ...table.counters.forSlot(slot),
   })).filter(({ isAttached, processId }) => isAttached || processId !== 0);
 }
 
-function whyNone({ obstacle }: TableFiles, file: string): ShmError {
-  if (obstacle !== undefined) return unusable(file, obstacle);
+function noTableError({ unusableFile }: TableFiles, file: string): ShmError {
+  if (unusableFile !== undefined) return unusableTableError(file, unusableFile);
   return new ShmError(
     "TABLE_MISSING",
     `there is no table ${file}. Write the path that the programs use, such as ` +

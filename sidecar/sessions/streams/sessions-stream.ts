@@ -34,11 +34,11 @@ import type { ServerStream, StreamHandler } from "../../http/grpc/stream.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../../http/refusal.ts";
 import {
-  expectedVersionOf,
-  lifetimeOf,
-  revocationOf,
-  sessionTagsOf,
-  sessionTextOf,
+  validateVersion,
+  validateTimeout,
+  validateRevocation,
+  validateTags,
+  validateIdOrTag,
 } from "../session-checks.ts";
 import type { SessionService, SessionToWrite, TierSessions } from "../session-service.ts";
 
@@ -74,7 +74,7 @@ class SessionsStream implements OpenStreamHandler<SessionCommand, SessionEvent> 
   readonly #tier: string;
   readonly #window = new CommandWindow();
   readonly #waitingReads: { readonly number: bigint; readonly id: string }[] = [];
-  #readsOfTick = 0;
+  #readsThisTick = 0;
   #isHalfClosed = false;
   #isClosed = false;
 
@@ -129,7 +129,7 @@ class SessionsStream implements OpenStreamHandler<SessionCommand, SessionEvent> 
     if (kind.case === "touch") return this.#touch(number, kind.value);
     if (kind.case === "revoke") return this.#revoke(number, kind.value);
     if (kind.case !== "read" && kind.case !== "delete") return unexpectedCommand;
-    const id = sessionTextOf(kind.value, kind.case);
+    const id = validateIdOrTag(kind.value, kind.case);
     if (!id.ok) return id.refusal;
     if (kind.case === "delete") {
       void this.#call(
@@ -146,7 +146,7 @@ class SessionsStream implements OpenStreamHandler<SessionCommand, SessionEvent> 
 
   #write(number: bigint, write: WriteSession): Refusal | undefined {
     const { id } = write;
-    const session = sessionOf(write);
+    const session = parseWrite(write);
     if (!session.ok) return session.refusal;
     const sizeBytes = write.value.length;
     void this.#call(
@@ -158,9 +158,9 @@ class SessionsStream implements OpenStreamHandler<SessionCommand, SessionEvent> 
   }
 
   #touch(number: bigint, touch: TouchSession): Refusal | undefined {
-    const id = sessionTextOf(touch.id, "id");
+    const id = validateIdOrTag(touch.id, "id");
     if (!id.ok) return id.refusal;
-    const ttlMs = lifetimeOf(numberOf(touch.ttlMs), "ttl_ms");
+    const ttlMs = validateTimeout(numberOf(touch.ttlMs), "ttl_ms");
     if (!ttlMs.ok) return ttlMs.refusal;
     void this.#call(
       number,
@@ -171,7 +171,7 @@ class SessionsStream implements OpenStreamHandler<SessionCommand, SessionEvent> 
   }
 
   #revoke(number: bigint, { which: named }: RevokeSessions): Refusal | undefined {
-    const which = revocationOf(named.case === undefined ? {} : { [named.case]: named.value });
+    const which = validateRevocation(named.case === undefined ? {} : { [named.case]: named.value });
     if (!which.ok) return which.refusal;
     void this.#call(
       number,
@@ -188,11 +188,11 @@ class SessionsStream implements OpenStreamHandler<SessionCommand, SessionEvent> 
   }
 
   #beginReads(): void {
-    while (this.#readsOfTick < readsPerTick && !this.#stream.isFull) {
+    while (this.#readsThisTick < readsPerTick && !this.#stream.isFull) {
       const read = this.#waitingReads.shift();
       if (read === undefined) return;
-      if (this.#readsOfTick === 0) setImmediate(this.#afterTick);
-      this.#readsOfTick += 1;
+      if (this.#readsThisTick === 0) setImmediate(this.#afterTick);
+      this.#readsThisTick += 1;
       void this.#call(
         read.number,
         (sessions) => sessions.read(read.id),
@@ -209,7 +209,7 @@ class SessionsStream implements OpenStreamHandler<SessionCommand, SessionEvent> 
   }
 
   readonly #afterTick = (): void => {
-    this.#readsOfTick = 0;
+    this.#readsThisTick = 0;
     this.#beginReads();
   };
 
@@ -250,14 +250,14 @@ class SessionsStream implements OpenStreamHandler<SessionCommand, SessionEvent> 
 }
 
 /** Refusals: INVALID_ARGUMENT, VERSION_CONFLICT. */
-function sessionOf(write: WriteSession): Result<SessionToWrite> {
-  const id = sessionTextOf(write.id, "id");
+function parseWrite(write: WriteSession): Result<SessionToWrite> {
+  const id = validateIdOrTag(write.id, "id");
   if (!id.ok) return id;
-  const ttlMs = lifetimeOf(numberOf(write.ttlMs), "ttl_ms");
+  const ttlMs = validateTimeout(numberOf(write.ttlMs), "ttl_ms");
   if (!ttlMs.ok) return ttlMs;
-  const maxAgeMs = lifetimeOf(numberOf(write.maxAgeMs), "max_age_ms");
+  const maxAgeMs = validateTimeout(numberOf(write.maxAgeMs), "max_age_ms");
   if (!maxAgeMs.ok) return maxAgeMs;
-  const tags = write.tags && sessionTagsOf(write.tags.tags, "tags");
+  const tags = write.tags && validateTags(write.tags.tags, "tags");
   if (tags?.ok === false) return tags;
   const expected = expectedOf(write.condition);
   if (!expected.ok) return expected;
@@ -275,7 +275,7 @@ function sessionOf(write: WriteSession): Result<SessionToWrite> {
 }
 
 function expectedOf(condition: WriteSession["condition"]): Result<SessionToWrite["expected"]> {
-  if (condition.case === "ifVersion") return expectedVersionOf(condition.value, "if_version");
+  if (condition.case === "ifVersion") return validateVersion(condition.value, "if_version");
   if (condition.case === undefined) return { ok: true, value: undefined };
   return { ok: true, value: condition.value ? "any" : "none" };
 }

@@ -24,7 +24,7 @@
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
 import type { Layout } from "./geometry.ts";
-import type { KeyPlaces } from "./key-places.ts";
+import type { KeyLock } from "./key-lock.ts";
 import type { SetLocks } from "./set-locks.ts";
 import type { SetWays } from "./set-ways.ts";
 import { cacheWords } from "./sizes.ts";
@@ -53,7 +53,7 @@ export interface CacheParts {
   readonly locks: SetLocks;
   readonly slots: Slots;
   readonly ways: SetWays;
-  readonly places: KeyPlaces;
+  readonly keyLock: KeyLock;
   readonly machineClock: Clock;
 }
 
@@ -65,22 +65,22 @@ export class Cache {
   readonly #parts: CacheParts;
   readonly #memory: TableMemory;
   readonly #slots: Slots;
-  readonly #firstLease: number;
-  readonly #firstGrant: number;
+  readonly #leasesIndex: number;
+  readonly #grantsIndex: number;
 
   constructor(parts: CacheParts) {
     this.#parts = parts;
     this.#memory = parts.memory;
     this.#slots = parts.slots;
-    this.#firstLease = parts.layout.leasesAt / 8;
-    this.#firstGrant = parts.layout.grantsAt / 4;
+    this.#leasesIndex = parts.layout.leasesAt / 8;
+    this.#grantsIndex = parts.layout.grantsAt / 4;
   }
 
   /** Whether a slot has a cache entry that has neither expired nor been dropped. */
   isCurrent(at: number, nowMs: number): boolean {
     const slots = this.#slots;
-    if (!slots.isCached(at) || slots.isOver(at, nowMs)) return false;
-    return this.#memory.load(this.#firstGrant + slots.partitionOf(at)) === slots.grantOf(at);
+    if (!slots.isCached(at) || slots.isExpired(at, nowMs)) return false;
+    return this.#memory.load(this.#grantsIndex + slots.partitionOf(at)) === slots.grantOf(at);
   }
 
   /**
@@ -88,19 +88,20 @@ export class Cache {
    * @param staleMs how long ago the lease may have ended.
    */
   isUsable(at: number, nowMs: number, staleMs: number): boolean {
-    const leaseEndMs = this.#memory.doubles[this.#firstLease + (this.#slots.grantOf(at) & podMask)];
-    this.#memory.finishReads();
+    const leaseEndMs =
+      this.#memory.doubles[this.#leasesIndex + (this.#slots.grantOf(at) & podMask)];
+    this.#memory.readBarrier();
     return (leaseEndMs ?? 0) + staleMs > nowMs && this.isCurrent(at, nowMs);
   }
 
   /** Does nothing if the session is too large, or if another process holds a lock. */
   put(key: TableKey, session: SessionToCache): void {
-    const { places, slots, ways: setWays, machineClock } = this.#parts;
+    const { keyLock, slots, ways: setWays, machineClock } = this.#parts;
     const { value, pod, partition } = session;
-    if (key.byteLength + value.length > slots.room || !places.hold(key, true)) return;
+    if (key.byteLength + value.length > slots.payloadBytes || !keyLock.acquire(key, true)) return;
     try {
       if ((this.#grantOf(partition) & podMask) !== pod) this.#grant(partition, pod);
-      const { set, way } = places;
+      const { set, way } = keyLock;
       const nowMs = machineClock.nowMs();
       const content = {
         value,
@@ -110,12 +111,12 @@ export class Cache {
         ownTtlMs: session.ownTtlMs,
         tags: [],
         tombstone: undefined,
-        beganAtMs: nowMs,
+        createdAtMs: nowMs,
         cached: { partition, grant: this.#grantOf(partition) },
       };
-      setWays.write(key, content, set, way >= 0 ? way : setWays.roomIn(set, nowMs));
+      setWays.write(key, content, set, way >= 0 ? way : setWays.allocate(set, nowMs));
     } finally {
-      places.release();
+      keyLock.release();
     }
   }
 
@@ -125,7 +126,8 @@ export class Cache {
    *   too.
    */
   drop(key: TableKey, partition: number): void {
-    const isFreed = this.#free(key.home, key.fingerprint) && this.#free(key.other, key.fingerprint);
+    const isFreed =
+      this.#free(key.home, key.fingerprint) && this.#free(key.alternate, key.fingerprint);
     if (!isFreed) this.#grant(partition, 0);
   }
 
@@ -147,16 +149,16 @@ export class Cache {
   }
 
   setLease(pod: number, untilMs: number): void {
-    this.#memory.setDouble(this.#firstLease + pod, untilMs);
+    this.#memory.setDouble(this.#leasesIndex + pod, untilMs);
   }
 
   #grantOf(partition: number): number {
-    return this.#memory.words[this.#firstGrant + partition] ?? 0;
+    return this.#memory.words[this.#grantsIndex + partition] ?? 0;
   }
 
   #grant(partition: number, pod: number): void {
     const serial = (this.#grantOf(partition) & ~podMask) + cacheWords.leases;
-    this.#memory.storeInOrder(this.#firstGrant + partition, serial | pod);
+    this.#memory.storeInOrder(this.#grantsIndex + partition, serial | pod);
   }
 
   /** @returns false if another process holds the set. */

@@ -8,7 +8,7 @@ import { isPlausibleMs } from "../../../runtime/pure/stamp.ts";
 import type { TableMemory } from "./table-memory.ts";
 
 /** Why an entry was removed from its slot. */
-export type Departure = "evict" | "expire" | "delete" | "replace" | "revoke";
+export type RemovalReason = "evict" | "expire" | "delete" | "replace" | "revoke";
 
 /**
  * The index of each counter in a process's line. `repair` counts locks that were taken over from a
@@ -26,10 +26,10 @@ export const counter = {
   repair: 8,
 } as const;
 
-export type Counted = keyof typeof counter;
+export type CounterName = keyof typeof counter;
 
 /** Counts since the table was created. */
-export type Counts = Readonly<Record<Counted, number>>;
+export type Counts = Readonly<Record<CounterName, number>>;
 
 /** The indexes of two doubles that follow the counters. */
 const lastWriteDouble = 14;
@@ -38,20 +38,20 @@ const processIdDouble = 15;
 /** Writes the counters of this process, and reads those of all processes. */
 export class Counters {
   readonly #memory: TableMemory;
-  readonly #first: number;
-  readonly #own: number;
+  readonly #firstLine: number;
+  readonly #ownLine: number;
 
   /** @param slot The process slot. -1 for a read-only process, whose operations are not counted. */
   constructor(memory: TableMemory, layout: Layout, slot: number) {
     this.#memory = memory;
-    this.#first = layout.countersAt / 8;
-    this.#own = slot < 0 ? -1 : this.#lineOf(slot);
+    this.#firstLine = layout.countersAt / 8;
+    this.#ownLine = slot < 0 ? -1 : this.#lineOf(slot);
   }
 
   /** @param which A value of `counter`. */
   add(which: number): void {
-    if (this.#own < 0) return;
-    const double = this.#own + which;
+    if (this.#ownLine < 0) return;
+    const double = this.#ownLine + which;
     this.#memory.setDouble(double, (this.#memory.doubles[double] ?? 0) + 1);
   }
 
@@ -59,15 +59,15 @@ export class Counters {
    * Records the time of a write, in ms since 1970. The slot retains the latest time of all its
    * users.
    */
-  wroteAt(ms: number): void {
-    const double = this.#own + lastWriteDouble;
+  recordWriteTime(ms: number): void {
+    const double = this.#ownLine + lastWriteDouble;
     const before = this.#memory.doubles[double] ?? 0;
     if (ms > before || !isPlausibleMs(before, ms)) this.#memory.setDouble(double, ms);
   }
 
   /** Records which process uses the slot now. The counts of earlier users stay. */
-  begin(processId: number): void {
-    this.#memory.setDouble(this.#own + processIdDouble, processId);
+  setProcessId(processId: number): void {
+    this.#memory.setDouble(this.#ownLine + processIdDouble, processId);
   }
 
   /**
@@ -84,7 +84,7 @@ export class Counters {
   }
 
   /** The counts of a slot, and the id of its last process in that process's PID namespace. */
-  of(slot: number): { readonly processId: number; readonly counts: Counts } {
+  forSlot(slot: number): { readonly processId: number; readonly counts: Counts } {
     const line = this.#lineOf(slot);
     const at = (index: number): number => this.#countAt(line + index);
     return { processId: at(processIdDouble), counts: countsFrom(at) };
@@ -108,7 +108,7 @@ export class Counters {
   }
 
   #lineOf(slot: number): number {
-    return this.#first + (slot * counterBytes) / 8;
+    return this.#firstLine + (slot * counterBytes) / 8;
   }
 }
 

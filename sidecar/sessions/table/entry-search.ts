@@ -1,5 +1,5 @@
-import type { Copies } from "./copies.ts";
-import { maxReads } from "./key-places.ts";
+import type { ValueCopier } from "./value-copier.ts";
+import { maxReadAttempts } from "./key-lock.ts";
 import type { TagHash } from "./revocations.ts";
 import { isLocked, type SetLocks } from "./set-locks.ts";
 import type { SetWays } from "./set-ways.ts";
@@ -12,7 +12,7 @@ import type { TableMemory } from "./table-memory.ts";
 export interface FoundEntry<Value> {
   /** UTF-8. */
   readonly key: Uint8Array;
-  readonly beganAtMs: number;
+  readonly createdAtMs: number;
   readonly expiresAtMs: number;
   /** How far a touch extends the entry. Undefined if it uses the table's TTL. */
   readonly ownTtlMs: number | undefined;
@@ -21,7 +21,7 @@ export interface FoundEntry<Value> {
 }
 
 /** A request for one page of entries. */
-export interface WantedEntries {
+export interface EntryPageRequest {
   /** 0, or `next` of the previous page. */
   readonly from: number;
   /** The maximum number of entries. */
@@ -31,7 +31,7 @@ export interface WantedEntries {
 }
 
 /** A page, which may be shorter than requested. `next` is undefined on the last page. */
-export interface EntriesPart<Value> {
+export interface EntryPage<Value> {
   readonly entries: readonly FoundEntry<Value>[];
   readonly next: number | undefined;
 }
@@ -41,12 +41,12 @@ export interface EntrySearchParts<Value extends Uint8Array> {
   readonly locks: SetLocks;
   readonly slots: Slots;
   readonly ways: SetWays;
-  readonly copies: Copies<Value>;
+  readonly copier: ValueCopier<Value>;
   readonly sets: number;
 }
 
 /** The sets that one call scans, which takes a few milliseconds. */
-const setsOfPart = 4_096;
+const setsPerPage = 4_096;
 
 /** Finds entries by tag or by hash. It takes no lock, so it also works in a read-only process. */
 export class EntrySearch<Value extends Uint8Array> {
@@ -62,27 +62,27 @@ export class EntrySearch<Value extends Uint8Array> {
    */
   tagged(
     tag: TagHash,
-    { from, count, valueBytes }: WantedEntries,
+    { from, count, valueBytes }: EntryPageRequest,
     nowMs: number,
-  ): EntriesPart<Value> | undefined {
+  ): EntryPage<Value> | undefined {
     const { slots, sets } = this.#parts;
-    const isWanted = (at: number): boolean => slots.hasTag(at, tag) && slots.isAlive(at, nowMs);
+    const matches = (at: number): boolean => slots.hasTag(at, tag) && slots.isAlive(at, nowMs);
     const entries: FoundEntry<Value>[] = [];
     const first = Math.floor(from / ways);
-    const end = Math.min(first + setsOfPart, sets);
+    const end = Math.min(first + setsPerPage, sets);
     let bytes = 0;
     for (let set = first; set < end; set += 1) {
-      const found = this.#entriesOf(set, valueBytes !== undefined, isWanted);
+      const found = this.#entriesOf(set, valueBytes !== undefined, matches);
       if (found === undefined) {
         return entries.length === 0 && set === first ? undefined : { entries, next: set * ways };
       }
       for (const [way, entry] of found) {
-        const place = set * ways + way;
-        if (place < from) continue;
+        const slotIndex = set * ways + way;
+        if (slotIndex < from) continue;
         entries.push(entry);
         bytes += entry.value?.length ?? 0;
         if (entries.length >= count || bytes >= (valueBytes ?? Infinity)) {
-          return { entries, next: place + 1 };
+          return { entries, next: slotIndex + 1 };
         }
       }
     }
@@ -93,9 +93,9 @@ export class EntrySearch<Value extends Uint8Array> {
    * Returns the stored keys that have the sets and fingerprint of `key`. Only its hash is used.
    * @returns undefined if a live process holds the lock of one of its sets.
    */
-  keysLike(key: TableKey, nowMs: number): readonly Uint8Array[] | undefined {
+  keysMatchingHash(key: TableKey, nowMs: number): readonly Uint8Array[] | undefined {
     const { slots, ways: setWays } = this.#parts;
-    const found = [key.home, key.other].map((set) =>
+    const found = [key.home, key.alternate].map((set) =>
       this.#entriesOf(
         set,
         false,
@@ -111,17 +111,17 @@ export class EntrySearch<Value extends Uint8Array> {
   #entriesOf(
     set: number,
     withValues: boolean,
-    isWanted: (at: number, way: number) => boolean,
+    matches: (at: number, way: number) => boolean,
   ): (readonly [way: number, entry: FoundEntry<Value>])[] | undefined {
     const { locks, slots, ways: setWays } = this.#parts;
     const line = locks.lineOf(set);
-    for (let reads = 0; reads < maxReads; reads += 1) {
-      const word = locks.unlockedWord(line);
+    for (let reads = 0; reads < maxReadAttempts; reads += 1) {
+      const word = locks.waitForUnlock(line);
       if (isLocked(word)) return undefined;
       const found: (readonly [number, FoundEntry<Value>])[] = [];
       for (let way = 0; way < ways; way += 1) {
         const at = slots.at(set, way);
-        if (setWays.isFilled(set, way) && isWanted(at, way)) {
+        if (setWays.isFilled(set, way) && matches(at, way)) {
           found.push([way, this.#entryAt(at, withValues)]);
         }
       }
@@ -131,16 +131,16 @@ export class EntrySearch<Value extends Uint8Array> {
   }
 
   #entryAt(at: number, withValue: boolean): FoundEntry<Value> {
-    const { slots, memory, copies } = this.#parts;
+    const { slots, memory, copier } = this.#parts;
     const key = new Uint8Array(maxKeyBytes);
     const keyBytes = slots.copyKey(at, key, 0);
     const valueAt = slots.valueAt(at);
     return {
       key: key.subarray(0, keyBytes),
-      beganAtMs: slots.beganAtMs(at),
+      createdAtMs: slots.createdAtMs(at),
       expiresAtMs: slots.expiresAtMs(at),
       ownTtlMs: slots.ownTtlMs(at),
-      value: withValue ? copies.of(memory, valueAt, slots.valueEnd(at, valueAt)) : undefined,
+      value: withValue ? copier.copy(memory, valueAt, slots.valueEnd(at, valueAt)) : undefined,
     };
   }
 }

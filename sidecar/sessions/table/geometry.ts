@@ -48,8 +48,8 @@ export interface Layout extends Geometry {
  */
 export function geometryOf({ entryCount, entrySizeBytes }: TableRequest): Geometry {
   const { maxEntryCount, minEntrySizeBytes, maxEntrySizeBytes } = tableLimits;
-  bounded("entryCount", entryCount, [1, maxEntryCount]);
-  bounded("entrySizeBytes", entrySizeBytes, [minEntrySizeBytes, maxEntrySizeBytes]);
+  checkRange("entryCount", entryCount, [1, maxEntryCount]);
+  checkRange("entrySizeBytes", entrySizeBytes, [minEntrySizeBytes, maxEntrySizeBytes]);
   return {
     // Each key has two sets.
     sets: Math.max(2, Math.ceil((entryCount * 1.25) / ways)),
@@ -91,7 +91,7 @@ export function layoutOf(geometry: Geometry): Layout {
   };
 }
 
-function bounded(name: string, value: number, [min, max]: readonly [number, number]): void {
+function checkRange(name: string, value: number, [min, max]: readonly [number, number]): void {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return;
   throw new TableError(
     "OUT_OF_BOUNDS",

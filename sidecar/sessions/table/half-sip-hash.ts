@@ -36,10 +36,10 @@ export class HalfSipHash {
     let v1 = high ^ 0xee;
     let v2 = 0x6c796765 ^ low;
     let v3 = 0x74656462 ^ high;
-    const whole = byteLength >>> 2;
-    const last = (byteLength << 24) | ((byteLength & 3) === 0 ? 0 : (words[whole] ?? 0));
-    for (let at = 0; at <= whole; at += 1) {
-      const word = at < whole ? (words[at] ?? 0) : last;
+    const fullWords = byteLength >>> 2;
+    const last = (byteLength << 24) | ((byteLength & 3) === 0 ? 0 : (words[fullWords] ?? 0));
+    for (let at = 0; at <= fullWords; at += 1) {
+      const word = at < fullWords ? (words[at] ?? 0) : last;
       v3 ^= word;
       v0 = (v0 + v1) | 0;
       v1 = ((v1 << 5) | (v1 >>> 27)) ^ v0;

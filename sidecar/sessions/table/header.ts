@@ -47,7 +47,7 @@ export interface TableHeader {
 }
 
 /** A valid header, or a sentence that gives the actual and the expected value. */
-export type ReadHeader =
+export type HeaderResult =
   | { readonly ok: true; readonly header: TableHeader; readonly isRetired: boolean }
   | {
       readonly ok: false;
@@ -105,11 +105,11 @@ export function isReady(memory: TableMemory): boolean {
  * @param memory At least the first `headerBytes` bytes of the file.
  * @param fileBytes The length of the file.
  */
-export function readHeader(memory: TableMemory, fileBytes: number): ReadHeader {
+export function readHeader(memory: TableMemory, fileBytes: number): HeaderResult {
   const at = (index: number): number => memory.words[index] ?? 0;
-  const problem = (what: string, found: number, wanted: number): ReadHeader => ({
+  const problem = (what: string, found: number, expected: number): HeaderResult => ({
     ok: false,
-    problem: `${what} is ${String(found)}, and would be ${String(wanted)}`,
+    problem: `${what} is ${String(found)}, and would be ${String(expected)}`,
     isOtherLayout: at(word.magic) === magic && at(word.layoutVersion) !== layoutVersion,
   });
   const constants: readonly (readonly [string, number, number])[] = [
@@ -119,19 +119,19 @@ export function readHeader(memory: TableMemory, fileBytes: number): ReadHeader {
     ["the header's length", at(word.headerBytes), headerBytes],
     ["the number of ways", at(word.ways), ways],
   ];
-  for (const [what, found, wanted] of constants) {
-    if (found !== wanted) return problem(what, found, wanted);
+  for (const [what, found, expected] of constants) {
+    if (found !== expected) return problem(what, found, expected);
   }
   const geometry: Geometry = { sets: at(word.sets), slotBytes: at(word.slotBytes) };
-  if (!isPossible(geometry)) {
+  if (!isValidGeometry(geometry)) {
     const { sets, slotBytes } = geometry;
     const sizes = `${String(sets)} sets and entries of ${String(slotBytes)} bytes`;
     return { ok: false, problem: `there is no table of ${sizes}`, isOtherLayout: false };
   }
-  const wanted = layoutOf(geometry).fileBytes;
-  if (fileBytes !== wanted) return problem("the file's length", fileBytes, wanted);
-  if (memory.doubles[fileBytesDouble] !== wanted) {
-    return problem("the length in the header", memory.doubles[fileBytesDouble] ?? 0, wanted);
+  const expected = layoutOf(geometry).fileBytes;
+  if (fileBytes !== expected) return problem("the file's length", fileBytes, expected);
+  if (memory.doubles[fileBytesDouble] !== expected) {
+    return problem("the length in the header", memory.doubles[fileBytesDouble] ?? 0, expected);
   }
   const state = memory.load(word.state);
   const isRetired = state === tableState.retired;
@@ -149,19 +149,19 @@ export function readHeader(memory: TableMemory, fileBytes: number): ReadHeader {
   };
 }
 
-function isPossible({ sets, slotBytes }: Geometry): boolean {
+function isValidGeometry({ sets, slotBytes }: Geometry): boolean {
   const { maxSets, maxSlotBytes } = geometryLimits;
   const isSlot = slotBytes >= 64 && slotBytes <= maxSlotBytes && slotBytes % 8 === 0;
   return sets >= 2 && sets <= maxSets && isSlot;
 }
 
 /** Describes how a table differs from the requested one. Returns undefined if it matches. */
-export function mismatch(found: Geometry, asked: TableRequest): string | undefined {
-  const wanted = geometryOf(asked);
-  if (found.sets === wanted.sets && found.slotBytes === wanted.slotBytes) return undefined;
-  return `the existing table is for ${words(requestOf(found))}, but ${words(asked)} were requested`;
+export function describeMismatch(found: Geometry, requested: TableRequest): string | undefined {
+  const expected = geometryOf(requested);
+  if (found.sets === expected.sets && found.slotBytes === expected.slotBytes) return undefined;
+  return `the existing table is for ${formatRequest(requestOf(found))}, but ${formatRequest(requested)} were requested`;
 }
 
-function words({ entryCount, entrySizeBytes }: TableRequest): string {
+function formatRequest({ entryCount, entrySizeBytes }: TableRequest): string {
   return `${String(entryCount)} entries of ${String(entrySizeBytes)} bytes`;
 }

@@ -7,9 +7,9 @@
  * that it was writing, and blocks no other process. set-locks.ts explains how.
  */
 export type { Cache, SessionToCache } from "./cache.ts";
-export { counter, type Counted, type Counts, type Departure } from "./counters.ts";
-export type { Departed } from "./departures.ts";
-export type { EntriesPart, FoundEntry, WantedEntries } from "./entry-search.ts";
+export { counter, type CounterName, type Counts, type RemovalReason } from "./counters.ts";
+export type { Removal } from "./removal-log.ts";
+export type { EntryPage, FoundEntry, EntryPageRequest } from "./entry-search.ts";
 export {
   capacityOf,
   type Geometry,
@@ -25,33 +25,33 @@ export {
   isFrozen,
   isReady,
   markCorrupt,
-  mismatch,
-  type ReadHeader,
+  describeMismatch,
+  type HeaderResult,
   readHeader,
   retire,
   setFrozen,
   type TableHeader,
   writeHeader,
 } from "./header.ts";
-export { hexOf, wordsOf } from "./hex-words.ts";
+export { formatHex64, parseHex64 } from "./hex-words.ts";
 export {
-  defaultLife,
-  lifeToWrite,
-  type SessionLife,
-  type WrittenLife,
-} from "./session-life.ts";
+  defaultLifetime,
+  resolveLifetime,
+  type SessionLifetime,
+  type WriteLifetime,
+} from "./session-lifetime.ts";
 export type { TagHash } from "./revocations.ts";
 export {
   busy,
   conflict,
-  type Found,
+  type ReadResult,
   full,
   type NewEntry,
   revoked,
   SessionTable,
   type SessionTableOptions,
-  touchedPart,
-  type Written,
+  minTouchFraction,
+  type WriteResult,
 } from "./session-table.ts";
 export type { Liveness } from "./set-locks.ts";
 export type { EntryToWrite } from "./slots.ts";
@@ -63,7 +63,7 @@ export {
   type Stamp,
   stampMs,
 } from "../../../runtime/pure/stamp.ts";
-export type { Survey } from "./survey.ts";
+export type { TableStats } from "./table-stats.ts";
 export { TableError, type TableErrorCode } from "./table-error.ts";
 export { tableLimits } from "./table-limits.ts";
 export { maxKeyBytes, TableKey } from "./table-key.ts";

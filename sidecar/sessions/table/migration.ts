@@ -28,7 +28,7 @@
  * A revoked id gives way only to another one, when a set of the new table has nothing else.
  */
 import { counter, type Counters } from "./counters.ts";
-import type { KeyPlaces } from "./key-places.ts";
+import type { KeyLock } from "./key-lock.ts";
 import type { Revocations } from "./revocations.ts";
 import { isLocked, type SetLocks } from "./set-locks.ts";
 import type { SetWays } from "./set-ways.ts";
@@ -41,7 +41,7 @@ export interface MigrationParts {
   readonly locks: SetLocks;
   readonly slots: Slots;
   readonly ways: SetWays;
-  readonly places: KeyPlaces;
+  readonly keyLock: KeyLock;
   readonly counters: Counters;
   readonly revocations: Revocations;
 }
@@ -69,7 +69,7 @@ export class Migration {
    */
   isDrained(set: number): boolean {
     const { locks } = this.#parts;
-    return !isLocked(locks.unlockedWord(locks.lineOf(set)));
+    return !isLocked(locks.waitForUnlock(locks.lineOf(set)));
   }
 
   /** Copies one set of this table, which is frozen and drained. */
@@ -78,29 +78,29 @@ export class Migration {
     for (let way = 0; way < ways; way += 1) {
       if (!setWays.isFilled(set, way)) continue;
       const at = slots.at(set, way);
-      if (slots.isTombstone(at) ? slots.isOver(at, nowMs) : !slots.isAlive(at, nowMs)) continue;
-      target.key.takeBytes(slots.keyOf(at));
+      if (slots.isTombstone(at) ? slots.isExpired(at, nowMs) : !slots.isAlive(at, nowMs)) continue;
+      target.key.loadBytes(slots.keyOf(at));
       target.migration.#insert(target, slots.contentOf(at), nowMs);
     }
   }
 
   #insert({ key, hasSameSeed }: MigrationTarget, content: SlotContent, nowMs: number): void {
-    const { places, slots, ways: setWays, counters, revocations } = this.#parts;
+    const { keyLock, slots, ways: setWays, counters, revocations } = this.#parts;
     const { value, tags, tombstone } = content;
-    const fits = key.byteLength + value.length + 8 * tags.length <= slots.room;
-    if (!fits || (tags.length > 0 && !hasSameSeed) || !places.hold(key, true)) {
+    const fits = key.byteLength + value.length + 8 * tags.length <= slots.payloadBytes;
+    if (!fits || (tags.length > 0 && !hasSameSeed) || !keyLock.acquire(key, true)) {
       if (tombstone === undefined) counters.add(counter.evict);
       return;
     }
-    if (tombstone !== "revoked" && setWays.revokedIds(places.set, nowMs) === ways) {
+    if (tombstone !== "revoked" && setWays.countRevokedIds(keyLock.set, nowMs) === ways) {
       if (tombstone === undefined) counters.add(counter.evict);
-      places.release();
+      keyLock.release();
       return;
     }
     // A later revocation of a tag must cover this entry's version, and last as long as it can live.
-    counters.wroteAt(stampMs(content.version));
-    revocations.noteEnd(content.hardExpiresAtMs);
-    setWays.write(key, content, places.set, setWays.roomIn(places.set, nowMs));
-    places.release();
+    counters.recordWriteTime(stampMs(content.version));
+    revocations.recordHardExpiry(content.hardExpiresAtMs);
+    setWays.write(key, content, keyLock.set, setWays.allocate(keyLock.set, nowMs));
+    keyLock.release();
   }
 }

@@ -18,9 +18,9 @@ import type { TableMemory } from "./table-memory.ts";
  */
 const newestDouble = 16;
 /** The index of the header's word with the latest hard expiry of any entry, in hours since 1970. */
-const lastEndHour = 48;
+const latestExpiryWord = 48;
 const hourMs = 3_600_000;
-const lastHour = 0x7fff_ffff;
+const maxHour = 0x7fff_ffff;
 /** The offsets in a row, in words and in doubles. */
 const row = { tagLow: 0, tagHigh: 1 } as const;
 const rowDouble = { since: 1, until: 2 } as const;
@@ -53,7 +53,7 @@ export class Revocations {
   /** Whether an entry with this tag that was written at `writtenMs` is revoked. */
   covers(tag: TagHash, writtenMs: number): boolean {
     const memory = this.#memory;
-    const first = this.#placeOf(tag);
+    const first = this.#bucketOf(tag);
     for (let at = first; at < first + revocationWays * rowWords; at += rowWords) {
       if (memory.load(at + row.tagLow) !== tag.low) continue;
       if (memory.load(at + row.tagHigh) !== tag.high) continue;
@@ -68,14 +68,14 @@ export class Revocations {
    * before the entry's version is chosen.
    * @param endMs In ms since 1970.
    */
-  noteEnd(endMs: number): void {
+  recordHardExpiry(endMs: number): void {
     // NaN counts as never expiring.
-    const hour = endMs / hourMs < lastHour ? Math.ceil(endMs / hourMs) : lastHour;
+    const hour = endMs / hourMs < maxHour ? Math.ceil(endMs / hourMs) : maxHour;
     // This needs about one store an hour. All other calls return here.
-    if ((this.#memory.words[lastEndHour] ?? 0) >= hour) return;
+    if ((this.#memory.words[latestExpiryWord] ?? 0) >= hour) return;
     for (;;) {
-      const noted = this.#memory.load(lastEndHour);
-      if (noted >= hour || this.#memory.exchange(lastEndHour, noted, hour)) return;
+      const recorded = this.#memory.load(latestExpiryWord);
+      if (recorded >= hour || this.#memory.compareAndSwap(latestExpiryWord, recorded, hour)) return;
     }
   }
 
@@ -83,9 +83,9 @@ export class Revocations {
    * Waits for any revocation that started before this process chose its last version.
    * @returns false if a live process is still in the middle of one.
    */
-  isSettled(): boolean {
-    this.#memory.finishStores();
-    return !isLocked(this.#locks.unlockedWord(this.#locks.revocationsLine));
+  waitForRevoker(): boolean {
+    this.#memory.storeBarrier();
+    return !isLocked(this.#locks.waitForUnlock(this.#locks.revocationsLine));
   }
 
   /**
@@ -99,7 +99,7 @@ export class Revocations {
     // recorded its expiry, which is loaded below. The atomic store in between keeps that order.
     memory.setDouble(newestDouble, sinceMs);
     memory.store(this.#locks.revocationsLine + control.writing, 0);
-    const untilMs = memory.load(lastEndHour) * hourMs;
+    const untilMs = memory.load(latestExpiryWord) * hourMs;
     const at = this.#rowFor(tag, nowMs);
     if (at === undefined) return false;
     const isSame = memory.load(at + row.tagLow) === tag.low;
@@ -122,18 +122,18 @@ export class Revocations {
   }
 
   /** Runs `action` under the region's lock. Returns undefined if a live process holds the lock. */
-  locked<T>(act: () => T): T | undefined {
+  locked<T>(action: () => T): T | undefined {
     const line = this.#locks.revocationsLine;
     if (!this.#locks.acquire(line)) return undefined;
     try {
-      return act();
+      return action();
     } finally {
       this.#locks.release(line);
     }
   }
 
   #rowFor(tag: TagHash, nowMs: number): number | undefined {
-    const first = this.#placeOf(tag);
+    const first = this.#bucketOf(tag);
     let free: number | undefined;
     for (let at = first; at < first + revocationWays * rowWords; at += rowWords) {
       const { words } = this.#memory;
@@ -148,7 +148,7 @@ export class Revocations {
     return words[at + row.tagLow] !== 0 && (doubles[at / 2 + rowDouble.until] ?? 0) > nowMs;
   }
 
-  #placeOf(tag: TagHash): number {
+  #bucketOf(tag: TagHash): number {
     const set = Math.floor(((tag.high >>> 0) * this.#sets) / 4_294_967_296);
     return this.#firstWord + set * revocationWays * rowWords;
   }

@@ -1,10 +1,10 @@
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { Cache } from "./cache.ts";
-import { Copies, type NewBytes } from "./copies.ts";
+import { ValueCopier, type AllocateSlab } from "./value-copier.ts";
 import { counter, Counters } from "./counters.ts";
-import { Departures } from "./departures.ts";
+import { RemovalLog } from "./removal-log.ts";
 import { EntrySearch } from "./entry-search.ts";
-import { KeyPlaces, maxReads } from "./key-places.ts";
+import { KeyLock, maxReadAttempts } from "./key-lock.ts";
 import { Migration } from "./migration.ts";
 import { Revocations, type TagHash } from "./revocations.ts";
 import { isLocked, SetLocks, type SetLocksOptions } from "./set-locks.ts";
@@ -19,7 +19,7 @@ import {
   stampAfter,
   stampMs,
 } from "../../../runtime/pure/stamp.ts";
-import { type Survey, survey } from "./survey.ts";
+import { type TableStats, collectStats } from "./table-stats.ts";
 import { Sweep } from "./sweep.ts";
 import { TableError } from "./table-error.ts";
 import type { TableKey } from "./table-key.ts";
@@ -37,16 +37,16 @@ export const revoked = Symbol("revoked");
 /** The table has no capacity for another revoked id or tag. */
 export const full = Symbol("full");
 
-export type Found<T> = T | undefined | typeof busy | typeof revoked;
-export type Written = Stamp | typeof busy | typeof conflict | typeof revoked;
+export type ReadResult<T> = T | undefined | typeof busy | typeof revoked;
+export type WriteResult = Stamp | typeof busy | typeof conflict | typeof revoked;
 
 /** Whether a read copies the value, returns a temporary view of it, or skips it. */
-type Wanted = "copy" | "view" | "nothing";
+type ValueMode = "copy" | "view" | "nothing";
 
 /** The lifetime of a deleted key's tombstone, which guards against a write that was in flight. */
 const tombstoneMs = 10_000;
 /** A touch is skipped if it would move the expiry by less than this fraction of the TTL. */
-export const touchedPart = 0.1;
+export const minTouchFraction = 0.1;
 /** Once a set has this many revoked ids, an id that it does not contain cannot be revoked. */
 const maxRevokedIds = 4;
 /** The sets that are scanned for a tag whose bucket is full. This takes about 20 ms. */
@@ -60,7 +60,7 @@ export interface NewEntry extends Omit<EntryToWrite, "tags"> {
   /** The tags by which it can be revoked, 0 … 4. Undefined: those of the entry that it replaces. */
   readonly tags: readonly TagHash[] | undefined;
   /** Whether it inherits the hard expiry of the entry that it replaces. */
-  readonly keepsHardEnd: boolean;
+  readonly keepsHardExpiry: boolean;
 }
 
 /** The dependencies of a table. */
@@ -69,7 +69,7 @@ export interface SessionTableOptions<Value extends Uint8Array>
   /** The process slot, 0 … 254. -1 for a read-only process, which never stores to the table. */
   readonly slot: number;
   /** Allocates the memory in which values are returned. */
-  readonly newBytes: NewBytes<Value>;
+  readonly allocateSlab: AllocateSlab<Value>;
   /** The monotonic clock that all processes of the host share. Cache entries expire by it. */
   readonly machineClock: Clock;
 }
@@ -82,7 +82,7 @@ export interface SessionTableOptions<Value extends Uint8Array>
 export class SessionTable<Value extends Uint8Array> {
   readonly counters: Counters;
   /** The entries that this process has removed. */
-  readonly departures: Departures;
+  readonly removals: RemovalLog;
   /** Frees expired entries incrementally. */
   readonly sweep: Sweep;
   /** Finds entries by their tags. */
@@ -96,10 +96,10 @@ export class SessionTable<Value extends Uint8Array> {
   readonly #locks: SetLocks;
   readonly #slots: Slots;
   readonly #ways: SetWays;
-  readonly #places: KeyPlaces;
+  readonly #keyLock: KeyLock;
   readonly #memory: TableMemory;
-  readonly #copies: Copies<Value>;
-  readonly #isReader: boolean;
+  readonly #copier: ValueCopier<Value>;
+  readonly #isReadOnly: boolean;
   readonly #sets: number;
   readonly #machineClock: Clock;
   #lastVersion = noStamp;
@@ -110,16 +110,16 @@ export class SessionTable<Value extends Uint8Array> {
   #nowMs = 0;
   /** How long ago a lease may have ended. Negative if the read is not a cache read. */
   #staleMs = -1;
-  #slackRead = 0;
-  #lowRead = 0;
-  #highRead = 0;
-  #endRead = 0;
-  #ttlRead: number | undefined;
+  #readSlackMs = 0;
+  #readVersionLow = 0;
+  #readVersionHigh = 0;
+  #readExpiresAtMs = 0;
+  #readTtlMs: number | undefined;
   #isNew = false;
 
   constructor(options: SessionTableOptions<Value>) {
     const { memory, layout, slot, machineClock } = options;
-    this.#isReader = slot < 0;
+    this.#isReadOnly = slot < 0;
     this.#sets = layout.sets;
     const counters = new Counters(memory, layout, slot);
     const onRepaired = (): void => {
@@ -128,28 +128,28 @@ export class SessionTable<Value extends Uint8Array> {
     const locks = new SetLocks({ ...options, onRepaired });
     this.revocations = new Revocations(memory, layout, locks);
     const slots = new Slots(memory, layout, this.revocations);
-    const departures = new Departures(slots, counters);
-    const parts = { memory, layout, locks, slots, departures, machineClock };
+    const removals = new RemovalLog(slots, counters);
+    const parts = { memory, layout, locks, slots, removals, machineClock };
     this.#ways = new SetWays(parts);
-    this.#places = new KeyPlaces(locks, this.#ways);
+    this.#keyLock = new KeyLock(locks, this.#ways);
     this.#machineClock = machineClock;
-    const cache = new Cache({ ...parts, ways: this.#ways, places: this.#places });
+    const cache = new Cache({ ...parts, ways: this.#ways, keyLock: this.#keyLock });
     this.cache = cache;
     this.sweep = new Sweep({ ...parts, ways: this.#ways, cache });
     this.migration = new Migration({
       ...parts,
       ways: this.#ways,
-      places: this.#places,
+      keyLock: this.#keyLock,
       counters,
       revocations: this.revocations,
     });
     this.counters = counters;
-    this.departures = departures;
+    this.removals = removals;
     this.#locks = locks;
     this.#slots = slots;
-    this.#copies = new Copies(options.newBytes);
+    this.#copier = new ValueCopier(options.allocateSlab);
     const { sets } = layout;
-    this.search = new EntrySearch({ ...parts, ways: this.#ways, copies: this.#copies, sets });
+    this.search = new EntrySearch({ ...parts, ways: this.#ways, copier: this.#copier, sets });
     this.#memory = memory;
   }
 
@@ -157,7 +157,7 @@ export class SessionTable<Value extends Uint8Array> {
    * Returns a copy of a key's value.
    * @param isView If true, the value is only valid until the next call.
    */
-  get(key: TableKey, nowMs: number, isView = false): Found<Value> {
+  get(key: TableKey, nowMs: number, isView = false): ReadResult<Value> {
     const found = this.#read(key, nowMs, isView ? "view" : "copy");
     if (found === true) this.counters.add(counter.hit);
     else if (found !== busy) this.counters.add(counter.miss);
@@ -177,14 +177,18 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /** A cache entry's remaining lifetime, how much touches can add to it, and its own TTL. */
-  cachedLife(key: TableKey, staleMs: number) {
+  cachedLifetime(key: TableKey, staleMs: number) {
     if (this.#read(key, this.#machineClock.nowMs(), "nothing", staleMs) !== true) return undefined;
-    return { restMs: this.restReadMs, slackMs: this.#slackRead, ownTtlMs: this.#ttlRead };
+    return {
+      remainingMs: this.readRemainingMs,
+      slackMs: this.#readSlackMs,
+      ownTtlMs: this.#readTtlMs,
+    };
   }
 
   /** The time from the last read until the entry that it found expires. */
-  get restReadMs(): number {
-    return this.#endRead - this.#nowMs;
+  get readRemainingMs(): number {
+    return this.#readExpiresAtMs - this.#nowMs;
   }
 
   /** Whether the last `set` created an entry, and did not replace one. */
@@ -193,13 +197,13 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /** The version of the entry that was read last. */
-  get versionRead(): Stamp {
-    return { low: this.#lowRead, high: this.#highRead };
+  get readVersion(): Stamp {
+    return { low: this.#readVersionLow, high: this.#readVersionHigh };
   }
 
   /** The expiry of the entry that was read last. */
-  get endRead(): number {
-    return this.#endRead;
+  get readExpiresAtMs(): number {
+    return this.#readExpiresAtMs;
   }
 
   /**
@@ -209,12 +213,12 @@ export class SessionTable<Value extends Uint8Array> {
    * @returns The new version.
    * @throws {TableError} `ENTRY_TOO_LARGE`, `TOO_MANY_TAGS`.
    */
-  set(key: TableKey, entry: NewEntry, nowMs: number, expected?: Stamp): Written {
-    if (!this.#places.hold(key, true)) return busy;
+  set(key: TableKey, entry: NewEntry, nowMs: number, expected?: Stamp): WriteResult {
+    if (!this.#keyLock.acquire(key, true)) return busy;
     try {
-      return this.#setHeld(key, entry, nowMs, expected);
+      return this.#setLocked(key, entry, nowMs, expected);
     } finally {
-      this.#places.release();
+      this.#keyLock.release();
     }
   }
 
@@ -223,16 +227,16 @@ export class SessionTable<Value extends Uint8Array> {
    * @returns Whether the entry existed.
    */
   delete(key: TableKey, nowMs: number): boolean | typeof busy {
-    if (!this.#places.hold(key, false)) return busy;
+    if (!this.#keyLock.acquire(key, false)) return busy;
     try {
-      const { set, way } = this.#places;
+      const { set, way } = this.#keyLock;
       const at = this.#slots.at(set, Math.max(way, 0));
       if (way < 0 || !this.#slots.isAlive(at, nowMs)) return false;
-      this.departures.note("delete", at);
-      this.#bury(key, way, { tombstone: "deleted", untilMs: nowMs + tombstoneMs, nowMs });
+      this.removals.record("delete", at);
+      this.#writeTombstone(key, way, { tombstone: "deleted", untilMs: nowMs + tombstoneMs, nowMs });
       return true;
     } finally {
-      this.#places.release();
+      this.#keyLock.release();
     }
   }
 
@@ -243,23 +247,23 @@ export class SessionTable<Value extends Uint8Array> {
    * @returns Whether the entry existed.
    */
   touch(key: TableKey, ttlMs: number, nowMs: number, keepsTtl = false): boolean | typeof busy {
-    const endMs = this.#endToMove(key, ttlMs, nowMs, keepsTtl);
+    const endMs = this.#expiryAfterTouch(key, ttlMs, nowMs, keepsTtl);
     if (endMs === undefined) return false;
     if (endMs === busy || endMs === 0) return endMs === 0 ? true : busy;
-    if (!this.#places.hold(key, false)) return busy;
+    if (!this.#keyLock.acquire(key, false)) return busy;
     try {
-      const { set, way } = this.#places;
+      const { set, way } = this.#keyLock;
       const at = this.#slots.at(set, Math.max(way, 0));
       if (way < 0 || !this.#slots.isAlive(at, nowMs)) return false;
-      this.#slots.moveEnd(at, Math.min(endMs, this.#slots.hardExpiresAtMs(at)));
+      this.#slots.setExpiry(at, Math.min(endMs, this.#slots.hardExpiresAtMs(at)));
       return true;
     } finally {
-      this.#places.release();
+      this.#keyLock.release();
     }
   }
 
   /** The expiry after a touch. 0 if the touch can be skipped, undefined if there is no entry. */
-  #endToMove(
+  #expiryAfterTouch(
     key: TableKey,
     ttlMs: number,
     nowMs: number,
@@ -268,9 +272,9 @@ export class SessionTable<Value extends Uint8Array> {
     const found = this.#read(key, nowMs, "nothing");
     if (found === busy) return busy;
     if (found === undefined || found === revoked) return undefined;
-    const lifeMs = (keepsTtl ? this.#ttlRead : undefined) ?? ttlMs;
-    const endMs = nowMs + lifeMs;
-    return Math.abs(endMs - this.#endRead) < lifeMs * touchedPart ? 0 : endMs;
+    const effectiveTtlMs = (keepsTtl ? this.#readTtlMs : undefined) ?? ttlMs;
+    const endMs = nowMs + effectiveTtlMs;
+    return Math.abs(endMs - this.#readExpiresAtMs) < effectiveTtlMs * minTouchFraction ? 0 : endMs;
   }
 
   /**
@@ -280,19 +284,19 @@ export class SessionTable<Value extends Uint8Array> {
    * @returns The time of the revocation, in ms since 1970.
    */
   revoke(key: TableKey, untilMs: number, nowMs: number): number | typeof busy | typeof full {
-    if (!this.#places.hold(key, true)) return busy;
+    if (!this.#keyLock.acquire(key, true)) return busy;
     try {
-      const { set, way } = this.#places;
+      const { set, way } = this.#keyLock;
       const at = this.#slots.at(set, Math.max(way, 0));
       const isAlive = way >= 0 && this.#slots.isAlive(at, nowMs);
       const end = isAlive ? this.#slots.hardExpiresAtMs(at) : untilMs;
       // Anyone who signs out can send invented ids, which must not displace all sessions.
-      if (way < 0 && this.#ways.revokedIds(set, nowMs) >= maxRevokedIds) return full;
-      const to = way >= 0 ? way : this.#ways.roomIn(set, nowMs);
-      if (isAlive) this.departures.note("revoke", at);
-      return stampMs(this.#bury(key, to, { tombstone: "revoked", untilMs: end, nowMs }));
+      if (way < 0 && this.#ways.countRevokedIds(set, nowMs) >= maxRevokedIds) return full;
+      const to = way >= 0 ? way : this.#ways.allocate(set, nowMs);
+      if (isAlive) this.removals.record("revoke", at);
+      return stampMs(this.#writeTombstone(key, to, { tombstone: "revoked", untilMs: end, nowMs }));
     } finally {
-      this.#places.release();
+      this.#keyLock.release();
     }
   }
 
@@ -306,18 +310,18 @@ export class SessionTable<Value extends Uint8Array> {
       // Another process may have written before the clock was set back.
       const lastWriteMs = this.counters.newestWriteMs(nowMs);
       const sinceMs = Math.floor(Math.max(nowMs, lastWriteMs, this.#lastRevocationMs(nowMs)));
-      return { sinceMs, isKept: this.revocations.add(tag, sinceMs, nowMs) };
+      return { sinceMs, isRecorded: this.revocations.add(tag, sinceMs, nowMs) };
     });
     if (done === undefined) return busy;
-    if (done.isKept) return done.sinceMs;
+    if (done.isRecorded) return done.sinceMs;
     return this.sweep.revoke(tag, maxSetsForTag) ? done.sinceMs : full;
   }
 
   /** Collects statistics, by scanning all slots in use. */
-  survey(nowMs: number): Survey {
+  stats(nowMs: number): TableStats {
     const machineMs = this.#machineClock.nowMs();
     const isCurrent = (at: number): boolean => this.cache.isCurrent(at, machineMs);
-    return survey({ slots: this.#slots, setWays: this.#ways, isCurrent }, this.#sets, nowMs);
+    return collectStats({ slots: this.#slots, setWays: this.#ways, isCurrent }, this.#sets, nowMs);
   }
 
   /** Repairs locks that name this process's slot. Call it only between operations. */
@@ -326,19 +330,19 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /** Looks a key up in both of its sets. On a hit, the value is in `#value` if it was requested. */
-  #read(key: TableKey, nowMs: number, wants: Wanted, staleMs = -1): Found<true> {
+  #read(key: TableKey, nowMs: number, mode: ValueMode, staleMs = -1): ReadResult<true> {
     this.#nowMs = nowMs;
     this.#staleMs = staleMs;
-    return this.#readIn(key.home, key, wants) ?? this.#readIn(key.other, key, wants);
+    return this.#readIn(key.home, key, mode) ?? this.#readIn(key.alternate, key, mode);
   }
 
   /** A seqlock read: the result is only valid if the lock word is unchanged afterwards. */
-  #readIn(set: number, key: TableKey, wants: Wanted): Found<true> {
+  #readIn(set: number, key: TableKey, mode: ValueMode): ReadResult<true> {
     const line = this.#locks.lineOf(set);
-    for (let reads = 0; reads < maxReads; reads += 1) {
-      const word = this.#locks.unlockedWord(line);
+    for (let reads = 0; reads < maxReadAttempts; reads += 1) {
+      const word = this.#locks.waitForUnlock(line);
       if (isLocked(word)) return busy;
-      const way = this.#ways.of(set, key);
+      const way = this.#ways.find(set, key);
       if (way < 0) {
         if (this.#locks.isUnchanged(line, word)) return undefined;
         continue;
@@ -348,47 +352,52 @@ export class SessionTable<Value extends Uint8Array> {
         this.#staleMs < 0
           ? this.#slots.isAlive(at, this.#nowMs)
           : this.cache.isUsable(at, this.#nowMs, this.#staleMs);
-      if (wants === "nothing") {
-        this.#ttlRead = this.#slots.ownTtlMs(at);
-        this.#slackRead = this.#slots.slackMs(at);
-      } else if (isAlive) this.#value = this.#valueOf(at, wants);
+      if (mode === "nothing") {
+        this.#readTtlMs = this.#slots.ownTtlMs(at);
+        this.#readSlackMs = this.#slots.slackMs(at);
+      } else if (isAlive) this.#value = this.#valueOf(at, mode);
       const end = this.#slots.expiresAtMs(at);
       const low = this.#slots.versionLow(at);
       const high = this.#slots.versionHigh(at);
       const isRevoked = !isAlive && this.#slots.isRevokedId(at, this.#nowMs);
       if (!this.#locks.isUnchanged(line, word)) continue;
       if (!isAlive) return isRevoked ? revoked : undefined;
-      if (!this.#isReader) this.#ways.mark(set, way);
-      this.#endRead = end;
-      this.#lowRead = low;
-      this.#highRead = high;
+      if (!this.#isReadOnly) this.#ways.markReferenced(set, way);
+      this.#readExpiresAtMs = end;
+      this.#readVersionLow = low;
+      this.#readVersionHigh = high;
       return true;
     }
     return busy;
   }
 
-  #valueOf(at: number, wants: Wanted): Value {
+  #valueOf(at: number, mode: ValueMode): Value {
     const first = this.#slots.valueAt(at);
     const end = this.#slots.valueEnd(at, first);
-    return wants === "view"
-      ? this.#copies.view(this.#memory, first, end)
-      : this.#copies.of(this.#memory, first, end);
+    return mode === "view"
+      ? this.#copier.view(this.#memory, first, end)
+      : this.#copier.copy(this.#memory, first, end);
   }
 
   /** Call it with the key locked. */
-  #setHeld(key: TableKey, entry: NewEntry, nowMs: number, expected: Stamp | undefined): Written {
+  #setLocked(
+    key: TableKey,
+    entry: NewEntry,
+    nowMs: number,
+    expected: Stamp | undefined,
+  ): WriteResult {
     const slots = this.#slots;
-    const { set, way } = this.#places;
+    const { set, way } = this.#keyLock;
     const at = slots.at(set, Math.max(way, 0));
     if (way >= 0 && slots.isRevokedId(at, nowMs)) return revoked;
     // The version must also exceed that of an expired or deleted entry, which may still be in
     // flight.
     const found = way >= 0 ? slots.versionOf(at) : noStamp;
-    this.revocations.noteEnd(entry.hardExpiresAtMs);
+    this.revocations.recordHardExpiry(entry.hardExpiresAtMs);
     // The version is chosen before the existing entry is checked. A revocation that this check
     // misses then sees the version, and covers the new entry.
     const version = this.#nextVersion(found, nowMs);
-    if (way >= 0 && slots.hasTags(at) && !this.revocations.isSettled()) return busy;
+    if (way >= 0 && slots.hasTags(at) && !this.revocations.waitForRevoker()) return busy;
     const isAlive = way >= 0 && slots.isAlive(at, nowMs);
     if (expected !== undefined && !isExpected(isAlive ? found : noStamp, expected)) {
       return conflict;
@@ -397,16 +406,16 @@ export class SessionTable<Value extends Uint8Array> {
     const tags = entry.tags ?? (isAlive ? slots.tagsOf(at) : noTags);
     this.checkSize(key, value, tags);
     const hardExpiresAtMs =
-      isAlive && entry.keepsHardEnd ? slots.hardExpiresAtMs(at) : entry.hardExpiresAtMs;
-    const keptTtlMs = isAlive && entry.ownTtlMs === undefined ? slots.ownTtlMs(at) : undefined;
-    const endMs = keptTtlMs === undefined ? entry.expiresAtMs : nowMs + keptTtlMs;
+      isAlive && entry.keepsHardExpiry ? slots.hardExpiresAtMs(at) : entry.hardExpiresAtMs;
+    const inheritedTtlMs = isAlive && entry.ownTtlMs === undefined ? slots.ownTtlMs(at) : undefined;
+    const endMs = inheritedTtlMs === undefined ? entry.expiresAtMs : nowMs + inheritedTtlMs;
     const expiresAtMs = Math.min(endMs, hardExpiresAtMs);
-    const to = way >= 0 ? way : this.#ways.roomIn(set, nowMs);
-    if (isAlive) this.departures.note("replace", at);
-    const ownTtlMs = entry.ownTtlMs ?? keptTtlMs;
-    const ends = { expiresAtMs, hardExpiresAtMs, ownTtlMs };
-    const beganAtMs = isAlive ? slots.beganAtMs(at) : nowMs;
-    const content = { value, tags, ...ends, beganAtMs, version, tombstone: undefined };
+    const to = way >= 0 ? way : this.#ways.allocate(set, nowMs);
+    if (isAlive) this.removals.record("replace", at);
+    const ownTtlMs = entry.ownTtlMs ?? inheritedTtlMs;
+    const times = { expiresAtMs, hardExpiresAtMs, ownTtlMs };
+    const createdAtMs = isAlive ? slots.createdAtMs(at) : nowMs;
+    const content = { value, tags, ...times, createdAtMs, version, tombstone: undefined };
     this.#ways.write(key, content, set, to);
     this.counters.add(counter.write);
     this.#isNew = !isAlive;
@@ -414,7 +423,7 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /** Writes a tombstone. Call it with the key locked. */
-  #bury(
+  #writeTombstone(
     key: TableKey,
     way: number,
     {
@@ -423,10 +432,15 @@ export class SessionTable<Value extends Uint8Array> {
       nowMs,
     }: { readonly tombstone: Tombstone; readonly untilMs: number; readonly nowMs: number },
   ): Stamp {
-    const { set } = this.#places;
+    const { set } = this.#keyLock;
     const version = this.#nextVersion(this.#slots.versionOf(this.#slots.at(set, way)), nowMs);
-    const ends = { expiresAtMs: untilMs, hardExpiresAtMs: untilMs, beganAtMs: nowMs };
-    this.#ways.write(key, { value: nothing, tags: noTags, ...ends, version, tombstone }, set, way);
+    const times = { expiresAtMs: untilMs, hardExpiresAtMs: untilMs, createdAtMs: nowMs };
+    this.#ways.write(
+      key,
+      { value: emptyValue, tags: noTags, ...times, version, tombstone },
+      set,
+      way,
+    );
     return version;
   }
 
@@ -435,10 +449,10 @@ export class SessionTable<Value extends Uint8Array> {
    */
   #nextVersion(found: Stamp, nowMs: number): Stamp {
     const ms = Math.max(nowMs, this.#lastRevocationMs(nowMs) + 1);
-    const isPossible = isPlausibleMs(stampMs(found), nowMs);
-    const after = isPossible ? laterStamp(found, this.#lastVersion) : this.#lastVersion;
+    const isPlausible = isPlausibleMs(stampMs(found), nowMs);
+    const after = isPlausible ? laterStamp(found, this.#lastVersion) : this.#lastVersion;
     this.#lastVersion = stampAfter(ms, after);
-    this.counters.wroteAt(stampMs(this.#lastVersion));
+    this.counters.recordWriteTime(stampMs(this.#lastVersion));
     return this.#lastVersion;
   }
 
@@ -455,16 +469,16 @@ export class SessionTable<Value extends Uint8Array> {
         `the session has ${String(tags.length)} tags, but at most ${String(tableLimits.maxTags)} are allowed`,
       );
     }
-    const asked = key.byteLength + value.length + 8 * tags.length;
-    const { room } = this.#slots;
-    if (asked <= room) return;
+    const sizeBytes = key.byteLength + value.length + 8 * tags.length;
+    const { payloadBytes } = this.#slots;
+    if (sizeBytes <= payloadBytes) return;
     throw new TableError(
       "ENTRY_TOO_LARGE",
-      `the session has ${String(asked)} bytes with its id and tags, but at most ` +
-        `${String(room)} are allowed. Store less, or raise entrySizeBytes of the table`,
+      `the session has ${String(sizeBytes)} bytes with its id and tags, but at most ` +
+        `${String(payloadBytes)} are allowed. Store less, or raise entrySizeBytes of the table`,
     );
   }
 }
 
-const nothing = new Uint8Array(0);
+const emptyValue = new Uint8Array(0);
 const noTags: readonly TagHash[] = [];

@@ -59,7 +59,7 @@ import { ways } from "./table-limits.ts";
 import type { TableMemory } from "./table-memory.ts";
 
 /** The word offsets in a control line. */
-export const control = { lock: 0, writing: 1, fingerprints: 2, marks: 10, hand: 14 } as const;
+export const control = { lock: 0, writing: 1, fingerprints: 2, referenced: 10, hand: 14 } as const;
 
 export interface Liveness {
   /** Whether a process or worker thread holds this slot. */
@@ -81,30 +81,30 @@ export interface SetLocksOptions {
 }
 
 /** Spins on a locked word between two checks of its owner. */
-const spinsUntilAsked = 1_000;
+const spinsPerLivenessCheck = 1_000;
 /** The longest wait for a lock that live processes hold. */
 const maxWaitMs = 1;
 /** After a wait has timed out, further waits give up early for this long. */
-const hurryMs = 5;
-const wordsOfControl = controlBytes / 4;
+const failFastMs = 5;
+const wordsPerLine = controlBytes / 4;
 
 /** The locks of all sets. A lock is identified by `line`, the word index of its control line. */
 export class SetLocks {
   readonly #options: SetLocksOptions;
   readonly #memory: TableMemory;
-  readonly #owned: number;
+  readonly #ownerBits: number;
   readonly #firstLine: number;
-  #hurriedUntilMs = Number.NEGATIVE_INFINITY;
+  #failFastUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: SetLocksOptions) {
     this.#options = options;
     this.#memory = options.memory;
-    this.#owned = (options.slot << 1) | 1;
+    this.#ownerBits = (options.slot << 1) | 1;
     this.#firstLine = options.layout.controlsAt / 4;
   }
 
   lineOf(set: number): number {
-    return this.#firstLine + set * wordsOfControl;
+    return this.#firstLine + set * wordsPerLine;
   }
 
   /** The lock of the revoked tags. */
@@ -127,8 +127,9 @@ export class SetLocks {
     // A plain load is enough, because the compare-and-swap validates it.
     let word = this.#memory.words[line] ?? 0;
     for (;;) {
-      if (!isLocked(word) && this.#memory.exchange(line, word, word | this.#owned)) return true;
-      word = this.unlockedWord(line);
+      if (!isLocked(word) && this.#memory.compareAndSwap(line, word, word | this.#ownerBits))
+        return true;
+      word = this.waitForUnlock(line);
       if (isLocked(word)) return false;
     }
   }
@@ -136,7 +137,7 @@ export class SetLocks {
   /** Takes the second lock of a write. It neither waits nor repairs. */
   tryAcquire(line: number): boolean {
     const word = this.#memory.load(line);
-    return !isLocked(word) && this.#memory.exchange(line, word, word | this.#owned);
+    return !isLocked(word) && this.#memory.compareAndSwap(line, word, word | this.#ownerBits);
   }
 
   release(line: number): void {
@@ -152,14 +153,14 @@ export class SetLocks {
   /**
    * Waits until a lock is free, and returns its word. A locked word means that the wait timed out.
    */
-  unlockedWord(line: number): number {
+  waitForUnlock(line: number): number {
     const word = this.#memory.load(line);
-    return isLocked(word) ? this.#waited(line, word) : word;
+    return isLocked(word) ? this.#spin(line, word) : word;
   }
 
   /** Ends a seqlock read: whether no writer has locked the set since `word` was loaded. */
   isUnchanged(line: number, word: number): boolean {
-    this.#memory.finishReads();
+    this.#memory.readBarrier();
     return this.#memory.load(line) === word;
   }
 
@@ -174,35 +175,35 @@ export class SetLocks {
     for (let set = first; set < end; set += 1) {
       const line = this.lineOf(set);
       const word = this.#memory.load(line);
-      if ((word & 0x1ff) === this.#owned) this.#repair(line, word);
+      if ((word & 0x1ff) === this.#ownerBits) this.#repair(line, word);
     }
   }
 
-  #waited(line: number, first: number): number {
+  #spin(line: number, first: number): number {
     const { clock } = this.#options;
-    const beganMs = clock.nowMs();
+    const startMs = clock.nowMs();
     // Many calls may need a lock that one paused process holds. Only the first waits the full time.
-    const isHurried = beganMs < this.#hurriedUntilMs;
-    for (let [word, same, looks] = [first, 0, 1]; ; looks += 1) {
+    const failsFast = startMs < this.#failFastUntilMs;
+    for (let [word, unchangedSpins, spins] = [first, 0, 1]; ; spins += 1) {
       const now = this.#memory.load(line);
       if (!isLocked(now)) return now;
-      same = now === word ? same + 1 : 0;
+      unchangedSpins = now === word ? unchangedSpins + 1 : 0;
       word = now;
-      if (looks % spinsUntilAsked !== 0) continue;
-      if (same >= spinsUntilAsked && this.#isGone((word >>> 1) & 0xff)) {
+      if (spins % spinsPerLivenessCheck !== 0) continue;
+      if (unchangedSpins >= spinsPerLivenessCheck && this.#isDead((word >>> 1) & 0xff)) {
         this.#repair(line, word);
         word = this.#memory.load(line);
         if (!isLocked(word)) return word;
       }
       // The timeout also applies if the word keeps changing, which a faulty program could cause.
-      if (isHurried || clock.nowMs() - beganMs >= maxWaitMs) {
-        this.#hurriedUntilMs = clock.nowMs() + hurryMs;
+      if (failsFast || clock.nowMs() - startMs >= maxWaitMs) {
+        this.#failFastUntilMs = clock.nowMs() + failFastMs;
         return word;
       }
     }
   }
 
-  #isGone(owner: number): boolean {
+  #isDead(owner: number): boolean {
     const { slot, liveness } = this.#options;
     // A slot has one thread, so a lock that names this slot was left by an earlier process.
     return owner === slot || !liveness.isAlive(owner);
@@ -212,16 +213,17 @@ export class SetLocks {
   #repair(line: number, word: number): void {
     // The sequence must change. If this process now has the dead one's slot, the word would
     // otherwise stay the same, and two processes could both win the compare-and-swap.
-    if (!this.#memory.exchange(line, word, (((word >>> 9) + 1) << 9) | this.#owned)) return;
+    if (!this.#memory.compareAndSwap(line, word, (((word >>> 9) + 1) << 9) | this.#ownerBits))
+      return;
     const writing = this.#memory.load(line + control.writing);
-    const isPossible = writing >= 0 && writing <= ways && ((word >>> 1) & 0xff) < processSlots;
-    if (isPossible && writing > 0) {
+    const isValid = writing >= 0 && writing <= ways && ((word >>> 1) & 0xff) < processSlots;
+    if (isValid && writing > 0) {
       this.#memory.setHalf((line + control.fingerprints) * 2 + writing - 1, 0);
     }
     this.#memory.store(line + control.writing, 0);
     this.release(line);
     this.#options.onRepaired();
-    if (!isPossible) this.#options.onCorrupt();
+    if (!isValid) this.#options.onCorrupt();
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Departures } from "./departures.ts";
+import type { RemovalLog } from "./removal-log.ts";
 import { control, type SetLocks } from "./set-locks.ts";
 import type { SlotContent, Slots } from "./slots.ts";
 import type { TableKey } from "./table-key.ts";
@@ -9,7 +9,7 @@ export interface SetWaysParts {
   readonly memory: TableMemory;
   readonly locks: SetLocks;
   readonly slots: Slots;
-  readonly departures: Departures;
+  readonly removals: RemovalLog;
 }
 
 /**
@@ -20,17 +20,17 @@ export class SetWays {
   readonly #memory: TableMemory;
   readonly #locks: SetLocks;
   readonly #slots: Slots;
-  readonly #departures: Departures;
+  readonly #removals: RemovalLog;
 
   constructor(parts: SetWaysParts) {
     this.#memory = parts.memory;
     this.#locks = parts.locks;
     this.#slots = parts.slots;
-    this.#departures = parts.departures;
+    this.#removals = parts.removals;
   }
 
   /** Returns the way that holds a key, or -1. */
-  of(set: number, key: TableKey): number {
+  find(set: number, key: TableKey): number {
     const { words } = this.#memory;
     const first = this.#locks.lineOf(set) + control.fingerprints;
     const both = key.fingerprint | (key.fingerprint << 16);
@@ -49,7 +49,7 @@ export class SetWays {
     return -1;
   }
 
-  filled(set: number): number {
+  countFilled(set: number): number {
     const { words } = this.#memory;
     const first = this.#locks.lineOf(set) + control.fingerprints;
     let count = 0;
@@ -61,7 +61,7 @@ export class SetWays {
   }
 
   /** Counts the ways that hold tombstones of revoked ids. */
-  revokedIds(set: number, nowMs: number): number {
+  countRevokedIds(set: number, nowMs: number): number {
     let count = 0;
     for (let way = 0; way < ways; way += 1) {
       if (this.isFilled(set, way) && this.#slots.isRevokedId(this.#slots.at(set, way), nowMs)) {
@@ -77,18 +77,18 @@ export class SetWays {
 
   /** 0 if the way is free. */
   fingerprintOf(set: number, way: number): number {
-    return this.#memory.halves[this.#halfOf(set, way)] ?? 0;
+    return this.#memory.halves[this.#fingerprintIndex(set, way)] ?? 0;
   }
 
   /** Returns a free way of a locked set, or else the way of an entry to evict. */
-  roomIn(set: number, nowMs: number): number {
+  allocate(set: number, nowMs: number): number {
     const free = this.#freeWay(set);
     if (free >= 0) return free;
-    const way = this.#victim(set, nowMs);
+    const way = this.#chooseVictim(set, nowMs);
     const at = this.#slots.at(set, way);
     // A tombstone's entry was already recorded when it was removed.
     if (!this.#slots.isTombstone(at)) {
-      this.#departures.note(this.#slots.isOver(at, nowMs) ? "expire" : "evict", at);
+      this.#removals.record(this.#slots.isExpired(at, nowMs) ? "expire" : "evict", at);
     }
     return way;
   }
@@ -99,36 +99,36 @@ export class SetWays {
    */
   write(key: TableKey, content: SlotContent, set: number, way: number): void {
     const line = this.#locks.lineOf(set);
-    this.#begin(line, way);
+    this.#beginWrite(line, way);
     this.#slots.write(this.#slots.at(set, way), key, content);
-    this.#memory.setByte((line + control.marks) * 4 + way, 0);
-    this.#memory.setHalf(this.#halfOf(set, way), key.fingerprint);
+    this.#memory.setByte((line + control.referenced) * 4 + way, 0);
+    this.#memory.setHalf(this.#fingerprintIndex(set, way), key.fingerprint);
     this.#memory.storeInOrder(line + control.writing, 0);
   }
 
   /** Frees a way of a locked set. */
   free(set: number, way: number): void {
     const line = this.#locks.lineOf(set);
-    this.#begin(line, way);
+    this.#beginWrite(line, way);
     this.#slots.wipe(this.#slots.at(set, way));
-    this.#memory.setHalf(this.#halfOf(set, way), 0);
+    this.#memory.setHalf(this.#fingerprintIndex(set, way), 0);
     this.#memory.storeInOrder(line + control.writing, 0);
   }
 
   /** Sets the way's reference bit for CLOCK eviction. */
-  mark(set: number, way: number): void {
+  markReferenced(set: number, way: number): void {
     const line = this.#locks.lineOf(set);
-    const byte = (line + control.marks) * 4 + way;
+    const byte = (line + control.referenced) * 4 + way;
     if (this.#memory.bytes[byte] === 0) this.#memory.setByte(byte, 1);
   }
 
   /** Records which way is being written, for a repair. */
-  #begin(line: number, way: number): void {
+  #beginWrite(line: number, way: number): void {
     this.#memory.storeInOrder(line + control.writing, way + 1);
   }
 
   /** The index of a way's fingerprint, in 16-bit units. */
-  #halfOf(set: number, way: number): number {
+  #fingerprintIndex(set: number, way: number): number {
     return (this.#locks.lineOf(set) + control.fingerprints) * 2 + way;
   }
 
@@ -148,12 +148,12 @@ export class SetWays {
    * evicted last. Only a candidate's slot is read, because sixteen slots would be sixteen cache
    * misses.
    */
-  #victim(set: number, nowMs: number): number {
+  #chooseVictim(set: number, nowMs: number): number {
     const line = this.#locks.lineOf(set);
-    const marks = (line + control.marks) * 4;
+    const referenced = (line + control.referenced) * 4;
     let hand = (this.#memory.words[line + control.hand] ?? 0) & (ways - 1);
-    for (let looked = 0; looked < 2 * ways; looked += 1) {
-      if (this.#memory.bytes[marks + hand] !== 0) this.#memory.setByte(marks + hand, 0);
+    for (let step = 0; step < 2 * ways; step += 1) {
+      if (this.#memory.bytes[referenced + hand] !== 0) this.#memory.setByte(referenced + hand, 0);
       else if (!this.#slots.isRevokedId(this.#slots.at(set, hand), nowMs)) break;
       hand = (hand + 1) & (ways - 1);
     }

@@ -13,8 +13,8 @@ const field = {
   valueLength: 1,
   versionLow: 2,
   versionHigh: 3,
-  hardEndLow: 6,
-  hardEndHigh: 7,
+  hardExpiryLow: 6,
+  hardExpiryHigh: 7,
   /** In a cache entry: the partition, and above it the packed time from expiry to hard expiry. */
   partition: 6,
   grant: 7,
@@ -33,9 +33,9 @@ const flag = {
  * The hard expiry has 43 bits, which last until the year 2248. The 18 bits above them hold the time
  * from creation to hard expiry, packed like a TTL.
  */
-const hardEnd = { highMask: 0x7ff, lifeShift: 11, maxMs: 2 ** 43 - 1 } as const;
+const hardExpiry = { highMask: 0x7ff, lifetimeShift: 11, maxMs: 2 ** 43 - 1 } as const;
 
-const wordSize = 2 ** 32;
+const wordRange = 2 ** 32;
 
 /** An entry to be written, without its key. */
 export interface EntryToWrite {
@@ -57,7 +57,7 @@ export type Tombstone = "deleted" | "revoked";
 export interface SlotContent extends EntryToWrite {
   readonly version: Stamp;
   /** The creation time, in ms since 1970. Replacing the entry does not change it. */
-  readonly beganAtMs: number;
+  readonly createdAtMs: number;
   /** Undefined for a live entry. */
   readonly tombstone: Tombstone | undefined;
   /** Makes it a cache entry (`cache.ts`), whose times are on the host's monotonic clock. */
@@ -86,7 +86,7 @@ export class Slots {
   }
 
   /** The bytes that a slot has for key, value and tags. */
-  get room(): number {
+  get payloadBytes(): number {
     return this.#layout.slotBytes - slotHeaderBytes;
   }
 
@@ -96,14 +96,14 @@ export class Slots {
     const { byteLength } = key;
     if ((lengths & 0xff) !== byteLength) return false;
     const first = (at + slotHeaderBytes + tagBytes(lengths)) / 4;
-    const whole = byteLength >>> 2;
-    for (let index = 0; index < whole; index += 1) {
+    const fullWords = byteLength >>> 2;
+    for (let index = 0; index < fullWords; index += 1) {
       if (words[first + index] !== key.words[index]) return false;
     }
     const rest = byteLength & 3;
     if (rest === 0) return true;
     const mask = (1 << (rest * 8)) - 1;
-    return (((words[first + whole] ?? 0) ^ (key.words[whole] ?? 0)) & mask) === 0;
+    return (((words[first + fullWords] ?? 0) ^ (key.words[fullWords] ?? 0)) & mask) === 0;
   }
 
   /** Overwrites a slot. No byte of the previous entry remains. */
@@ -127,7 +127,7 @@ export class Slots {
     memory.setWord(word + field.versionLow, version.low);
     memory.setWord(word + field.versionHigh, version.high);
     memory.setDouble(at / 8 + fieldDouble.expiresAt, content.expiresAtMs);
-    this.#writeHardEnd(word, content);
+    this.#writeHardExpiry(word, content);
     for (const tag of tags) {
       memory.setWord(keyAt / 4, tag.low);
       memory.setWord(keyAt / 4 + 1, tag.high);
@@ -137,7 +137,7 @@ export class Slots {
     memory.setBytes(keyAt + byteLength, value);
   }
 
-  #writeHardEnd(word: number, content: SlotContent): void {
+  #writeHardExpiry(word: number, content: SlotContent): void {
     const memory = this.#memory;
     const { cached, hardExpiresAtMs } = content;
     if (cached !== undefined) {
@@ -146,12 +146,12 @@ export class Slots {
       memory.setWord(word + field.grant, cached.grant);
       return;
     }
-    const hardEndMs = Math.min(Math.ceil(hardExpiresAtMs), hardEnd.maxMs);
-    const life = packTtl(Math.max(1, hardEndMs - content.beganAtMs));
-    memory.setWord(word + field.hardEndLow, hardEndMs % wordSize);
+    const hardExpiryMs = Math.min(Math.ceil(hardExpiresAtMs), hardExpiry.maxMs);
+    const lifetime = packTtl(Math.max(1, hardExpiryMs - content.createdAtMs));
+    memory.setWord(word + field.hardExpiryLow, hardExpiryMs % wordRange);
     memory.setWord(
-      word + field.hardEndHigh,
-      Math.floor(hardEndMs / wordSize) | (life << hardEnd.lifeShift),
+      word + field.hardExpiryHigh,
+      Math.floor(hardExpiryMs / wordRange) | (lifetime << hardExpiry.lifetimeShift),
     );
   }
 
@@ -162,12 +162,12 @@ export class Slots {
     this.#memory.wipe(at, lengthBytes);
   }
 
-  moveEnd(at: number, expiresAtMs: number): void {
+  setExpiry(at: number, expiresAtMs: number): void {
     this.#memory.setDouble(at / 8 + fieldDouble.expiresAt, expiresAtMs);
   }
 
   /** Whether an entry or tombstone has expired. */
-  isOver(at: number, nowMs: number): boolean {
+  isExpired(at: number, nowMs: number): boolean {
     return (this.#memory.doubles[at / 8 + fieldDouble.expiresAt] ?? 0) <= nowMs;
   }
 
@@ -195,13 +195,13 @@ export class Slots {
   isAlive(at: number, nowMs: number): boolean {
     const lengths = this.#memory.words[at / 4] ?? 0;
     const isOther = (lengths & (flag.deleted | flag.revoked | flag.cached)) !== 0;
-    if (isOther || this.isOver(at, nowMs)) return false;
+    if (isOther || this.isExpired(at, nowMs)) return false;
     return tagBytes(lengths) === 0 || !this.hasRevokedTag(at);
   }
 
   /** Whether the slot has the unexpired tombstone of a revoked id. */
   isRevokedId(at: number, nowMs: number): boolean {
-    return ((this.#memory.words[at / 4] ?? 0) & flag.revoked) !== 0 && !this.isOver(at, nowMs);
+    return ((this.#memory.words[at / 4] ?? 0) & flag.revoked) !== 0 && !this.isExpired(at, nowMs);
   }
 
   isTombstone(at: number): boolean {
@@ -252,16 +252,17 @@ export class Slots {
 
   hardExpiresAtMs(at: number): number {
     const { words } = this.#memory;
-    const low = (words[at / 4 + field.hardEndLow] ?? 0) >>> 0;
-    return low + ((words[at / 4 + field.hardEndHigh] ?? 0) & hardEnd.highMask) * wordSize;
+    const low = (words[at / 4 + field.hardExpiryLow] ?? 0) >>> 0;
+    return low + ((words[at / 4 + field.hardExpiryHigh] ?? 0) & hardExpiry.highMask) * wordRange;
   }
 
   /**
    * The creation time. For a lifetime above a minute it is exact to the second, and above 18 hours
    * to the minute.
    */
-  beganAtMs(at: number): number {
-    const packed = (this.#memory.words[at / 4 + field.hardEndHigh] ?? 0) >>> hardEnd.lifeShift;
+  createdAtMs(at: number): number {
+    const packed =
+      (this.#memory.words[at / 4 + field.hardExpiryHigh] ?? 0) >>> hardExpiry.lifetimeShift;
     return this.hardExpiresAtMs(at) - (unpackTtl(packed) ?? 0);
   }
 
@@ -303,7 +304,7 @@ export class Slots {
       expiresAtMs: this.expiresAtMs(at),
       hardExpiresAtMs: this.hardExpiresAtMs(at),
       ownTtlMs: this.ownTtlMs(at),
-      beganAtMs: this.beganAtMs(at),
+      createdAtMs: this.createdAtMs(at),
       version: this.versionOf(at),
       tombstone: isRevoked ? "revoked" : this.isTombstone(at) ? "deleted" : undefined,
     };

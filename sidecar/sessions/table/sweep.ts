@@ -1,6 +1,6 @@
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Cache } from "./cache.ts";
-import type { Departures } from "./departures.ts";
+import type { RemovalLog } from "./removal-log.ts";
 import type { Layout } from "./geometry.ts";
 import type { TagHash } from "./revocations.ts";
 import type { SetLocks } from "./set-locks.ts";
@@ -9,14 +9,14 @@ import type { Slots } from "./slots.ts";
 import { ways } from "./table-limits.ts";
 
 /** About 50,000 entries. Sampling them takes less than a millisecond. */
-const maxSetsOfEstimate = 4_096;
+const maxSampledSets = 4_096;
 
 export interface SweepParts {
   readonly layout: Layout;
   readonly locks: SetLocks;
   readonly slots: Slots;
   readonly ways: SetWays;
-  readonly departures: Departures;
+  readonly removals: RemovalLog;
   readonly cache: Cache;
   readonly machineClock: Clock;
 }
@@ -27,9 +27,9 @@ export interface SweepParts {
  */
 export class Sweep {
   readonly #parts: SweepParts;
-  #next = 0;
-  #counting = 0;
-  #counted: number | undefined;
+  #nextSet = 0;
+  #partialCount = 0;
+  #lastCount: number | undefined;
 
   constructor(parts: SweepParts) {
     this.#parts = parts;
@@ -37,23 +37,23 @@ export class Sweep {
 
   /** The number of entries at the last complete pass, or an estimate before the first one. */
   get entryCount(): number {
-    return this.#counted ?? this.#estimate();
+    return this.#lastCount ?? this.#estimate();
   }
 
   /**
    * Continues the scan where the last call stopped.
    * @param sets How many sets to scan.
    */
-  goOn(sets: number, nowMs: number): void {
+  advance(sets: number, nowMs: number): void {
     const { layout, machineClock } = this.#parts;
     const machineMs = machineClock.nowMs();
-    for (let looked = 0; looked < sets; looked += 1) {
-      this.#counting += this.#sweepSet(this.#next, nowMs, machineMs);
-      this.#next += 1;
-      if (this.#next < layout.sets) continue;
-      this.#counted = this.#counting;
-      this.#next = 0;
-      this.#counting = 0;
+    for (let scanned = 0; scanned < sets; scanned += 1) {
+      this.#partialCount += this.#sweepSet(this.#nextSet, nowMs, machineMs);
+      this.#nextSet += 1;
+      if (this.#nextSet < layout.sets) continue;
+      this.#lastCount = this.#partialCount;
+      this.#nextSet = 0;
+      this.#partialCount = 0;
       return;
     }
   }
@@ -65,48 +65,48 @@ export class Sweep {
    * @returns Whether all sets were scanned and none was busy.
    */
   revoke(tag: TagHash, maxSets: number): boolean {
-    const { layout, slots, departures } = this.#parts;
+    const { layout, slots, removals } = this.#parts;
     const sets = Math.min(layout.sets, maxSets);
-    let isWhole = sets === layout.sets;
+    let isComplete = sets === layout.sets;
     for (let set = 0; set < sets; set += 1) {
       const isMatch = (at: number): boolean => slots.hasTag(at, tag);
       const isDone = this.#freeWhere(set, isMatch, (at) => {
-        departures.note("revoke", at);
+        removals.record("revoke", at);
       });
-      isWhole &&= isDone;
+      isComplete &&= isDone;
     }
-    return isWhole;
+    return isComplete;
   }
 
   /** The hash spreads keys evenly, so the first sets are a fair sample. */
   #estimate(): number {
     const { layout, ways: setWays } = this.#parts;
-    const sets = Math.min(layout.sets, maxSetsOfEstimate);
+    const sets = Math.min(layout.sets, maxSampledSets);
     let filled = 0;
-    for (let set = 0; set < sets; set += 1) filled += setWays.filled(set);
+    for (let set = 0; set < sets; set += 1) filled += setWays.countFilled(set);
     return Math.round((filled * layout.sets) / sets);
   }
 
   /** Returns the number of live entries in the set. */
   #sweepSet(set: number, nowMs: number, machineMs: number): number {
-    const { slots, ways: setWays, departures, cache } = this.#parts;
-    const isGone = (at: number): boolean =>
+    const { slots, ways: setWays, removals, cache } = this.#parts;
+    const isDead = (at: number): boolean =>
       slots.isCached(at)
         ? !cache.isCurrent(at, machineMs)
-        : slots.isOver(at, nowMs) || slots.hasRevokedTag(at);
+        : slots.isExpired(at, nowMs) || slots.hasRevokedTag(at);
     let alive = 0;
-    let isAnyOver = false;
+    let hasDead = false;
     for (let way = 0; way < ways; way += 1) {
       if (!setWays.isFilled(set, way)) continue;
       const at = slots.at(set, way);
       if (slots.isAlive(at, nowMs) || cache.isCurrent(at, machineMs)) alive += 1;
-      else isAnyOver ||= isGone(at);
+      else hasDead ||= isDead(at);
     }
-    if (!isAnyOver) return alive;
-    this.#freeWhere(set, isGone, (at) => {
+    if (!hasDead) return alive;
+    this.#freeWhere(set, isDead, (at) => {
       // The session of a cache entry may live on.
       if (slots.isTombstone(at) || slots.isCached(at)) return;
-      departures.note(slots.isOver(at, nowMs) ? "expire" : "revoke", at);
+      removals.record(slots.isExpired(at, nowMs) ? "expire" : "revoke", at);
     });
     return alive;
   }
@@ -114,8 +114,8 @@ export class Sweep {
   /** Returns false if a live process holds the set's lock. */
   #freeWhere(
     set: number,
-    isToGo: (at: number) => boolean,
-    beforeItGoes: (at: number) => void,
+    shouldFree: (at: number) => boolean,
+    beforeFree: (at: number) => void,
   ): boolean {
     const { locks, slots, ways: setWays } = this.#parts;
     const line = locks.lineOf(set);
@@ -123,8 +123,8 @@ export class Sweep {
     try {
       for (let way = 0; way < ways; way += 1) {
         const at = slots.at(set, way);
-        if (!setWays.isFilled(set, way) || !isToGo(at)) continue;
-        beforeItGoes(at);
+        if (!setWays.isFilled(set, way) || !shouldFree(at)) continue;
+        beforeFree(at);
         setWays.free(set, way);
       }
       return true;

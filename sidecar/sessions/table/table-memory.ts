@@ -12,7 +12,7 @@ export class TableMemory {
 
   readonly #keepsOrder: boolean;
   /** A private word, used only for barriers. */
-  readonly #private = new Int32Array(1);
+  readonly #scratch = new Int32Array(1);
 
   /**
    * @param buffer The whole file, a multiple of 8 bytes.
@@ -33,21 +33,21 @@ export class TableMemory {
     if (!this.#keepsOrder) return Atomics.load(this.words, word);
     // The processor keeps the order, but V8 may merge or delay loads. It cannot move them across a
     // store that might alias them. `Atomics.load` would be a function call.
-    this.#private[0] = word;
+    this.#scratch[0] = word;
     const value = this.words[word] ?? 0;
-    this.#private[0] = value;
+    this.#scratch[0] = value;
     return value;
   }
 
   /** A read barrier: earlier reads complete before the next `load`. */
-  finishReads(): void {
+  readBarrier(): void {
     // An atomic store waits for all earlier loads, and an atomic load waits for that store.
-    if (!this.#keepsOrder) Atomics.store(this.#private, 0, 0);
+    if (!this.#keepsOrder) Atomics.store(this.#scratch, 0, 0);
   }
 
   /** A store barrier: other processes see all earlier stores before the next `load`. */
-  finishStores(): void {
-    Atomics.store(this.#private, 0, 0);
+  storeBarrier(): void {
+    Atomics.store(this.#scratch, 0, 0);
   }
 
   store(word: number, value: number): void {
@@ -66,7 +66,7 @@ export class TableMemory {
   }
 
   /** Returns whether the word had the expected value, and so was replaced. */
-  exchange(word: number, expected: number, value: number): boolean {
+  compareAndSwap(word: number, expected: number, value: number): boolean {
     return Atomics.compareExchange(this.words, word, expected, value) === expected;
   }
 

@@ -33,7 +33,7 @@ export async function spillwayStore(entryCount: number): Promise<LocalStore> {
 /** The same where other processes use it too; with an end, a tag and its counters. */
 export async function spillwayStoreAt(file: string, entryCount: number): Promise<LocalStore> {
   const request = { entryCount, entrySizeBytes: 320 };
-  const table = await SharedTable.open({ file, request, isMaker: true });
+  const table = await SharedTable.open({ file, request, isCreator: true });
   const tags = ["user-1"];
   return {
     get: (key) => {
@@ -46,7 +46,7 @@ export async function spillwayStoreAt(file: string, entryCount: number): Promise
         ttlMs: hourMs,
         maxAgeMs: hourMs,
         keepsTtl: false,
-        keepsEnd: true,
+        keepsHardExpiry: true,
         tags,
       });
     },

@@ -16,7 +16,7 @@ import { shmTable } from "../../support/shm-folder.ts";
 import type { TableRole } from "../../torture/table-process.ts";
 
 const program = new URL("../../torture/table-process.ts", import.meta.url).pathname;
-const life = { ttlMs: 600_000, maxAgeMs: 600_000, keepsTtl: false, keepsEnd: false };
+const life = { ttlMs: 600_000, maxAgeMs: 600_000, keepsTtl: false, keepsHardExpiry: false };
 
 function start(file: string, does: TableRole["does"], seed: number): ChildProcess {
   const role: TableRole = { file, keys: 100, seed, does, hasChild: false, hasThreads: false };
@@ -56,7 +56,7 @@ test.each(["header", "locks"] as const)(
     const file = shmTable();
     const random = new SeededRandom(into.length);
     const request = { entryCount: 200, entrySizeBytes: 1_024 };
-    const table = await SharedTable.open({ file, request, isMaker: true });
+    const table = await SharedTable.open({ file, request, isCreator: true });
     onTestFinished(() => table.close());
     const children = [start(file, "write", 1), start(file, "read", 2), start(file, "read", 3)];
     let reads = 0;

@@ -17,7 +17,7 @@ function make(file: string, tableMib: number, before = "true"): string {
     import { SharedTable } from ${JSON.stringify(room)};
     const request = { entryCount: ${String(entryCount)}, entrySizeBytes: 1024 };
     try {
-      const table = await SharedTable.open({ file: ${JSON.stringify(file)}, request, isMaker: true });
+      const table = await SharedTable.open({ file: ${JSON.stringify(file)}, request, isCreator: true });
       await table.close();
       console.log("made");
     } catch (error) {

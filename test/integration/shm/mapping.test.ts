@@ -18,7 +18,7 @@ test.each(["", "process.exit()", "throw new Error('a bug')"])(
   "a worker thread that ends by itself keeps none of it: %s",
   async (end) => {
     const file = shmTable();
-    const table = await SharedTable.open({ file, request, isMaker: true });
+    const table = await SharedTable.open({ file, request, isCreator: true });
     onTestFinished(() => table.close());
     const program = `import(${JSON.stringify(room)}).then(async ({ SharedTable }) => {
       await SharedTable.open({ file: ${JSON.stringify(file)} });
@@ -37,8 +37,8 @@ test.each(["", "process.exit()", "throw new Error('a bug')"])(
 
 test("who only reads has a mapping that cannot be written", async () => {
   const file = shmTable();
-  await (await SharedTable.open({ file, request, isMaker: true })).close();
-  const reader = await SharedTable.open({ file, isReader: true });
+  await (await SharedTable.open({ file, request, isCreator: true })).close();
+  const reader = await SharedTable.open({ file, isReadOnly: true });
   expect(mapped(file)).toEqual(["r--s"]);
   await reader.close();
   expect(mapped(file)).toEqual([]);
@@ -47,7 +47,7 @@ test("who only reads has a mapping that cannot be written", async () => {
 test("a table of some size begins where the system has large pages for it", async () => {
   const file = shmTable();
   const large = { entryCount: 20_000, entrySizeBytes: 320 };
-  const table = await SharedTable.open({ file, request: large, isMaker: true });
+  const table = await SharedTable.open({ file, request: large, isCreator: true });
   onTestFinished(() => table.close());
   const lines = readFileSync("/proc/self/maps", "utf8").split("\n");
   const begin = lines.find((line) => line.includes(file))?.split("-")[0];

@@ -2,16 +2,16 @@
 import {
   compareRecords,
   type Entry,
-  keptUntilMs,
+  retainedUntilMs,
   partitionOf,
-  type Place,
+  type Cursor,
   type RecordStore,
   type SessionRecord,
 } from "../../../sidecar/ring/engine/index.ts";
 
 /** Tells when an older record takes the place of a newer one. */
 export class MemoryStore implements RecordStore {
-  forgottenBeforeMs = 0;
+  purgedBeforeMs = 0;
   readonly #partitions = new Map<number, Map<string, SessionRecord>>();
   readonly #onOlder: (key: string) => void;
 
@@ -48,7 +48,7 @@ export class MemoryStore implements RecordStore {
       .filter(([, { tags = [], formerTags = [] }]) => [...tags, ...formerTags].includes(tag));
   }
 
-  list({ partition, after = "" }: Place): readonly Entry[] {
+  list({ partition, after = "" }: Cursor): readonly Entry[] {
     const records = this.#partitions.get(partition);
     if (records === undefined) return [];
     const found = [...records].filter(([key]) => key > after);
@@ -56,11 +56,11 @@ export class MemoryStore implements RecordStore {
   }
 
   /** Forgets records whose time is over, as `RecordFile` does. */
-  forgetEnded(nowEpochMs: number): void {
-    this.forgottenBeforeMs = nowEpochMs;
+  purgeExpired(nowEpochMs: number): void {
+    this.purgedBeforeMs = nowEpochMs;
     for (const records of this.#partitions.values()) {
       for (const [key, record] of records) {
-        if (keptUntilMs(record) < nowEpochMs) records.delete(key);
+        if (retainedUntilMs(record) < nowEpochMs) records.delete(key);
       }
     }
   }

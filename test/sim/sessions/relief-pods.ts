@@ -108,7 +108,10 @@ export class ReliefPod {
       epochMsOf: () => epochMsOf(world) + this.skewMs,
     };
     const { clockMs } = this.process;
-    this.engine = new ReliefEngine({ ...options, partitions, maxHeldKeys, life }, clockMs);
+    this.engine = new ReliefEngine(
+      { ...options, partitions, maxHeldKeys, lifetime: life },
+      clockMs,
+    );
     world.note(() => `${podName} starts`);
     this.#carryOut(this.engine, []);
     this.#simulation.server?.connect(this);
@@ -135,7 +138,7 @@ export class ReliefPod {
     if (engine === undefined) return;
     if (input.type === "epoch" && input.epoch.number > (disk.epoch?.number ?? 0))
       disk.epoch = input.epoch;
-    disk.records.forgetEnded(epochMsOf(this.#simulation.world));
+    disk.records.purgeExpired(epochMsOf(this.#simulation.world));
     this.#carryOut(engine, engine.handle(input, this.process.clockMs), sender);
   }
 
@@ -252,7 +255,7 @@ export class ReliefPods {
   ownersOf(partition: number): readonly ReliefPod[] {
     const owners = ringOf(this.epoch)
       .ownersOf(partition)
-      .now.map((name) => this.named(name));
+      .current.map((name) => this.named(name));
     const termOf = ({ engine }: ReliefPod): number => engine?.termOf(partition) ?? 0;
     return owners.toSorted((one, other) => termOf(other) - termOf(one));
   }

@@ -22,11 +22,11 @@ export class Replicas {
     for (const [key, version] of this.#versions) {
       const partition = partitionOf(key);
       const lacks = (member: string): boolean => {
-        const { stamp = noStamp } = this.#tier.named(member).disk.records.get(key) ?? {};
+        const { version: stamp = noStamp } = this.#tier.named(member).disk.records.get(key) ?? {};
         return compareStamps(stamp, version) < 0 && this.#claims(member, partition);
       };
-      const { now, next } = ring.ownersOf(partition);
-      if (isMajority(now, lacks) || (next.length > 0 && isMajority(next, lacks))) return key;
+      const { current, next } = ring.ownersOf(partition);
+      if (isMajority(current, lacks) || (next.length > 0 && isMajority(next, lacks))) return key;
     }
     return undefined;
   }

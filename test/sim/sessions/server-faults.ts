@@ -157,8 +157,8 @@ export class ServerFaults {
     world.note(() => `the server ${how}`);
     this.#windows.push({ fromMs: nowMs, untilMs: nowMs + staleMs });
     for (const key of this.#parties.keys) {
-      const { value, endsAtMs = 0, tags = [] } = this.#parties.server.recordOf(key) ?? {};
-      const [ttlMs, isTagged] = [endsAtMs - epochMsOf(world), tags.length > 0];
+      const { value, expiresAtMs = 0, tags = [] } = this.#parties.server.recordOf(key) ?? {};
+      const [ttlMs, isTagged] = [expiresAtMs - epochMsOf(world), tags.length > 0];
       const action =
         value === undefined || ttlMs <= 0
           ? ({ kind: "delete" } as const)

@@ -137,6 +137,6 @@ export class SimServer {
 }
 
 function isSame(one: SessionRecord | undefined, other: SessionRecord | undefined): boolean {
-  const [first, second] = [one, other].map((it) => [it?.term, it?.stamp, it?.endsAtMs]);
+  const [first, second] = [one, other].map((it) => [it?.term, it?.version, it?.expiresAtMs]);
   return JSON.stringify(first) === JSON.stringify(second);
 }

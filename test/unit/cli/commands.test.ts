@@ -120,7 +120,7 @@ describe("init", () => {
 test("table tells numbers for a person or a program, and --remove what it removed", async () => {
   const file = shmTable();
   const request = { entryCount: 10_000, entrySizeBytes: 128 };
-  const table = await SharedTable.open({ file, request, isMaker: true });
+  const table = await SharedTable.open({ file, request, isCreator: true });
   await table.close();
   const told = await run("table", file);
   expect([told.code, told.stdout]).toEqual([0, expect.stringContaining("entries    0 of 10")]);

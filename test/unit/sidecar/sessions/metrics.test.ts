@@ -1,7 +1,7 @@
 import { closeSync, openSync, writeSync } from "node:fs";
 import { expect, test } from "vitest";
 import { geometryOf, layoutOf } from "../../../../sidecar/sessions/table/index.ts";
-import { mirrorTiers } from "../../../../sidecar/sessions/metrics.ts";
+import { collectTierMetrics } from "../../../../sidecar/sessions/metrics.ts";
 import { createMetrics } from "../../../../runtime/index.ts";
 import { SharedSessionsRig } from "../../../support/shared-sessions-rig.ts";
 import { tierRig } from "../../../support/tier-rig.ts";
@@ -16,7 +16,7 @@ test("a lock that is taken over is a repair, and no session that left", async ()
   closeSync(file);
   await read("ann");
   const metrics = createMetrics();
-  mirrorTiers(tiers, metrics);
+  collectTierMetrics(tiers, metrics);
   const lines = (await metrics.expose()).split("\n");
   expect(lines).toContain('spillway_tier_repairs_total{tier="web"} 2');
   expect(lines.filter((line) => /departures_total\{.*[1-9]$/.test(line))).toEqual([]);
@@ -25,7 +25,7 @@ test("a lock that is taken over is a repair, and no session that left", async ()
 test("metrics of a tier go on counting over a table that is made anew, and go with it", async () => {
   const { tiers, configure, write, read } = await tierRig();
   const metrics = createMetrics();
-  mirrorTiers(tiers, metrics);
+  collectTierMetrics(tiers, metrics);
   const values = async (): Promise<string[]> =>
     (await metrics.expose())
       .split("\n")
@@ -66,7 +66,7 @@ test("a read of a shared session counts once, by what came of it; copies are no 
   expect(written?.tiers()).toMatchObject([{ evictions: 0, recentEvictions: 0 }]);
   expect(written?.states()).toMatchObject([{ hits: 0, misses: 0, evictions: 0 }]);
   const metrics = createMetrics();
-  mirrorTiers(rig.tiersOf("web-0"), metrics);
+  collectTierMetrics(rig.tiersOf("web-0"), metrics);
   expect(await metrics.expose()).toContain('spillway_tier_writes_total{tier="web"} 300');
 });
 
@@ -76,7 +76,7 @@ test("metrics of shared sessions tell who keeps them, and where nobody answers w
   for (let id = 0; id < 300; id += 1) await rig.write("web-0", String(id), "a");
   const metricsOf = (nodeId: string) => {
     const metrics = createMetrics();
-    mirrorTiers(rig.tiersOf(nodeId), metrics);
+    collectTierMetrics(rig.tiersOf(nodeId), metrics);
     return metrics;
   };
   const [web, relief] = [metricsOf("web-0"), metricsOf("relief-0")];
@@ -96,7 +96,7 @@ test("metrics of shared sessions tell who keeps them, and where nobody answers w
 test("a relief pod counts its partitions, its invalidations, and those that it waited out", async () => {
   const rig = await SharedSessionsRig.start();
   const metrics = createMetrics();
-  mirrorTiers(rig.tiersOf("relief-0"), metrics);
+  collectTierMetrics(rig.tiersOf("relief-0"), metrics);
   await rig.write("web-1", "ann", "a");
   await rig.write("web-0", "ann", "b");
   expect(await metrics.expose()).toContain('spillway_relief_lease_waits_total{tier="web"} 0');

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { hexOf } from "../../../../sidecar/sessions/table/index.ts";
+import { formatHex64 } from "../../../../sidecar/sessions/table/index.ts";
 import { SharedTable } from "../../../../sidecar/sessions/shm/index.ts";
 import { tierRig, valueOf } from "../../../support/tier-rig.ts";
 
@@ -68,9 +68,15 @@ describe("a session that a pod has for itself", () => {
     expect(created).toBe(true);
     const mapped = await SharedTable.open({ file: `${folder}/web` });
     expect(Buffer.from(mapped.get("ann") as Uint8Array).toString("utf8")).toBe("signed in");
-    expect(hexOf(mapped.versionRead)).toBe(version);
+    expect(formatHex64(mapped.readVersion)).toBe(version);
     const value = Buffer.from("from the program");
-    mapped.set("ann", { value, ttlMs: 1_000, maxAgeMs: 1_000, keepsTtl: false, keepsEnd: true });
+    mapped.set("ann", {
+      value,
+      ttlMs: 1_000,
+      maxAgeMs: 1_000,
+      keepsTtl: false,
+      keepsHardExpiry: true,
+    });
     await mapped.close();
     expect(await read("ann")).toBe("from the program");
     expect(valueOf(await write("ann", "again")).created).toBe(false);

@@ -164,7 +164,7 @@ skipUnless(isRoot(), "needs root: it mounts a volume")("in a volume of 8 MiB", (
       expect(await read("ann")).toBe("a");
       execFileSync("mount", ["-o", "remount,size=16m", folder]);
       if (how.startsWith("another")) {
-        const options = { file: `${folder}/web`, request: half, isMaker: true };
+        const options = { file: `${folder}/web`, request: half, isCreator: true };
         await (await SharedTable.open(options)).close();
       }
       await time.elapse(10_000);

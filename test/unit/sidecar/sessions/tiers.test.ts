@@ -40,7 +40,7 @@ describe("tiers", () => {
     mkdirSync(join(folder, "sessions", "bad.mdb"), { recursive: true });
     const specs = [{ name: "bad", isShared: true }, { isShared: true }];
     const { tiers, health, configure } = await tierRig(specs, folder);
-    expect(tiers.kept.map(({ name }) => name)).toEqual(["web"]);
+    expect(tiers.reliefStates.map(({ name }) => name)).toEqual(["web"]);
     expect(health.readiness().reasons).toContainEqual(
       expect.stringMatching(/SessionTier bad cannot be/),
     );

@@ -10,7 +10,7 @@ function agreed(offsetsMs: readonly number[]): number[] {
   return offsetsMs.map((own) => {
     const clock = new AgreedClock({ nowEpochMs: () => atMs + own }, time);
     for (const [index, offset] of offsetsMs.entries()) {
-      clock.heard(String(index), atMs + offset - 10, 10);
+      clock.observe(String(index), atMs + offset - 10, 10);
     }
     return clock.nowEpochMs() - atMs;
   });
@@ -32,9 +32,9 @@ test("clocks that hardly differ stay as they are", () => {
 
 test("who has left does not count any more", () => {
   const clock = new AgreedClock({ nowEpochMs: () => atMs + hourMs }, time);
-  for (const nodeId of ["a", "b"]) clock.heard(nodeId, atMs, 0);
+  for (const nodeId of ["a", "b"]) clock.observe(nodeId, atMs, 0);
   expect(clock.nowEpochMs()).toBe(atMs);
-  clock.keep(new Set());
+  clock.retainOnly(new Set());
   expect(clock.nowEpochMs()).toBe(atMs + hourMs);
 });
 
@@ -43,7 +43,7 @@ test("a clock that is corrected by an hour changes nothing, not for a moment", (
   let passedMs = 0;
   const own = { nowEpochMs: () => atMs + passedMs + offsetMs };
   const clock = new AgreedClock(own, { nowMs: () => passedMs });
-  for (const nodeId of ["a", "b", "own"]) clock.heard(nodeId, atMs, 0);
+  for (const nodeId of ["a", "b", "own"]) clock.observe(nodeId, atMs, 0);
   passedMs = 1_000;
   for (offsetMs of [hourMs, -hourMs]) expect(clock.nowEpochMs()).toBe(atMs + 1_000);
 });
@@ -51,23 +51,23 @@ test("a clock that is corrected by an hour changes nothing, not for a moment", (
 test("of two clocks that differ none is believed before the third is known", () => {
   const clock = new AgreedClock({ nowEpochMs: () => atMs }, time);
   const members = ["a", "b", "c"].map((nodeId) => ({ nodeId }));
-  clock.heard("a", atMs, 0);
-  expect(clock.knowsMostOf(members)).toBe(false);
-  clock.heard("b", atMs - hourMs, 0);
-  expect(clock.knowsMostOf(members)).toBe(false);
-  clock.heard("c", atMs + 100, 0);
-  expect(clock.knowsMostOf(members)).toBe(true);
+  clock.observe("a", atMs, 0);
+  expect(clock.hasQuorum(members)).toBe(false);
+  clock.observe("b", atMs - hourMs, 0);
+  expect(clock.hasQuorum(members)).toBe(false);
+  clock.observe("c", atMs + 100, 0);
+  expect(clock.hasQuorum(members)).toBe(true);
 });
 
 test("who has left counts until enough is known of the others: the first may be wrong", () => {
   const clock = new AgreedClock({ nowEpochMs: () => atMs }, time);
-  for (const nodeId of ["a", "b"]) clock.heard(nodeId, atMs, 0);
-  clock.heard("wrong", atMs - hourMs, 0);
+  for (const nodeId of ["a", "b"]) clock.observe(nodeId, atMs, 0);
+  clock.observe("wrong", atMs - hourMs, 0);
   const others = new Set(["a", "wrong", "c"]);
-  clock.keep(others);
+  clock.retainOnly(others);
   expect(clock.nowEpochMs()).toBe(atMs);
-  clock.heard("c", atMs, 0);
-  clock.keep(others);
-  expect(clock.knowsMostOf([{ nodeId: "b" }])).toBe(false);
+  clock.observe("c", atMs, 0);
+  clock.retainOnly(others);
+  expect(clock.hasQuorum([{ nodeId: "b" }])).toBe(false);
   expect(clock.nowEpochMs()).toBe(atMs);
 });

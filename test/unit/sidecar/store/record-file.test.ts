@@ -6,7 +6,7 @@ import {
   partitionOf,
   type SessionRecord,
 } from "../../../../sidecar/ring/engine/index.ts";
-import { recordBytes, recordOf } from "../../../../sidecar/store/record-bytes.ts";
+import { encodeRecord, decodeRecord } from "../../../../sidecar/store/record-bytes.ts";
 import { RecordFile } from "../../../../sidecar/store/record-file.ts";
 import { smallVolume } from "../../../support/shm-folder.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
@@ -18,10 +18,10 @@ const times = fc.nat({ max: 1_000 });
 const tags = fc.constantFrom("tag-0001", "tag-0002", "\u0000\u00ff--0003");
 const records: fc.Arbitrary<SessionRecord> = fc.record({
   term: fc.maxSafeNat(),
-  began: stamps,
-  stamp: stamps,
-  endsAtMs: times,
-  hardEndsAtMs: times,
+  firstVersion: stamps,
+  version: stamps,
+  expiresAtMs: times,
+  hardExpiresAtMs: times,
   ownTtlMs: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
   formerExpiryMs: times,
   tags: fc.uniqueArray(tags),
@@ -45,17 +45,17 @@ function openFile(folder: string): RecordFile {
 test("a record is the same after it was bytes", () => {
   fc.assert(
     fc.property(records, (record) => {
-      expect(recordOf(recordBytes(record))).toEqual(record);
+      expect(decodeRecord(encodeRecord(record))).toEqual(record);
     }),
   );
 });
 
 test("no record has a stamp that none can follow: its session could not be ended", () => {
-  const stamp = { low: 0, high: 1 };
-  const record = { began: stamp, stamp, endsAtMs: 1, hardEndsAtMs: 1 };
+  const version = { low: 0, high: 1 };
+  const record = { firstVersion: version, version, expiresAtMs: 1, hardExpiresAtMs: 1 };
   const last = { low: -1, high: -1 };
-  for (const forged of [{ began: last }, { stamp: last }]) {
-    expect(recordOf(recordBytes({ ...record, ...forged }))).toBeUndefined();
+  for (const forged of [{ firstVersion: last }, { version: last }]) {
+    expect(decodeRecord(encodeRecord({ ...record, ...forged }))).toBeUndefined();
   }
 });
 
@@ -63,10 +63,10 @@ test("no bytes make a record that cannot be", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
       if (bytes.length > 2) bytes[0] = 2;
-      const record = recordOf(bytes);
+      const record = decodeRecord(bytes);
       if (record === undefined) return;
       expect(record.tags?.length).toBeLessThanOrEqual(4);
-      expect(record.endsAtMs).toBeGreaterThanOrEqual(0);
+      expect(record.expiresAtMs).toBeGreaterThanOrEqual(0);
     }),
   );
 });
@@ -105,8 +105,14 @@ test("a file keeps records and finds them by partition and tag, as a map would",
 
 test("who looks for a tag in some partitions has no record of others read", () => {
   const file = openFile(temporaryFolder());
-  const stamp = { low: 1, high: 1 };
-  const record = { began: stamp, stamp, endsAtMs: 1_000, hardEndsAtMs: 1_000, tags: ["tag-0001"] };
+  const version = { low: 1, high: 1 };
+  const record = {
+    firstVersion: version,
+    version,
+    expiresAtMs: 1_000,
+    hardExpiresAtMs: 1_000,
+    tags: ["tag-0001"],
+  };
   const all = Array.from({ length: 3_000 }, (_, index) => `key ${index}`);
   for (const key of all) file.put([key, record], undefined);
   const read = vi.spyOn(file, "withoutValue");
@@ -118,8 +124,14 @@ test("who looks for a tag in some partitions has no record of others read", () =
 
 test("a search for a tag takes no memory for the values", () => {
   const file = openFile(temporaryFolder());
-  const stamp = { low: 1, high: 1 };
-  const record = { began: stamp, stamp, endsAtMs: 1_000, hardEndsAtMs: 1_000, tags: ["tag-0001"] };
+  const version = { low: 1, high: 1 };
+  const record = {
+    firstVersion: version,
+    version,
+    expiresAtMs: 1_000,
+    hardExpiresAtMs: 1_000,
+    tags: ["tag-0001"],
+  };
   file.put(["large", { ...record, value: Buffer.alloc(1_000_000) }], undefined);
   file.put(["small", { ...record, value: Buffer.alloc(1) }], undefined);
   const found = [...file.tagged("tag-0001", allPartitions)].map(([, it]) => it);
@@ -131,10 +143,10 @@ test.skipIf(process.getuid?.() !== 0)(
   "a file is full before its volume is, and what is there can be changed and forgotten then",
   () => {
     const file = openFile(smallVolume(8));
-    const record = (text: string, endsAtMs: number): SessionRecord => {
-      const stamp = { low: 1, high: 1 };
-      const times = { endsAtMs, hardEndsAtMs: endsAtMs };
-      return { ...{ began: stamp, stamp }, ...times, value: Buffer.alloc(400, text) };
+    const record = (text: string, expiresAtMs: number): SessionRecord => {
+      const version = { low: 1, high: 1 };
+      const times = { expiresAtMs, hardExpiresAtMs: expiresAtMs };
+      return { ...{ firstVersion: version, version }, ...times, value: Buffer.alloc(400, text) };
     };
     let count = 0;
     while (file.growthBytes === Infinity) {
@@ -142,20 +154,20 @@ test.skipIf(process.getuid?.() !== 0)(
         file.put([`key ${count}`, record("a", 1_000)], undefined);
         count += 1;
       }
-      file.forgetEnded(0, 0);
+      file.purgeExpired(0, 0);
     }
     // 400 bytes each in 8 MiB, with what LMDB takes.
     expect(count).toBeGreaterThan(5_000);
     expect(file.growthBytes).toBe(4_096);
     for (let more = 0; file.growthBytes > 0; more += 1) {
       file.put([`more ${more}`, record("a", 1_000)], undefined);
-      if (more % 100 === 0) file.forgetEnded(0, 0);
+      if (more % 100 === 0) file.purgeExpired(0, 0);
     }
     for (let index = 0; index < count; index += 7) {
       file.put([`key ${index}`, record("b", 1_000)], record("a", 1_000));
     }
-    for (let turn = 0; turn < count / 1_000 + 1; turn += 1) file.forgetEnded(1_000, 400_000);
-    file.forgetEnded(1_000, 400_000);
+    for (let turn = 0; turn < count / 1_000 + 1; turn += 1) file.purgeExpired(1_000, 400_000);
+    file.purgeExpired(1_000, 400_000);
     expect(file.growthBytes).toBe(Infinity);
   },
 );
@@ -164,13 +176,17 @@ test.skipIf(process.getuid?.() !== 0)(
   "records whose time is over are forgotten also where the volume has no room at all",
   () => {
     const file = openFile(smallVolume(8));
-    const stamp = { low: 1, high: 1 };
+    const version = { low: 1, high: 1 };
     const put = (index: number, sizeBytes: number): void => {
-      const times = { endsAtMs: 1_000, hardEndsAtMs: 1_000 };
-      const record = { ...{ began: stamp, stamp }, ...times, value: Buffer.alloc(sizeBytes) };
+      const times = { expiresAtMs: 1_000, hardExpiresAtMs: 1_000 };
+      const record = {
+        ...{ firstVersion: version, version },
+        ...times,
+        value: Buffer.alloc(sizeBytes),
+      };
       file.put([`key ${index}`, record], undefined);
       // Unlike `commit`, this still writes after a failure.
-      file.forgetEnded(0, 0);
+      file.purgeExpired(0, 0);
     };
     let count = 0;
     for (const sizeBytes of [10_000, 1_000, 500, 100]) {
@@ -178,30 +194,30 @@ test.skipIf(process.getuid?.() !== 0)(
         for (; count < 100_000; count += 1) put(count, sizeBytes);
       }).toThrow();
     }
-    for (let turn = 0; turn < 10; turn += 1) file.forgetEnded(1_000, 400_000);
+    for (let turn = 0; turn < 10; turn += 1) file.purgeExpired(1_000, 400_000);
     expect(file.growthBytes).toBe(Infinity);
   },
 );
 
 test("few large records are looked at in one go: all of them would fill the memory", () => {
   const file = openFile(temporaryFolder());
-  const stamp = { low: 1, high: 1 };
-  const record = { began: stamp, stamp, endsAtMs: 1_000, hardEndsAtMs: 1_000 };
+  const version = { low: 1, high: 1 };
+  const record = { firstVersion: version, version, expiresAtMs: 1_000, hardExpiresAtMs: 1_000 };
   for (let index = 0; index < 40; index += 1) {
     file.put([`key ${index}`, { ...record, value: Buffer.alloc(1_048_576) }], undefined);
   }
-  const forgotten = Array.from({ length: 4 }, () => file.forgetEnded(1_000, 400_000));
+  const forgotten = Array.from({ length: 4 }, () => file.purgeExpired(1_000, 400_000));
   expect(forgotten).toEqual([16, 16, 8, 0]);
 });
 
 test("records and terms are there after a start, and records go 5 minutes after their end", async () => {
   const folder = temporaryFolder();
   const first = new RecordFile(join(folder, "x.mdb"));
-  const stamp = { low: 1, high: 1 };
+  const version = { low: 1, high: 1 };
   for (let index = 0; index < 100; index += 1) {
-    const endsAtMs = index < 50 ? 1_000 : 400_000;
+    const expiresAtMs = index < 50 ? 1_000 : 400_000;
     const record = {
-      ...{ began: stamp, stamp, endsAtMs, hardEndsAtMs: endsAtMs },
+      ...{ firstVersion: version, version, expiresAtMs, hardExpiresAtMs: expiresAtMs },
       tags: ["tag-0001"],
       value: Buffer.alloc(1),
     };
@@ -213,9 +229,9 @@ test("records and terms are there after a start, and records go 5 minutes after 
   const file = openFile(folder);
   expect([...file.terms.all]).toEqual([[7, 2 ** 50]]);
   const count = (): number => [...file.tagged("tag-0001", allPartitions)].length;
-  for (let turn = 0; turn < 5; turn += 1) file.forgetEnded(30, 301_000);
+  for (let turn = 0; turn < 5; turn += 1) file.purgeExpired(30, 301_000);
   expect(count()).toBe(100);
-  for (let turn = 0; turn < 5; turn += 1) file.forgetEnded(30, 301_001);
+  for (let turn = 0; turn < 5; turn += 1) file.purgeExpired(30, 301_001);
   expect(count()).toBe(50);
   expect(file.get("key 0")).toBeUndefined();
   expect(file.get("key 99")).toBeDefined();

@@ -7,8 +7,8 @@ import { temporaryFolder } from "../../../support/temporary-folder.ts";
 const epoch = { number: 7, members: [{ nodeId: "a", zone: "north" }] };
 const view = { epoch, generations: new Map([["a", 2 ** 51]]) };
 const state: OwnerState = { generation: 2 ** 51, view, inSync: [0, 1_023], acceptedPod: "a.1" };
-const stamp = { low: 1, high: 1 };
-const record = { began: stamp, stamp, endsAtMs: 1, hardEndsAtMs: 1 };
+const version = { low: 1, high: 1 };
+const record = { firstVersion: version, version, expiresAtMs: 1, hardExpiresAtMs: 1 };
 
 /** A file with a record and a state, and a function that opens it again. */
 function savedFile() {

@@ -3,19 +3,29 @@ import {
   Coordinator,
   type CoordinatorEffect,
 } from "../../../../../sidecar/ring/engine/coordinator.ts";
-import type { Answer, Entry, Request } from "../../../../../sidecar/ring/engine/messages.ts";
+import type {
+  RingResponse,
+  Entry,
+  RingRequest,
+} from "../../../../../sidecar/ring/engine/messages.ts";
 import type { Epoch } from "../../../../../sidecar/ring/engine/owners.ts";
 
 const members = ["a", "b", "c"].map((nodeId) => ({ nodeId }));
 const next = ["d", "e", "f"].map((nodeId) => ({ nodeId }));
-const stamp = { high: 1, low: 1 };
-const record = { began: stamp, stamp, endsAtMs: 1, hardEndsAtMs: 1, value: Uint8Array.of(1) };
+const version = { high: 1, low: 1 };
+const record = {
+  firstVersion: version,
+  version,
+  expiresAtMs: 1,
+  hardExpiresAtMs: 1,
+  value: Uint8Array.of(1),
+};
 const entry: Entry = ["session", record];
 
 const coordinatorOf = (epoch: Epoch) => new Coordinator({ epoch, generations: new Map() });
 
-const asked = (effects: readonly CoordinatorEffect[]): (readonly [string, Request])[] =>
-  effects.flatMap((it) => (it.type === "ask" ? [[it.to, it.request]] : []));
+const asked = (effects: readonly CoordinatorEffect[]): (readonly [string, RingRequest])[] =>
+  effects.flatMap((it) => (it.type === "request" ? [[it.to, it.request]] : []));
 
 const outcomes = (effects: readonly CoordinatorEffect[]): unknown[] =>
   effects.flatMap((it) => (it.type === "done" ? [[it.call, it.outcome.type]] : []));
@@ -27,7 +37,7 @@ test("a write is answered when two of three owners have it", () => {
   const call = sent[0]?.[1].call ?? 0;
   const written = (from: string): readonly CoordinatorEffect[] =>
     coordinator.handle(
-      { type: "answer", from, answer: { type: "written", call, inSync: true } },
+      { type: "response", from, response: { type: "written", call, inSync: true } },
       1,
     );
   expect(written("a")).toEqual([]);
@@ -43,12 +53,15 @@ test("who knows something newer is believed, and all are asked anew", () => {
   const call = first?.[1].call ?? 0;
   const view = { epoch: { number: 2, members: next }, generations: new Map([["d", 3]]) };
   const again = asked(
-    coordinator.handle({ type: "answer", from: "a", answer: { type: "outdated", call, view } }, 1),
+    coordinator.handle(
+      { type: "response", from: "a", response: { type: "outdated", call, view } },
+      1,
+    ),
   );
   expect(again.map(([to]) => to).toSorted()).toEqual(["d", "e", "f"]);
   expect(again[0]?.[1].view.generations.get("d")).toBe(3);
-  const late: Answer = { type: "written", call, inSync: true };
-  expect(coordinator.handle({ type: "answer", from: "b", answer: late }, 2)).toEqual([]);
+  const late: RingResponse = { type: "written", call, inSync: true };
+  expect(coordinator.handle({ type: "response", from: "b", response: late }, 2)).toEqual([]);
 });
 
 test("while owners change, two of those to come are read as well", () => {
@@ -58,7 +71,7 @@ test("while owners change, two of those to come are read as well", () => {
   const call = sent[0]?.[1].call ?? 0;
   const found = (from: string, inSync: boolean): readonly CoordinatorEffect[] =>
     coordinator.handle(
-      { type: "answer", from, answer: { type: "found", call, inSync, record } },
+      { type: "response", from, response: { type: "found", call, inSync, record } },
       1,
     );
   for (const [from, inSync] of [
@@ -75,8 +88,8 @@ test("while owners change, two of those to come are read as well", () => {
 test("owners that are silent are asked again, and after 1 s the outcome is unknown", () => {
   const coordinator = coordinatorOf({ number: 1, members });
   const [first] = asked(coordinator.handle({ type: "write", call: 1, entry, term: 1 }, 0));
-  const answer: Answer = { type: "written", call: first?.[1].call ?? 0, inSync: true };
-  coordinator.handle({ type: "answer", from: "a", answer }, 1);
+  const response: RingResponse = { type: "written", call: first?.[1].call ?? 0, inSync: true };
+  coordinator.handle({ type: "response", from: "a", response }, 1);
   expect(coordinator.advance(499)).toEqual([]);
   expect(
     asked(coordinator.advance(500))
@@ -96,8 +109,8 @@ test("an owner that always knows something newer holds up a call for a second at
     const call = asked(effects)[0]?.[1].call ?? 0;
     nowMs += 1;
     view.generations.set("a", nowMs);
-    const answer = { type: "outdated", call, view } as const;
-    effects = coordinator.handle({ type: "answer", from: "a", answer }, nowMs);
+    const response = { type: "outdated", call, view } as const;
+    effects = coordinator.handle({ type: "response", from: "a", response }, nowMs);
   }
   expect(outcomes(effects)).toEqual([[7, "unknown"]]);
   expect(nowMs).toBe(1_000);
@@ -107,8 +120,8 @@ test("an owner that says so of what is newest has not answered: two others are e
   const coordinator = coordinatorOf({ number: 1, members });
   const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   const call = sent[0]?.[1].call ?? 0;
-  const hear = (from: string, answer: Answer) =>
-    coordinator.handle({ type: "answer", from, answer }, 1);
+  const hear = (from: string, response: RingResponse) =>
+    coordinator.handle({ type: "response", from, response }, 1);
   const view = { epoch: { number: 1, members }, generations: new Map<string, number>() };
   expect(hear("a", { type: "outdated", call, view })).toEqual([]);
   expect(hear("b", { type: "written", call, inSync: true })).toEqual([]);
@@ -119,8 +132,8 @@ test("an owner that says so of a write that counts already does not have it writ
   const coordinator = coordinatorOf({ number: 1, members });
   const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   const call = sent[0]?.[1].call ?? 0;
-  const hear = (from: string, answer: Answer) =>
-    coordinator.handle({ type: "answer", from, answer }, 1);
+  const hear = (from: string, response: RingResponse) =>
+    coordinator.handle({ type: "response", from, response }, 1);
   for (const from of ["a", "b"]) hear(from, { type: "written", call, inSync: true });
   const view = { epoch: { number: 1, members }, generations: new Map<string, number>() };
   expect(hear("c", { type: "outdated", call, view })).toEqual([]);
@@ -133,7 +146,7 @@ test("a primary's write counts only at owners that are in sync", () => {
   const [first] = asked(coordinator.handle({ type: "write", call: 7, entry, term: 3 }, 0));
   const call = first?.[1].call ?? 0;
   const written = (from: string, inSync: boolean): readonly CoordinatorEffect[] =>
-    coordinator.handle({ type: "answer", from, answer: { type: "written", call, inSync } }, 1);
+    coordinator.handle({ type: "response", from, response: { type: "written", call, inSync } }, 1);
   expect([...written("a", true), ...written("b", false)]).toEqual([]);
   expect(outcomes(written("c", true))).toEqual([[7, "written"]]);
 });
@@ -142,12 +155,13 @@ test("an owner that missed a write gets it again, until it responds or a minute 
   const resentUntil = (respondsAtMs: number): number[] => {
     const coordinator = coordinatorOf({ number: 1, members });
     const [first] = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
-    const answer: Answer = { type: "written", call: first?.[1].call ?? 0, inSync: true };
-    for (const from of ["a", "b"]) coordinator.handle({ type: "answer", from, answer }, 0);
+    const response: RingResponse = { type: "written", call: first?.[1].call ?? 0, inSync: true };
+    for (const from of ["a", "b"]) coordinator.handle({ type: "response", from, response }, 0);
     const times: number[] = [];
     for (let nowMs = 0; nowMs < 600_000; nowMs = coordinator.nextDeadlineMs()) {
       for (const [to] of asked(coordinator.advance(nowMs))) if (to === "c") times.push(nowMs);
-      if (nowMs >= respondsAtMs) coordinator.handle({ type: "answer", from: "c", answer }, nowMs);
+      if (nowMs >= respondsAtMs)
+        coordinator.handle({ type: "response", from: "c", response }, nowMs);
     }
     return times;
   };

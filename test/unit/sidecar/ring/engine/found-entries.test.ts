@@ -1,14 +1,21 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Entry, joinFound, partitionOf } from "../../../../../sidecar/ring/engine/index.ts";
+import {
+  type Entry,
+  mergeSearchResults,
+  partitionOf,
+} from "../../../../../sidecar/ring/engine/index.ts";
 
 const keys = Array.from({ length: 40 }, (_, index) => `session ${String(index)}`).toSorted(
   (one, other) => partitionOf(one) - partitionOf(other) || (one < other ? -1 : 1),
 );
 
 function entryOf(key: string, version: number): Entry {
-  const began = { low: 0, high: 1 };
-  return [key, { began, stamp: { low: version, high: 1 }, endsAtMs: 1, hardEndsAtMs: 1 }];
+  const firstVersion = { low: 0, high: 1 };
+  return [
+    key,
+    { firstVersion, version: { low: version, high: 1 }, expiresAtMs: 1, hardExpiresAtMs: 1 },
+  ];
 }
 
 /** What an owner has of each key, 0: nothing; and how many entries it tells at most. */
@@ -28,11 +35,11 @@ test("what owners tell page by page is the newest of everything, each key once",
             const version = versions[at] ?? 0;
             return at > after && version > 0 ? [entryOf(key, version)] : [];
           });
-          return { entries: rest.slice(0, most), isWhole: rest.length <= most };
+          return { entries: rest.slice(0, most), isComplete: rest.length <= most };
         });
-        const page = joinFound(parts);
+        const page = mergeSearchResults(parts);
         found.push(...page.entries);
-        if (page.isWhole) break;
+        if (page.isComplete) break;
         after = keys.indexOf(page.entries.at(-1)?.[0] ?? expect.fail("a page goes nowhere"));
       }
       const versionsOf = (at: number): number[] => owners.map(({ versions }) => versions[at] ?? 0);

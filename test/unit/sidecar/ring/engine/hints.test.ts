@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { Hints } from "../../../../../sidecar/ring/engine/hints.ts";
 
 test("a small write that waits for an owner does not keep the large buffer that it came in", () => {
-  const stamp = { high: 1, low: 1 };
+  const version = { high: 1, low: 1 };
   const value = Buffer.alloc(65_536, 7).subarray(100, 110);
-  const record = { began: stamp, stamp, endsAtMs: 1, hardEndsAtMs: 1, value };
+  const record = { firstVersion: version, version, expiresAtMs: 1, hardExpiresAtMs: 1, value };
   const view = { epoch: { number: 1, members: [] }, generations: new Map() };
   const hints = new Hints();
-  hints.add(1, { entry: ["session", record], view, silent: new Set(["c"]) }, 0);
+  hints.add(1, { entry: ["session", record], view, unacknowledged: new Set(["c"]) }, 0);
   const request = hints.advance(2_000)[0]?.request;
   const kept = request?.type === "write" ? request.entry[1].value : undefined;
   expect(kept?.buffer.byteLength).toBe(10);

@@ -18,18 +18,21 @@ function ownerOf(self: string, epoch: Epoch, store: RecordStore, saved?: OwnerSt
 }
 
 /** So many records in memory, of which every second one ends late. */
-function fullStore(count: number, forgottenBeforeMs = 0) {
-  const stamp = { low: 1, high: 1 };
+function fullStore(count: number, purgedBeforeMs = 0) {
+  const version = { low: 1, high: 1 };
   const all = Array.from({ length: count }, (_, index): Entry => {
-    const endsAtMs = index % 2 === 0 ? 9_000_000 : 1_000_000;
-    return [`key ${String(index)}`, { began: stamp, stamp, endsAtMs, hardEndsAtMs: endsAtMs }];
+    const expiresAtMs = index % 2 === 0 ? 9_000_000 : 1_000_000;
+    return [
+      `key ${String(index)}`,
+      { firstVersion: version, version, expiresAtMs, hardExpiresAtMs: expiresAtMs },
+    ];
   });
   const records = new Map(all);
   const partitions = Map.groupBy(all, ([key]) => partitionOf(key));
   const inPartition = (partition: number) =>
     (partitions.get(partition) ?? []).filter(([key]) => records.has(key));
   const store: RecordStore = {
-    forgottenBeforeMs,
+    purgedBeforeMs,
     get: (key) => records.get(key),
     put: ([key, it]) => records.set(key, it),
     tagged: () => [],
@@ -52,14 +55,14 @@ test("who gives keys to others forgets a few of them at a time, and none that co
   };
   tell(2, 9);
   expect(records.size, "in the turn in which it hears of them").toBe(3_000);
-  owner.forgetOthers(100);
+  owner.purgeDisowned(100);
   expect(records.size).toBe(2_900);
   tell(3, 3);
-  for (let turn = 0; owner.hasOthers && turn < 100; turn += 1) owner.forgetOthers(100);
+  for (let turn = 0; owner.hasDisowned && turn < 100; turn += 1) owner.purgeDisowned(100);
   expect(records.size).toBe(2_900);
   tell(4, 9);
-  for (let turn = 0; owner.hasOthers && turn < 100; turn += 1) owner.forgetOthers(100);
-  expect(owner.hasOthers).toBe(false);
+  for (let turn = 0; owner.hasDisowned && turn < 100; turn += 1) owner.purgeDisowned(100);
+  expect(owner.hasDisowned).toBe(false);
   // A third of what there is.
   expect(records.size).toBeGreaterThan(700);
   expect(records.size).toBeLessThan(1_300);
@@ -69,14 +72,14 @@ test("who ended before it had forgotten the keys of others forgets them after it
   const { store, records } = fullStore(3_000);
   const epoch: Epoch = { number: 2, members: members(9) };
   const owner = ownerOf("relief-0", epoch, store);
-  for (let turn = 0; owner.hasOthers && turn < 100; turn += 1) owner.forgetOthers(100);
+  for (let turn = 0; owner.hasDisowned && turn < 100; turn += 1) owner.purgeDisowned(100);
   expect(records.size).toBeLessThan(1_300);
 });
 
 /** Two nodes that keep 3,000 records each, of which the second one lacks some. */
-function pairLacking(lacking: readonly string[], forgottenBeforeMs = 0) {
+function pairLacking(lacking: readonly string[], purgedBeforeMs = 0) {
   const epoch: Epoch = { number: 1, members: members(2) };
-  const stores = [fullStore(3_000), fullStore(3_000, forgottenBeforeMs)];
+  const stores = [fullStore(3_000), fullStore(3_000, purgedBeforeMs)];
   for (const key of lacking) stores[1]?.records.delete(key);
   const owners = stores.map(({ store }, index) => ownerOf(`relief-${index}`, epoch, store));
   let sent = 0;
@@ -89,13 +92,13 @@ function pairLacking(lacking: readonly string[], forgottenBeforeMs = 0) {
       const { from: at, effect } = next;
       const to = 1 - at;
       const from = `relief-${at}`;
-      if (effect.type === "answer" && effect.answer.type === "copied") {
-        sent += effect.answer.entries.length;
+      if (effect.type === "response" && effect.response.type === "copied") {
+        sent += effect.response.entries.length;
       }
       const input =
-        effect.type === "ask"
+        effect.type === "request"
           ? ({ type: "request", from, request: effect.request } as const)
-          : ({ type: "answer", from, answer: effect.answer } as const);
+          : ({ type: "response", from, response: effect.response } as const);
       const answers = owners[to]?.handle(input, nowMs) ?? [];
       told.push(...answers.map((it) => ({ from: to, effect: it })));
     }
@@ -140,21 +143,23 @@ test("an owner that takes over partitions neither compares nor gets those that i
   const view = { epoch: before, generations: new Map(members(4).map((it) => [it.nodeId, 1])) };
   owner.observe("relief-1", view, 0);
   for (const effect of owner.advance(0)) {
-    if (effect.type !== "ask") continue;
+    if (effect.type !== "request") continue;
     const { call } = effect.request;
-    const answer = { type: "copied", call, view, entries: [], terms: new Map() } as const;
-    owner.handle({ type: "answer", from: effect.to, answer: { ...answer, inSync: true } }, 0);
+    const response = { type: "copied", call, view, entries: [], terms: new Map() } as const;
+    owner.handle({ type: "response", from: effect.to, response: { ...response, inSync: true } }, 0);
   }
   listed.length = 0;
   const epoch = { ...before, number: 2, next: members(3) };
   owner.handle({ type: "epoch", epoch }, 0);
   const sent = owner
     .advance(0)
-    .filter((it) => it.type === "ask")
+    .filter((it) => it.type === "request")
     .flatMap(({ to, request }) =>
       ownerOf(to, epoch, store).handle({ type: "request", from: "relief-0", request }, 0),
     )
-    .flatMap((it) => (it.type === "answer" && it.answer.type === "copied" ? it.answer.entries : []))
+    .flatMap((it) =>
+      it.type === "response" && it.response.type === "copied" ? it.response.entries : [],
+    )
     .map(([key]) => partitionOf(key));
   expect(sent).not.toEqual([]);
   expect([...listed, ...sent].filter((partition) => owner.isInSync(partition))).toEqual([]);
@@ -164,14 +169,17 @@ test("who starts with the newest epoch refuses a write from before it, and keeps
   const { store, records } = fullStore(0);
   const epoch: Epoch = { number: 3, members: members(3) };
   const owner = ownerOf("relief-0", epoch, store);
-  const stamp = { low: 1, high: 1 };
-  const entry: Entry = ["key", { began: stamp, stamp, endsAtMs: 1e9, hardEndsAtMs: 1e9 }];
+  const version = { low: 1, high: 1 };
+  const entry: Entry = [
+    "key",
+    { firstVersion: version, version, expiresAtMs: 1e9, hardExpiresAtMs: 1e9 },
+  ];
   const told = (number: number) => {
     const view = { epoch: { number, members: members(3) }, generations: new Map() };
     const request = { type: "write", call: 1, entry, view } as const;
     const from = "relief-1";
     const effects = owner.handle({ type: "request", from, request }, 0);
-    return effects.flatMap((it) => (it.type === "answer" ? it.answer.type : []));
+    return effects.flatMap((it) => (it.type === "response" ? it.response.type : []));
   };
   expect(told(1)).toEqual(["outdated"]);
   expect(records.size).toBe(0);
@@ -184,7 +192,7 @@ test("a late page of a copy brings no records of partitions that others own by n
   const owner = ownerOf("relief-0", epoch, store);
   const entries = [...fullStore(300).records];
   const page = { call: 1, entries, terms: new Map(), inSync: true, view: owner.view };
-  owner.handle({ type: "answer", from: "relief-1", answer: { type: "copied", ...page } }, 0);
+  owner.handle({ type: "response", from: "relief-1", response: { type: "copied", ...page } }, 0);
   expect(records.size).toBeGreaterThan(50);
   expect(records.size).toBeLessThan(150);
 });
@@ -205,7 +213,7 @@ test("an owner does not respond to a non-member that names a newer store of its 
     return owner.handle({ type: "request", from: "relief-3", request }, 0);
   };
   expect(responsesTo(2)).toEqual([]);
-  expect(responsesTo(1)).toMatchObject([{ answer: { type: "searched" } }]);
+  expect(responsesTo(1)).toMatchObject([{ response: { type: "searched" } }]);
 });
 
 test("an owner learns no generations from a store that has been replaced", () => {

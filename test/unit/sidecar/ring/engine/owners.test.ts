@@ -27,9 +27,9 @@ test("each partition has three owners, and no node has a quarter more than its s
     const ring = new Ring({ number: 1, members: pods(count) });
     const kept = new Map<string, number>();
     for (const partition of partitions) {
-      const { now } = ring.ownersOf(partition);
-      expect(new Set(now).size).toBe(3);
-      for (const nodeId of now) kept.set(nodeId, (kept.get(nodeId) ?? 0) + 1);
+      const { current } = ring.ownersOf(partition);
+      expect(new Set(current).size).toBe(3);
+      for (const nodeId of current) kept.set(nodeId, (kept.get(nodeId) ?? 0) + 1);
     }
     expect(Math.max(...kept.values())).toBeLessThanOrEqual(((partitionCount * 3) / count) * 1.25);
   }
@@ -40,9 +40,9 @@ test("a node more takes over its share, and moves nothing else", () => {
   const after = new Ring({ number: 2, members: pods(6) });
   const [, , , , , added] = pods(6);
   for (const partition of partitions) {
-    const { now } = before.ownersOf(partition);
-    const others = after.ownersOf(partition).now.filter((nodeId) => nodeId !== added?.nodeId);
-    expect(now).toEqual(expect.arrayContaining(others));
+    const { current } = before.ownersOf(partition);
+    const others = after.ownersOf(partition).current.filter((nodeId) => nodeId !== added?.nodeId);
+    expect(current).toEqual(expect.arrayContaining(others));
   }
 });
 
@@ -52,8 +52,8 @@ test("copies lie in different zones, as far as there are zones", () => {
   const ring = new Ring({ number: 1, members: zoned });
   const few = new Ring({ number: 1, members: zoned.map((it) => ({ ...it, zone: "one" })) });
   for (const partition of partitions) {
-    const { now } = ring.ownersOf(partition);
-    expect(new Set(now.map((nodeId) => zones.get(nodeId))).size).toBe(3);
-    expect(new Set(few.ownersOf(partition).now).size).toBe(3);
+    const { current } = ring.ownersOf(partition);
+    expect(new Set(current.map((nodeId) => zones.get(nodeId))).size).toBe(3);
+    expect(new Set(few.ownersOf(partition).current).size).toBe(3);
   }
 });

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { newerRecord, type SessionRecord } from "../../../../../sidecar/ring/engine/record.ts";
 
-function recordOf(term: number, version: number, endsAtMs: number): SessionRecord {
+function recordOf(term: number, version: number, expiresAtMs: number): SessionRecord {
   const stamp = { high: 1, low: version };
-  return { term, began: stamp, stamp, endsAtMs, hardEndsAtMs: 9 };
+  return { term, firstVersion: stamp, version: stamp, expiresAtMs, hardExpiresAtMs: 9 };
 }
 
 test.each([

@@ -147,7 +147,7 @@ describe("sessions", () => {
     await sessions.set("visits", "1");
     const other = await SharedTable.open({ file });
     onTestFinished(() => other.close());
-    const life = { ttlMs: 60_000, maxAgeMs: 60_000, keepsTtl: false, keepsEnd: true };
+    const life = { ttlMs: 60_000, maxAgeMs: 60_000, keepsTtl: false, keepsHardExpiry: true };
     const more = (visits: unknown) => Buffer.from(String(Number(visits) + 1));
     let interruptions = 3;
     await sessions.update("visits", (visits) => {
@@ -202,7 +202,7 @@ describe("sessions", () => {
   test("are noted by the table only while somebody listens", async () => {
     const sessions = opened();
     await sessions.ready;
-    const noted = vi.spyOn(SharedTable.prototype, "tellDepartures");
+    const noted = vi.spyOn(SharedTable.prototype, "setRemovalListener");
     onTestFinished(() => noted.mockRestore());
     const stops = (["evict", "evict", "revoke"] as const).map((event) =>
       sessions.on(event, () => undefined),

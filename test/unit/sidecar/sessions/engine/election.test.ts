@@ -39,69 +39,69 @@ function startPods(...names: string[]) {
     }
   };
   elapse(4_000);
-  const figures = (name: keyof ReturnType<Election["figures"]>) =>
-    [...pods.values()].map((pod) => pod.figures(state.nowMs)[name]);
-  return { state, cut, elapse, figures };
+  const stats = (name: keyof ReturnType<Election["stats"]>) =>
+    [...pods.values()].map((pod) => pod.stats(state.nowMs)[name]);
+  return { state, cut, elapse, stats };
 }
 
 const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b);
 
 test("a failover is not reported as a lack of primaries, except by the pod that is cut off", () => {
-  const { cut, elapse, figures } = startPods("a", "b", "c");
-  const [ofFirst = 0] = figures("primaryPartitions");
+  const { cut, elapse, stats } = startPods("a", "b", "c");
+  const [ofFirst = 0] = stats("primaryPartitions");
   cut.add("ab").add("ac");
   for (let step = 0; step < 40; step += 1) {
     elapse(250);
-    expect(figures("partitionsWithoutPrimary").slice(1)).toEqual([0, 0]);
+    expect(stats("partitionsWithoutPrimary").slice(1)).toEqual([0, 0]);
   }
-  expect(figures("partitionsWithoutPrimary")).toEqual([64, 0, 0]);
-  expect(sum(figures("primaryPartitions"))).toBe(64);
-  expect(sum(figures("termsWon"))).toBe(64 + ofFirst);
+  expect(stats("partitionsWithoutPrimary")).toEqual([64, 0, 0]);
+  expect(sum(stats("primaryPartitions"))).toBe(64);
+  expect(sum(stats("termsWon"))).toBe(64 + ofFirst);
 });
 
 test("pods that have no majority report all their partitions, until they have one again", () => {
-  const { cut, elapse, figures } = startPods("a", "b", "c");
+  const { cut, elapse, stats } = startPods("a", "b", "c");
   cut.add("ab").add("ac").add("bc");
   elapse(8_000);
-  expect(figures("partitionsWithoutPrimary")).toEqual([64, 64, 64]);
+  expect(stats("partitionsWithoutPrimary")).toEqual([64, 64, 64]);
   cut.delete("ab");
   elapse(2_000);
-  expect(figures("partitionsWithoutPrimary")).toEqual([0, 0, 64]);
+  expect(stats("partitionsWithoutPrimary")).toEqual([0, 0, 64]);
 });
 
 test("two pods that hear only the third one report nothing, since every call works", () => {
-  const { cut, elapse, figures } = startPods("a", "b", "c");
+  const { cut, elapse, stats } = startPods("a", "b", "c");
   cut.add("ab");
   elapse(15_000);
-  expect(sum(figures("primaryPartitions"))).toBe(64);
-  expect(figures("partitionsWithoutPrimary")).toEqual([0, 0, 0]);
+  expect(sum(stats("primaryPartitions"))).toBe(64);
+  expect(stats("partitionsWithoutPrimary")).toEqual([0, 0, 0]);
 });
 
 test("pods that are going to be removed hand their partitions over within one vote time", () => {
-  const { state, elapse, figures } = startPods("a", "b", "c", "d", "e");
-  expect(figures("primaryPartitions")).not.toContain(0);
+  const { state, elapse, stats } = startPods("a", "b", "c", "d", "e");
+  expect(stats("primaryPartitions")).not.toContain(0);
   state.epoch = { ...state.epoch, number: 2, next: members("a", "b", "c") };
   elapse(2_550);
-  expect(figures("primaryPartitions").slice(3)).toEqual([0, 0]);
-  expect(sum(figures("primaryPartitions"))).toBe(64);
+  expect(stats("primaryPartitions").slice(3)).toEqual([0, 0]);
+  expect(sum(stats("primaryPartitions"))).toBe(64);
 });
 
 test("a pod that has lost only the primary does not depose it when it is back", () => {
-  const { cut, elapse, figures } = startPods("a", "b", "c");
-  const before = figures("termsWon");
+  const { cut, elapse, stats } = startPods("a", "b", "c");
+  const before = stats("termsWon");
   cut.add("ab");
   elapse(8_000);
   cut.delete("ab");
   elapse(4_000);
-  expect(figures("termsWon")).toEqual(before);
+  expect(stats("termsWon")).toEqual(before);
 });
 
 test("a pod that was cut off gets its partitions back", () => {
-  const { cut, elapse, figures } = startPods("a", "b", "c");
-  const before = figures("primaryPartitions");
+  const { cut, elapse, stats } = startPods("a", "b", "c");
+  const before = stats("primaryPartitions");
   cut.add("ab").add("ac");
   elapse(8_000);
   cut.clear();
   elapse(4_000);
-  expect(figures("primaryPartitions")).toEqual(before);
+  expect(stats("primaryPartitions")).toEqual(before);
 });

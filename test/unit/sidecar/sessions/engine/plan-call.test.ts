@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
 import {
-  keptUntilMs,
+  retainedUntilMs,
   maxFormerTags,
   type SessionRecord,
 } from "../../../../../sidecar/ring/engine/index.ts";
 import type { KeyCall } from "../../../../../sidecar/sessions/engine/messages.ts";
 import { planCall } from "../../../../../sidecar/sessions/engine/plan-call.ts";
 
-const life = { ttlMs: 100_000, maxAgeMs: 1_000_000 };
+const lifetime = { ttlMs: 100_000, maxAgeMs: 1_000_000 };
 const key = "k";
 
 function plan(call: KeyCall, found?: SessionRecord, { term = 1, nowMs = 0 } = {}) {
-  return planCall(call, term, { found, nowMs, life });
+  return planCall(call, term, { found, nowMs, lifetime });
 }
 
 function write(options: { readonly tags?: string[]; readonly ttlMs?: number } = {}): KeyCall {
@@ -24,7 +24,7 @@ test("a touch that lengthens a life keeps the version, and a small one stores no
   const late = plan({ type: "touch", key }, session, { nowMs: 20_000 });
   expect(late).toMatchObject({
     changes: "expiry",
-    record: { stamp: session?.stamp, endsAtMs: 120_000 },
+    record: { version: session?.version, expiresAtMs: 120_000 },
   });
   expect(plan({ type: "touch", key }, session, { nowMs: 5_000 }).record).toBeUndefined();
 });
@@ -36,7 +36,7 @@ test("a touch that shortens a life is a write", () => {
 test("a record is retained as long as any record that it replaced", () => {
   const short = plan(write({ ttlMs: 10 }), session).record;
   const shorter = plan(write({ ttlMs: 5 }), short).record;
-  expect(shorter && keptUntilMs(shorter)).toBe(session && keptUntilMs(session));
+  expect(shorter && retainedUntilMs(shorter)).toBe(session && retainedUntilMs(session));
 });
 
 test("a tag that a write removes is listed until a later write shows that it was committed", () => {

@@ -12,14 +12,14 @@ test("a pod that has been replaced sends nothing in its member's name, also afte
   disk.save({ generation: 5, view: viewWith(5), inSync: [0], acceptedPod: "a.1" });
   const identity = { self: "a", pod: "a.1", newGeneration: 100, epoch };
   const stores = { store: disk.records, terms: disk, state: disk };
-  const life = { ttlMs: 1_000, maxAgeMs: 1_000 };
-  const settings = { partitions: [0], maxHeldKeys: 1, life, epochMsOf: () => 0 };
+  const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };
+  const settings = { partitions: [0], maxHeldKeys: 1, lifetime, epochMsOf: () => 0 };
   const start = () => new ReliefEngine({ ...identity, ...stores, ...settings }, 0);
   const engine = start();
   expect(engine.advance(0)).not.toEqual([]);
 
-  const answer = { type: "outdated", call: 1, view: viewWith(6) } as const;
-  const message = { type: "response", by: "coordinator", answer } as const;
+  const response = { type: "outdated", call: 1, view: viewWith(6) } as const;
+  const message = { type: "response", by: "coordinator", response } as const;
   engine.handle({ type: "peer", from: "b", message }, 1);
   expect(engine.advance(1_000)).toEqual([]);
   expect(start().advance(0)).toEqual([]);
@@ -37,8 +37,8 @@ function restart(self: string, saved: Epoch, configured: Epoch, generationOfA: n
   disk.save({ generation: 5, view, inSync: [0], acceptedPod: self });
   const identity = { self, pod: self, newGeneration: 100, epoch: configured };
   const stores = { store: disk.records, terms: disk, state: disk };
-  const life = { ttlMs: 1_000, maxAgeMs: 1_000 };
-  const settings = { partitions: [0], maxHeldKeys: 1, life, epochMsOf: () => 0 };
+  const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };
+  const settings = { partitions: [0], maxHeldKeys: 1, lifetime, epochMsOf: () => 0 };
   return new ReliefEngine({ ...identity, ...stores, ...settings }, 0);
 }
 

@@ -5,7 +5,7 @@ import type {
   FrontMessage,
   ReliefMessage,
 } from "../../../../../sidecar/sessions/engine/messages.ts";
-import { SessionKeys, textOfBytes } from "../../../../../sidecar/sessions/session-keys.ts";
+import { SessionKeys, toLatin1 } from "../../../../../sidecar/sessions/session-keys.ts";
 import {
   decodeFrontMessages,
   encodeReliefMessages,
@@ -16,7 +16,7 @@ import { FakeTime } from "../../../../support/fake-time.ts";
 import { shmTable } from "../../../../support/shm-folder.ts";
 
 const hashSeed = { low: 1, high: 2 };
-const keyOf = (id: string): string => textOfBytes(new SessionKeys(hashSeed).of(id));
+const keyOf = (id: string): string => toLatin1(new SessionKeys(hashSeed).forId(id));
 const value = Buffer.from("a");
 const found = {
   type: "session",
@@ -37,7 +37,7 @@ function optionsOf(number: number, pod: string, entrySizeBytes = 256) {
 /** A front whose one relief pod the test plays. */
 async function front(entrySizeBytes?: number) {
   const time = new FakeTime();
-  const options = { file: shmTable(), hashSeed, isMaker: true, machineClock: time };
+  const options = { file: shmTable(), hashSeed, isCreator: true, machineClock: time };
   const table = await SharedTable.open(options);
   onTestFinished(() => table.close());
   const owners: LinkOwner[] = [];

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { sumBytes } from "../../../../../sidecar/ring/engine/index.ts";
+import { digestBytes } from "../../../../../sidecar/ring/engine/index.ts";
 import {
-  decodeLinkMessages,
-  encodeLinkMessages,
-  type LinkMessage,
+  decodePeerMessages,
+  encodePeerMessages,
+  type WireMessage,
 } from "../../../../../sidecar/sessions/sharing/peer-codec.ts";
 
 const noNull = { noNullPrototype: true };
@@ -23,18 +23,18 @@ const view = record({
   epoch: record({ number, members, next: optional(members) }),
   generations: fc.array(fc.tuple(name, number)).map((it) => new Map(it)),
 });
-const stamp = record({ low: fc.integer(), high: fc.nat({ max: 110_000_000 }) });
+const version = record({ low: fc.integer(), high: fc.nat({ max: 110_000_000 }) });
 const session = record({
-  ...{ term: number, began: stamp, stamp, endsAtMs: number, hardEndsAtMs: number },
+  ...{ term: number, firstVersion: version, version, expiresAtMs: number, hardExpiresAtMs: number },
   ...{ formerExpiryMs: number, isRevoked: flag, value: optional(bytes(0, 50)) },
   tags: fc.array(text(8), { maxLength: 4 }),
   formerTags: fc.array(text(8), { maxLength: 4 }),
 });
 const entry = fc.tuple(key, session);
-const place = record({ partition, after: optional(key) });
+const cursor = record({ partition, after: optional(key) });
 const status = record({ highestTerm: number, flags: bytes(0, 1_024) });
 const claims = fc.array(record({ partition, term: number, isWon: flag }));
-const sums = record({ endsAfterMs: number, bytes: fc.oneof(bytes(0), bytes(sumBytes)) });
+const digests = record({ cutoffMs: number, bytes: fc.oneof(bytes(0), bytes(digestBytes)) });
 const terms = fc.array(fc.tuple(partition, number)).map((it) => new Map(it));
 const [call, inSync, entries] = [number, flag, fc.array(entry, { maxLength: 3 })];
 const by = is("owner", "coordinator");
@@ -51,21 +51,21 @@ const message = fc.oneof(
     record({ type: is("write"), call, view, entry, term: optional(number) }),
     record({ type: is("read"), call, view, key, term: number }),
     record({ type: is("search"), call, view, tag: text(8), partition, after: optional(key) }),
-    record({ type: is("copy"), call, view, from: place, sums }),
+    record({ type: is("copy"), call, view, from: cursor, digests }),
   ].map((request) => record<unknown>({ type: is("request"), by, request })),
   ...[
     record({ type: is("written"), call, inSync }),
     record({ type: is("found"), call, inSync, record: optional(session) }),
-    record({ type: is("searched"), call, inSync, entries, isWhole: flag }),
-    record({ type: is("copied"), call, inSync, entries, view, terms, next: optional(place) }),
+    record({ type: is("searched"), call, inSync, entries, isComplete: flag }),
+    record({ type: is("copied"), call, inSync, entries, view, terms, next: optional(cursor) }),
     record({ type: is("outdated"), call, view }),
-  ].map((answer) => record<unknown>({ type: is("response"), by, answer })),
-) as fc.Arbitrary<LinkMessage>;
+  ].map((response) => record<unknown>({ type: is("response"), by, response })),
+) as fc.Arbitrary<WireMessage>;
 
 test("messages are the same after they were bytes", () => {
   fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), (messages) => {
-      expect(decodeLinkMessages(encodeLinkMessages(messages))).toEqual(messages);
+      expect(decodePeerMessages(encodePeerMessages(messages))).toEqual(messages);
     }),
   );
 });
@@ -73,12 +73,12 @@ test("messages are the same after they were bytes", () => {
 test("a message that is cut off is refused, and no changed byte throws", () => {
   fc.assert(
     fc.property(message, fc.nat(), fc.nat({ max: 255 }), (one, at, byte) => {
-      const encoded = encodeLinkMessages([one]);
-      expect(decodeLinkMessages(encoded.subarray(0, 1 + (at % (encoded.length - 1))))).toBe(
+      const encoded = encodePeerMessages([one]);
+      expect(decodePeerMessages(encoded.subarray(0, 1 + (at % (encoded.length - 1))))).toBe(
         undefined,
       );
       encoded[at % encoded.length] = byte;
-      expect(() => decodeLinkMessages(encoded)).not.toThrow();
+      expect(() => decodePeerMessages(encoded)).not.toThrow();
     }),
   );
 });
@@ -86,9 +86,13 @@ test("a message that is cut off is refused, and no changed byte throws", () => {
 test("an epoch with so many members that its ring would stall the pod is refused", () => {
   const isRead = (length: number): boolean => {
     const epoch = { number: 2, members: Array.from({ length }, (_, it) => ({ nodeId: `${it}` })) };
-    const answer = { type: "outdated", call: 1, view: { epoch, generations: new Map() } } as const;
-    const encoded = encodeLinkMessages([{ type: "response", by: "owner", answer }]);
-    return decodeLinkMessages(encoded) !== undefined;
+    const response = {
+      type: "outdated",
+      call: 1,
+      view: { epoch, generations: new Map() },
+    } as const;
+    const encoded = encodePeerMessages([{ type: "response", by: "owner", response }]);
+    return decodePeerMessages(encoded) !== undefined;
   };
   expect([9, 1_000].map(isRead)).toEqual([true, false]);
 });

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import {
-  encodeLinkMessages,
+  encodePeerMessages,
   peerService,
 } from "../../../../../sidecar/sessions/sharing/peer-codec.ts";
 import { RecordFile } from "../../../../../sidecar/store/record-file.ts";
@@ -13,7 +13,7 @@ test("a front cannot talk to a relief pod as another relief pod does", async () 
     const onMessage = vi.fn<() => void>();
     const link = links.open("relief-0", peerService, { onMessage, onLost: () => undefined }) ?? 0;
     links.send(link, Buffer.from("web"));
-    links.send(link, encodeLinkMessages([{ type: "ping", sentAtMs: 0 }]));
+    links.send(link, encodePeerMessages([{ type: "ping", sentAtMs: 0 }]));
     await rig.cluster.time.elapse(100);
     return onMessage.mock.calls.length > 0;
   };

@@ -365,7 +365,7 @@ describe("a session that pods share", () => {
       rig.sessionsOf("web-0").delete(`invented ${String(id)}`),
     );
     await rig.after(Promise.all(ends));
-    const kept = () => rig.tiersOf("relief-0").kept[0]?.entries;
+    const kept = () => rig.tiersOf("relief-0").reliefStates[0]?.entries;
     expect(kept()).toBe(3_000);
     await rig.cluster.time.elapse(62_500);
     expect(kept()).toBe(0);
@@ -401,9 +401,9 @@ describe("a session that pods share", () => {
     const rig = await SharedSessionsRig.start();
     await rig.tellAll({}, "http://sign-in/session");
     const sessions = rig.sessionsOf("web-1");
-    const isAway = { refusal: { code: "SESSIONS_AWAY" } };
-    expect(await rig.after(sessions.delete("ann"))).toMatchObject(isAway);
-    expect(await rig.after(sessions.revoke({ id: "ann" }))).toMatchObject(isAway);
+    const isUnavailable = { refusal: { code: "SESSIONS_AWAY" } };
+    expect(await rig.after(sessions.delete("ann"))).toMatchObject(isUnavailable);
+    expect(await rig.after(sessions.revoke({ id: "ann" }))).toMatchObject(isUnavailable);
   });
 
   test("is not said to have ended if the gateway's session could not be looked for", async () => {
@@ -411,7 +411,7 @@ describe("a session that pods share", () => {
     await rig.tellAll({}, "http://sign-in/session");
     const { host } = rig.tiersOf("web-1").fronts.get("web") ?? expect.fail("it is no front");
     const unusable = { ok: false, refusal: { code: "TABLE_UNUSABLE", detail: "" } } as const;
-    vi.spyOn(host, "ask").mockResolvedValue(unusable);
+    vi.spyOn(host, "run").mockResolvedValue(unusable);
     expect(await rig.after(rig.sessionsOf("web-1").revoke({ id: "ann" }))).toEqual(unusable);
   });
 

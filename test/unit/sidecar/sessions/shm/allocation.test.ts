@@ -1,17 +1,17 @@
 import { closeSync, fstatSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
-import { allocateFile, type Rooms } from "../../../../../sidecar/sessions/shm/allocation.ts";
-import { makeShared } from "../../../../../sidecar/sessions/shm/open-shared.ts";
+import { allocateFile, type FreeSpace } from "../../../../../sidecar/sessions/shm/allocation.ts";
+import { createShared } from "../../../../../sidecar/sessions/shm/open-shared.ts";
 import { shmTable } from "../../../../support/shm-folder.ts";
 
 const mib = 1_048_576;
-const rooms = (volumeMib: number, memoryMib = Infinity): Rooms => ({
+const rooms = (volumeMib: number, memoryMib = Infinity): FreeSpace => ({
   volumeBytes: () => volumeMib * mib,
   memoryBytes: () => memoryMib * mib,
 });
 
 function newFile(): number {
-  const descriptor = makeShared(shmTable());
+  const descriptor = createShared(shmTable());
   onTestFinished(() => {
     closeSync(descriptor);
   });

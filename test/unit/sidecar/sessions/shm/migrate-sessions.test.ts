@@ -8,7 +8,7 @@ import {
   type SessionToWrite,
   SharedTable,
   type SharedTableOptions,
-  whenFree,
+  retryWhileBusy,
 } from "../../../../../sidecar/sessions/shm/index.ts";
 import { ProcessSlot } from "../../../../../sidecar/sessions/shm/process-slots.ts";
 import { TableFiles } from "../../../../../sidecar/sessions/shm/table-files.ts";
@@ -32,9 +32,9 @@ async function open(options: SharedTableOptions): Promise<SharedTable> {
 /** A table, and a way to replace it by one with other options. */
 async function rig(sizes = request) {
   const file = shmTable();
-  const old = await open({ file, request: sizes, isMaker: true });
+  const old = await open({ file, request: sizes, isCreator: true });
   const replace = (options: Partial<SharedTableOptions> = { request: { entryCount: 20_000 } }) =>
-    open({ file, isMaker: true, ...options });
+    open({ file, isCreator: true, ...options });
   return { file, old, replace };
 }
 
@@ -43,7 +43,7 @@ const session = (text: string, rest: Partial<SessionToWrite> = {}): SessionToWri
   ttlMs: 60_000,
   maxAgeMs: 600_000,
   keepsTtl: false,
-  keepsEnd: true,
+  keepsHardExpiry: true,
   ...rest,
 });
 
@@ -54,7 +54,7 @@ function read(table: SharedTable, id: string): string | undefined | symbol {
 
 /** A write as the SDK and the sidecar make it. */
 const patiently = <T>(table: SharedTable, act: () => T | typeof busy): Promise<T> =>
-  whenFree(
+  retryWhileBusy(
     act,
     () => table.refusal,
     () => table.isMigrating,
@@ -75,11 +75,11 @@ test("a session moves with its value, version, tags, ttl and last end", async ()
   const listed = old.tagged("user-1", wanted);
   setClock(100_000);
   const next = await replace();
-  expect([read(next, "änn"), next.versionRead, next.ttlReadMs]).toEqual(["a", version, 300_000]);
+  expect([read(next, "änn"), next.readVersion, next.readTtlMs]).toEqual(["a", version, 300_000]);
   expect(next.tagged("user-1", wanted)).toEqual(listed);
   setClock(300_000);
   next.touch("änn", 1, true);
-  expect([read(next, "änn"), next.ttlReadMs]).toEqual(["a", 300_000]);
+  expect([read(next, "änn"), next.readTtlMs]).toEqual(["a", 300_000]);
 });
 
 test("no ended session comes back, and a revoked id stays revoked", async () => {
@@ -179,7 +179,7 @@ test("a cache of shared sessions starts empty", async () => {
 test("a writer that is paused inside a lock keeps the old table in use, until it dies", async () => {
   const { file, old, replace } = await rig();
   old.set("ann", session("a"));
-  const paused = ProcessSlot.take(`${file}.live`);
+  const paused = ProcessSlot.acquire(`${file}.live`);
   // The lock of the revoked tags, in the name of the second process slot.
   const { controlsAt, sets } = layoutOf(geometryOf(request));
   const descriptor = openSync(`${file}.1`, "r+");
@@ -197,7 +197,7 @@ test("writes wait while a migration lives, and continue in the old table when it
   const { file, old } = await rig();
   const files = new TableFiles(file);
   const generation = files.current(true) ?? expect.fail("there is no table");
-  const slot = ProcessSlot.take(files.live);
+  const slot = ProcessSlot.acquire(files.livePath);
   onTestFinished(() => slot.release());
   const migrator = new Attachment(generation, slot);
   onTestFinished(() => migrator.close());

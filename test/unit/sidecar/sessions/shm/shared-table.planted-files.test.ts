@@ -19,18 +19,18 @@ import { shmTable } from "../../../../support/shm-folder.ts";
 import { isRoot, skipUnless } from "../../../../support/skip-unless.ts";
 
 const request = { entryCount: 100, entrySizeBytes: 256 };
-const session = { ttlMs: 60_000, maxAgeMs: 60_000, keepsTtl: false, keepsEnd: false };
+const session = { ttlMs: 60_000, maxAgeMs: 60_000, keepsTtl: false, keepsHardExpiry: false };
 
 /** A table with one session, which nobody has open. */
 async function leftTable(file = shmTable()): Promise<string> {
-  const table = await SharedTable.open({ file, request, isMaker: true });
+  const table = await SharedTable.open({ file, request, isCreator: true });
   table.set("ann", { ...session, value: Buffer.from("Ann") });
   await table.close();
   return file;
 }
 
-async function readIn(file: string, isMaker: boolean): Promise<string> {
-  const table = await SharedTable.open({ file, isMaker, waitMs: 50 });
+async function readIn(file: string, isCreator: boolean): Promise<string> {
+  const table = await SharedTable.open({ file, isCreator, waitMs: 50 });
   const found = String(table.get("ann"));
   await table.close();
   return found;

@@ -19,7 +19,7 @@ import {
   type SessionToWrite,
   SharedTable,
   type SharedTableOptions,
-  whenFree,
+  retryWhileBusy,
 } from "../../../../../sidecar/sessions/shm/index.ts";
 import { tryLockByte } from "../../../../../sidecar/sessions/shm/libc.ts";
 import { TableFiles } from "../../../../../sidecar/sessions/shm/table-files.ts";
@@ -39,7 +39,7 @@ const session = (text: string, rest: Partial<SessionToWrite> = {}): SessionToWri
   ttlMs: 60_000,
   maxAgeMs: 600_000,
   keepsTtl: false,
-  keepsEnd: true,
+  keepsHardExpiry: true,
   ...rest,
 });
 const read = (table: SharedTable, id: string): string | undefined | symbol => {
@@ -49,13 +49,13 @@ const read = (table: SharedTable, id: string): string | undefined | symbol => {
 
 /** A read as an application's: again while the table is busy. */
 const tried = (table: SharedTable) =>
-  whenFree(
+  retryWhileBusy(
     () => table.get("ann"),
     () => table.refusal,
   );
 
 test("a value that is handed to a stream takes no other along", async () => {
-  const table = await open({ file: shmTable(), request, isMaker: true });
+  const table = await open({ file: shmTable(), request, isCreator: true });
   table.set("ann", session("one"));
   table.set("bea", session("two"));
   const [ann, bea] = [table.get("ann"), table.get("bea")];
@@ -71,7 +71,7 @@ test("a clock that is set back hides no session that was written since", async (
   onTestFinished(() => clock.mockRestore());
   const nowMs = 1_800_000_000_000;
   clock.mockReturnValue(nowMs + 3_600_000);
-  const table = await open({ file, request, isMaker: true });
+  const table = await open({ file, request, isCreator: true });
   const other = await open({ file });
   clock.mockReturnValue(nowMs);
   other.set("ann", session("x"));
@@ -92,7 +92,7 @@ describe("a table", () => {
   test("is waited for by who does not make it, and then named as missing", async () => {
     const file = shmTable();
     const waiting = open({ file });
-    await open({ file, request, isMaker: true });
+    await open({ file, request, isCreator: true });
     await waiting;
     await expect(open({ file: shmTable(), waitMs: 50 })).rejects.toMatchObject({
       code: "TABLE_MISSING",
@@ -103,7 +103,7 @@ describe("a table", () => {
   test("is made once by many that come at the same time", async () => {
     const file = shmTable();
     const tables = await Promise.all(
-      Array.from({ length: 8 }, () => open({ file, request, isMaker: true })),
+      Array.from({ length: 8 }, () => open({ file, request, isCreator: true })),
     );
     tables[0]?.set("ann", session("one table"));
     expect(tables.map((table) => read(table, "ann"))).toEqual(Array(8).fill("one table"));
@@ -116,7 +116,7 @@ describe("a table", () => {
 
   test("belongs to the group of its processes", async () => {
     const file = shmTable();
-    await open({ file, request, isMaker: true });
+    await open({ file, request, isCreator: true });
     for (const name of readdirSync(dirname(file))) {
       expect(statSync(`${dirname(file)}/${name}`).mode & 0o777, name).toBe(0o660);
     }
@@ -128,7 +128,7 @@ describe("a table", () => {
       const file = shmTable();
       writeFileSync(`${file}.${ending}`, "");
       chmodSync(`${file}.${ending}`, 0o666);
-      await expect(open({ file, request, isMaker: true })).rejects.toMatchObject({
+      await expect(open({ file, request, isCreator: true })).rejects.toMatchObject({
         code: "FILE_REFUSED",
         message: expect.stringContaining(
           `.${ending} belongs to another user, or other users can open it`,
@@ -136,19 +136,19 @@ describe("a table", () => {
       });
       rmSync(`${file}.${ending}`);
       symlinkSync("/dev/null", `${file}.${ending}`);
-      await expect(open({ file, request, isMaker: true })).rejects.toThrow("ELOOP");
+      await expect(open({ file, request, isCreator: true })).rejects.toThrow("ELOOP");
     },
   );
 
   test("of other sizes is refused with both, and made anew by its maker", async () => {
     const file = shmTable();
-    const first = await open({ file, request, isMaker: true });
+    const first = await open({ file, request, isCreator: true });
     const larger = { ...request, entrySizeBytes: 512 };
     await expect(open({ file, request: larger })).rejects.toMatchObject({
       code: "GEOMETRY_DIFFERS",
       message: expect.stringMatching(/102 entries of 256 bytes, .* 100 entries of 512 bytes/),
     });
-    const second = await open({ file, request: larger, isMaker: true });
+    const second = await open({ file, request: larger, isCreator: true });
     second.set("ann", session("anew"));
     // Who is attached to the one before follows.
     await eventually(() => read(first, "ann") === "anew");
@@ -158,27 +158,27 @@ describe("a table", () => {
 
   test("is taken as it is by a maker that asks for no sizes, or made as the default says", async () => {
     const file = shmTable();
-    const first = await open({ file, request, isMaker: true });
+    const first = await open({ file, request, isCreator: true });
     first.set("ann", session("kept"));
     for (const asked of [{}, { request: { entryCount: 100 } }]) {
-      const second = await open({ file, ...asked, isMaker: true });
+      const second = await open({ file, ...asked, isCreator: true });
       expect(read(second, "ann")).toBe("kept");
     }
-    const fresh = await open({ file: shmTable(), isMaker: true });
+    const fresh = await open({ file: shmTable(), isCreator: true });
     expect([fresh.capacity, fresh.entrySizeBytes]).toEqual([10_009, 1_024]);
   });
 
   test("that takes the place of another has its sizes where no others are asked for", async () => {
     const file = shmTable();
-    await (await open({ file, request, isMaker: true })).close();
-    const table = await open({ file, isMaker: true });
+    await (await open({ file, request, isCreator: true })).close();
+    const table = await open({ file, isCreator: true });
     const files = new TableFiles(file);
     await files.locked(1_000, async () => {
       files.retireBefore(Number.POSITIVE_INFINITY);
     });
     await eventually(() => table.set("ann", session("anew")) !== busy);
     expect(table.entrySizeBytes).toBe(256);
-    const larger = await open({ file, request: { entryCount: 500 }, isMaker: true });
+    const larger = await open({ file, request: { entryCount: 500 }, isCreator: true });
     expect([larger.capacity, larger.entrySizeBytes]).toEqual([512, 256]);
   });
 
@@ -187,7 +187,7 @@ describe("a table", () => {
     writeFileSync(`${file}.tmp`, "half a table");
     writeFileSync(`${file}.lock`, "", { mode: 0o660 });
     writeFileSync(`${file}.7`, "no table at all");
-    const table = await open({ file, request, isMaker: true });
+    const table = await open({ file, request, isCreator: true });
     expect(table.set("ann", session("x"))).not.toBe(busy);
     expect(readdirSync(dirname(file))).toEqual(expect.arrayContaining(["sessions.8"]));
     expect(readdirSync(dirname(file))).not.toContain("sessions.tmp");
@@ -196,7 +196,7 @@ describe("a table", () => {
   test("takes no numbered files of other programs, such as logs", async () => {
     const file = shmTable();
     writeFileSync(`${file}.1`, "a line\n".repeat(1_000), { mode: 0o660 });
-    await expect(open({ file, request, isMaker: true })).rejects.toThrow(
+    await expect(open({ file, request, isCreator: true })).rejects.toThrow(
       "cannot be used as a table",
     );
     expect(readFileSync(`${file}.1`, "utf8")).toContain("a line");
@@ -205,13 +205,13 @@ describe("a table", () => {
   test("does not wait for a pipe in its place", async () => {
     const file = shmTable();
     execFileSync("mkfifo", [`${file}.1`]);
-    const reader = open({ file, isReader: true, waitMs: 0 });
+    const reader = open({ file, isReadOnly: true, waitMs: 0 });
     await expect(reader).rejects.toMatchObject({ code: "TABLE_CORRUPT" });
   });
 
   test("of another release is left to it: they would take it from each other for ever", async () => {
     const file = shmTable();
-    const table = await open({ file, request, isMaker: true });
+    const table = await open({ file, request, isCreator: true });
     const other = readFileSync(`${file}.1`);
     other.writeInt32LE(99, 4);
     writeFileSync(`${file}.2`, other, { mode: 0o660 });
@@ -225,7 +225,7 @@ describe("a table", () => {
     });
     expect(readdirSync(dirname(file))).not.toContain("sessions.3");
     // Who starts anew is of the release that is to be.
-    const next = await open({ file, request, isMaker: true });
+    const next = await open({ file, request, isCreator: true });
     next.set("ann", session("anew"));
     await eventually(() => read(table, "ann") === "anew");
   });
@@ -245,7 +245,7 @@ describe("a table", () => {
 
   test("that is removed is named as missing, its memory free, and found again", async () => {
     const file = shmTable();
-    const maker = await open({ file, request, isMaker: true });
+    const maker = await open({ file, request, isCreator: true });
     const user = await open({ file });
     await maker.remove();
     await expect(tried(user)).rejects.toMatchObject({
@@ -253,7 +253,7 @@ describe("a table", () => {
       message: expect.stringContaining("there is no table " + file + " any more"),
     });
     expect(readFileSync("/proc/self/maps", "utf8")).not.toContain(file);
-    const next = await open({ file, request, isMaker: true });
+    const next = await open({ file, request, isCreator: true });
     next.set("ann", session("anew"));
     await eventually(() => read(user, "ann") === "anew");
     expect(user.refusal).toBeUndefined();
@@ -261,7 +261,7 @@ describe("a table", () => {
 
   test("whose maker can't make it again says why", async () => {
     const file = shmTable();
-    const maker = await open({ file, request, isMaker: true });
+    const maker = await open({ file, request, isCreator: true });
     const files = new TableFiles(file);
     await files.locked(1_000, async () => {
       files.retireBefore(2);
@@ -281,7 +281,7 @@ describe("a table", () => {
   ])("in %s is refused with what to do", async (_, path, words) => {
     const file = shmTable();
     writeFileSync(`${file}.1`, "");
-    await expect(open({ file: file + path, request, isMaker: true })).rejects.toMatchObject({
+    await expect(open({ file: file + path, request, isCreator: true })).rejects.toMatchObject({
       code: "FILE_REFUSED",
       message: expect.stringContaining(words),
     });
@@ -292,15 +292,15 @@ describe("a table", () => {
     const file = `${shmTable()}/web`;
     const waiting = open({ file });
     mkdirSync(dirname(file));
-    await open({ file, request, isMaker: true });
+    await open({ file, request, isCreator: true });
     await waiting;
   });
 
   test("that is opened to be read is read, and a write is refused, not fatal", async () => {
     const file = shmTable();
-    const maker = await open({ file, request, isMaker: true });
+    const maker = await open({ file, request, isCreator: true });
     maker.set("ann", session("a"));
-    const reader = await open({ file, isReader: true });
+    const reader = await open({ file, isReadOnly: true });
     expect(read(reader, "ann")).toBe("a");
     expect(() => reader.set("ann", session("b"))).toThrow("readOnly");
     expect(() => reader.touch("ann", 1)).toThrow("readOnly");
@@ -309,7 +309,7 @@ describe("a table", () => {
   test("has 255 slots, and names that when they are taken", async () => {
     const file = shmTable();
     const tables = await Promise.all(
-      Array.from({ length: 255 }, () => open({ file, request, isMaker: true })),
+      Array.from({ length: 255 }, () => open({ file, request, isCreator: true })),
     );
     await expect(open({ file })).rejects.toMatchObject({
       code: "NO_SLOT_FREE",
@@ -321,17 +321,17 @@ describe("a table", () => {
 });
 
 describe("a session", () => {
-  const opened = () => open({ file: shmTable(), request, isMaker: true });
+  const opened = () => open({ file: shmTable(), request, isCreator: true });
 
   test("ends by its ttl, which a touch prolongs, and at last by its age", async () => {
     const table = await opened();
     table.set("ann", session("a", { ttlMs: 1_000, maxAgeMs: 5_000 }));
     expect(read(table, "ann")).toBe("a");
-    expect(table.ttlReadMs).toBeGreaterThan(900);
+    expect(table.readTtlMs).toBeGreaterThan(900);
     expect(table.touch("ann", 60_000)).toBe(true);
     read(table, "ann");
-    expect(table.ttlReadMs).toBeGreaterThan(4_000);
-    expect(table.ttlReadMs).toBeLessThanOrEqual(5_000);
+    expect(table.readTtlMs).toBeGreaterThan(4_000);
+    expect(table.readTtlMs).toBeLessThanOrEqual(5_000);
     table.set("bea", session("b", { ttlMs: 20 }));
     await eventually(() => read(table, "bea") === undefined);
   });
@@ -341,7 +341,7 @@ describe("a session", () => {
     const endless = { ttlMs: Number.POSITIVE_INFINITY, maxAgeMs: Number.POSITIVE_INFINITY };
     table.set("ann", session("a", endless));
     expect(read(table, "ann")).toBe("a");
-    expect(table.ttlReadMs).toBe(maxDurationMs);
+    expect(table.readTtlMs).toBe(maxDurationMs);
   });
 
   test("keeps its last end and its tags when it is written again", async () => {
@@ -349,19 +349,19 @@ describe("a session", () => {
     table.set("ann", session("a", { maxAgeMs: 5_000, tags: ["user-1"] }));
     table.set("ann", session("b"));
     read(table, "ann");
-    expect(table.ttlReadMs).toBeLessThanOrEqual(5_000);
-    table.set("ann", session("c", { keepsTtl: false, keepsEnd: false }));
+    expect(table.readTtlMs).toBeLessThanOrEqual(5_000);
+    table.set("ann", session("c", { keepsTtl: false, keepsHardExpiry: false }));
     read(table, "ann");
-    expect(table.ttlReadMs).toBeGreaterThan(5_000);
+    expect(table.readTtlMs).toBeGreaterThan(5_000);
     table.revokeTag("user-1");
     expect(read(table, "ann")).toBeUndefined();
   });
 
   test("that ends is told, each of many", async () => {
     const many = { entryCount: 1_000, entrySizeBytes: 64 };
-    const table = await open({ file: shmTable(), request: many, isMaker: true });
+    const table = await open({ file: shmTable(), request: many, isCreator: true });
     const told = new Set<string>();
-    table.tellDepartures((id) => told.add(id));
+    table.setRemovalListener((id) => told.add(id));
     for (let n = 0; n < 900; n += 1) table.set(`id-${String(n)}`, session("", { ttlMs: 1 }));
     await eventually(() => told.size === 900);
   });
@@ -369,7 +369,7 @@ describe("a session", () => {
   test("that leaves is told with its reason", async () => {
     const table = await opened();
     const told: string[] = [];
-    table.tellDepartures((id, reason) => told.push(`${id} ${reason}`));
+    table.setRemovalListener((id, reason) => told.push(`${id} ${reason}`));
     table.set("ann", session("a"));
     table.set("ann", session("b"));
     table.delete("ann");

@@ -22,12 +22,12 @@ import {
 import { shmTable } from "../../../../support/shm-folder.ts";
 import { isRoot, skipUnless } from "../../../../support/skip-unless.ts";
 
-const life = { ttlMs: 60_000, maxAgeMs: 600_000, keepsTtl: false, keepsEnd: true };
+const life = { ttlMs: 60_000, maxAgeMs: 600_000, keepsTtl: false, keepsHardExpiry: true };
 
 test("a table is told in numbers, by who has nothing to do with it", async () => {
   const file = shmTable();
   const request = { entryCount: 100, entrySizeBytes: 128 };
-  const table = await SharedTable.open({ file, request, isMaker: true });
+  const table = await SharedTable.open({ file, request, isCreator: true });
   onTestFinished(() => table.close());
   for (const id of ["a", "b", "c", "d"]) {
     table.set(id, { ...life, value: Buffer.from("x"), tags: id === "d" ? ["gone"] : [] });
@@ -56,7 +56,7 @@ test("a table is told in numbers, by who has nothing to do with it", async () =>
 test("what each process did is told apart, and what was repaired or is older", async () => {
   const file = shmTable();
   const request = { entryCount: 24, entrySizeBytes: 128 };
-  const table = await SharedTable.open({ file, request, isMaker: true });
+  const table = await SharedTable.open({ file, request, isCreator: true });
   onTestFinished(() => table.close());
   const other = await SharedTable.open({ file });
   onTestFinished(() => other.close());
@@ -87,7 +87,7 @@ test("what each process did is told apart, and what was repaired or is older", a
 async function leftTable(): Promise<string> {
   const file = shmTable();
   const request = { entryCount: 100, entrySizeBytes: 128 };
-  await (await SharedTable.open({ file, request, isMaker: true })).close();
+  await (await SharedTable.open({ file, request, isCreator: true })).close();
   return file;
 }
 
@@ -123,7 +123,7 @@ skipUnless(isRoot(), "needs root: it gives a file to another user")("root", () =
     chownSync(`${file}.2`, 65_532, 65_532);
     const planted = openSync(`${file}.2`, "r");
     const request = { entryCount: 500, entrySizeBytes: 128 };
-    await (await SharedTable.open({ file, request, isMaker: true })).close();
+    await (await SharedTable.open({ file, request, isCreator: true })).close();
     expect(reportTable(file, 0).generation).toBe(3);
     expect(readFileSync(planted).equals(Buffer.alloc(65_536))).toBe(true);
     closeSync(planted);
@@ -133,7 +133,7 @@ skipUnless(isRoot(), "needs root: it gives a file to another user")("root", () =
 test("a table whose own name ends in a number is not taken for another's generation", async () => {
   const file = await leftTable();
   const request = { entryCount: 500, entrySizeBytes: 128 };
-  await (await SharedTable.open({ file: `${file}.1`, request, isMaker: true })).close();
+  await (await SharedTable.open({ file: `${file}.1`, request, isCreator: true })).close();
   expect(reportTable(`${file}.1`, 0).capacity).toBeGreaterThan(499);
   await removeTable(`${file}.1`);
   expect(reportTable(file, 0).capacity).toBeLessThan(499);
@@ -150,7 +150,7 @@ skipUnless(isRoot(), "needs root: it opens a table as two users")("two users of 
         import { SharedTable } from ${JSON.stringify(room)};
         process.setgroups([2000]); process.setgid(2000); process.setuid(${String(1_001 + user)});
         const request = { entryCount: ${String(entryCount)}, entrySizeBytes: 256 };
-        const table = await SharedTable.open({ file: ${JSON.stringify(file)}, request, isMaker: true });
+        const table = await SharedTable.open({ file: ${JSON.stringify(file)}, request, isCreator: true });
         console.log(table.capacity);
         await table.close();`;
       const args = ["--input-type=module-typescript", "--eval", program];

@@ -31,14 +31,20 @@ function session(fields: Partial<SessionToCache> = {}): SessionToCache {
 
 function keyOf(id: string): TableKey {
   const key = new TableKey(hashSeed, layout.sets);
-  key.take(id);
+  key.load(id);
   return key;
 }
 
 /** A sidecar and a program, each with its own mapping of one table. */
 async function pod(machineClock: Clock) {
   const file = shmTable();
-  const sidecar = await SharedTable.open({ file, request, hashSeed, isMaker: true, machineClock });
+  const sidecar = await SharedTable.open({
+    file,
+    request,
+    hashSeed,
+    isCreator: true,
+    machineClock,
+  });
   const program = await SharedTable.open({ file, machineClock });
   onTestFinished(async () => void (await Promise.all([sidecar.close(), program.close()])));
   const cache = sidecar.cache ?? expect.fail("the table is not ready");
@@ -112,7 +118,7 @@ test.each(["key", "pod"])(
         liveness: { isAlive: () => true },
         clock: realHostClock,
         machineClock: { nowMs: () => 1_000 },
-        newBytes: (length) => new Uint8Array(length),
+        allocateSlab: (length) => new Uint8Array(length),
         onCorrupt: () => expect.fail("the table is corrupt"),
       });
     const buffer = new ArrayBuffer(layout.fileBytes);
@@ -181,7 +187,7 @@ test("cache entries and a pod's own sessions are never taken for each other", as
   const { sidecar, program, cache, hits } = await pod(new FakeClock());
   for (let number = 0; number < 256; number += 1) cache.setLease(number, Infinity);
   sidecar.putCached("ann", session());
-  const life = { ttlMs: 60_000, maxAgeMs: 60_000, keepsTtl: true, keepsEnd: true };
+  const life = { ttlMs: 60_000, maxAgeMs: 60_000, keepsTtl: true, keepsHardExpiry: true };
   sidecar.set("bea", { value: Buffer.from("b"), ...life });
   expect([program.get("ann"), hits("ann", "bea")]).toEqual([undefined, ["ann"]]);
 });

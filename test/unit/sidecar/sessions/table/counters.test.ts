@@ -9,7 +9,7 @@ test("a time of a write that no clock can have shown gives way to the next write
   const memory = new TableMemory(new ArrayBuffer(layout.fileBytes));
   const counters = new Counters(memory, layout, 0);
   memory.setDouble(layout.countersAt / 8 + 14, 1e300);
-  counters.wroteAt(7);
+  counters.recordWriteTime(7);
   expect(counters.newestWriteMs(5)).toBe(7);
 });
 
@@ -22,6 +22,6 @@ test.each([0.5, -5, Number.NaN, Number.POSITIVE_INFINITY, 1e300])(
     counters.add(0);
     memory.setDouble((layout.countersAt + 200 * counterBytes) / 8, stored);
     expect(counters.total.hit).toBe(1);
-    expect(counters.of(200).counts.hit).toBe(0);
+    expect(counters.forSlot(200).counts.hit).toBe(0);
   },
 );

@@ -4,7 +4,7 @@ import { geometryOf, layoutOf } from "../../../../../sidecar/sessions/table/geom
 import {
   isReady,
   markCorrupt,
-  mismatch,
+  describeMismatch,
   readHeader,
   retire,
   writeHeader,
@@ -84,9 +84,11 @@ test("whatever stands in the first page is read or refused, and never believed t
 
 test("another geometry is named with both values, in the words of who asked", () => {
   const asked = { entryCount: 100, entrySizeBytes: 320 };
-  expect(mismatch(geometry, asked)).toBeUndefined();
-  expect(mismatch(geometry, { ...asked, entryCount: 200 })).toMatch(
+  expect(describeMismatch(geometry, asked)).toBeUndefined();
+  expect(describeMismatch(geometry, { ...asked, entryCount: 200 })).toMatch(
     /102 entries of 320 bytes.*200 entries of 320 bytes/,
   );
-  expect(mismatch(geometry, { ...asked, entrySizeBytes: 64 })).toContain("entries of 64 bytes");
+  expect(describeMismatch(geometry, { ...asked, entrySizeBytes: 64 })).toContain(
+    "entries of 64 bytes",
+  );
 });

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { hexOf, wordsOf } from "../../../../../sidecar/sessions/table/hex-words.ts";
+import { formatHex64, parseHex64 } from "../../../../../sidecar/sessions/table/hex-words.ts";
 
 test("64 bits are 16 hex digits, the high ones first, and the same read back", () => {
-  expect(hexOf({ low: -1, high: 0x12 })).toBe("00000012ffffffff");
+  expect(formatHex64({ low: -1, high: 0x12 })).toBe("00000012ffffffff");
   fc.assert(
     fc.property(fc.integer(), fc.integer(), (low, high) => {
-      expect(wordsOf(hexOf({ low, high }))).toEqual({ low, high });
+      expect(parseHex64(formatHex64({ low, high }))).toEqual({ low, high });
     }),
   );
 });

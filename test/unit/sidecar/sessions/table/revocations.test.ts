@@ -9,7 +9,7 @@ const hourMs = 3_600_000;
 
 function tagOf(rig: Rig, text: string) {
   const key = new TableKey({ low: 11, high: 22 }, rig.layout.sets);
-  key.take(text);
+  key.load(text);
   return key.asTag;
 }
 

@@ -32,8 +32,11 @@ class Both {
     const expected = this.#isRevoked(key) ? revoked : found?.value;
     expect(this.rig.get(key, this.#now)).toEqual(expected);
     if (found === undefined) return;
-    const { endRead, versionRead } = this.rig.table;
-    expect({ endRead, versionRead }).toEqual({ endRead: found.end, versionRead: found.version });
+    const { readExpiresAtMs, readVersion } = this.rig.table;
+    expect({ readExpiresAtMs, readVersion }).toEqual({
+      readExpiresAtMs: found.end,
+      readVersion: found.version,
+    });
   }
 
   /** @param seen which version the writer has seen: undefined, it does not mind. */
@@ -48,7 +51,7 @@ class Both {
         value,
         expiresAtMs: this.#now + ttl,
         hardExpiresAtMs: this.#now + maxAge,
-        keepsHardEnd: false,
+        keepsHardExpiry: false,
         tags: tag === 0 ? undefined : [tagOf(tag)],
       },
       this.#now,

@@ -48,7 +48,7 @@ function expectAfter(rig: TableRig, first: TableScene, second: TableScene): void
   const atMs = Math.max(first.atMs, second.atMs);
   const names = new Set([...first.others, first.subject, second.subject]);
   const there = [...names].filter((name) => rig.get(name, atMs) instanceof Uint8Array);
-  expect(rig.table.survey(atMs).entries).toBe(there.length);
+  expect(rig.table.stats(atMs).entries).toBe(there.length);
   const allowed = first.subject === second.subject ? second.allowed : [];
   expect([...first.allowed, ...allowed]).toContainEqual(rig.get(first.subject, atMs));
   const others = first.others.filter((name) => name !== second.subject);
@@ -67,7 +67,7 @@ test("a process that does not mind locks would be noticed", () => {
       expectWhole(pair, ({ memory }) => {
         const load = memory.load.bind(memory);
         memory.load = (word) => load(word) & ~1;
-        memory.exchange = () => true;
+        memory.compareAndSwap = () => true;
       });
       return false;
     } catch {

@@ -35,13 +35,13 @@ function locksOf(
 
 test("one at a time holds a set; the sequence tells that somebody had it", () => {
   const { memory, locks, line } = locksOf(254);
-  const before = locks.unlockedWord(line);
+  const before = locks.waitForUnlock(line);
   expect(locks.acquire(line)).toBe(true);
   expect(memory.load(line)).toBe((254 << 1) | 1);
   expect(locks.tryAcquire(line)).toBe(false);
   locks.release(line);
   expect(locks.isUnchanged(line, before)).toBe(false);
-  expect(locks.unlockedWord(line)).toBe(1 << 9);
+  expect(locks.waitForUnlock(line)).toBe(1 << 9);
   expect(locks.tryAcquire(line)).toBe(true);
 });
 
@@ -50,7 +50,7 @@ test("who lives and holds a set is waited for a moment, and then it is busy", ()
   holder.locks.acquire(holder.line);
   const { locks, line, asked } = locksOf(8, holder.memory);
   expect(locks.acquire(line)).toBe(false);
-  expect(isLocked(locks.unlockedWord(line))).toBe(true);
+  expect(isLocked(locks.waitForUnlock(line))).toBe(true);
   expect(new Set(asked)).toEqual(new Set([7]));
 });
 
@@ -67,7 +67,7 @@ test("a locked word that changes all the time is waited for no longer", () => {
   const { buffer } = locksOf(7).memory.words;
   const { locks, line, memory } = locksOf(8, new Flipping(buffer));
   memory.setWord(line, 1);
-  expect(isLocked(locks.unlockedWord(line))).toBe(true);
+  expect(isLocked(locks.waitForUnlock(line))).toBe(true);
 });
 
 test("a set of somebody who is gone is taken over, and what they were writing is not there", () => {

@@ -5,7 +5,7 @@ import { TableKey } from "../../../../../sidecar/sessions/table/table-key.ts";
 const seed = { low: 1, high: 2 };
 const keyOf = (text: string, sets = 1_000): TableKey => {
   const key = new TableKey(seed, sets);
-  key.take(text);
+  key.load(text);
   return key;
 };
 const bytesOf = ({ words, byteLength }: TableKey): Uint8Array =>
@@ -24,7 +24,7 @@ describe("a key", () => {
 
   test("ends with zeros up to its last word, whatever was taken before", () => {
     const key = new TableKey(seed, 1_000);
-    for (const text of ["ÿ".repeat(100), "z".repeat(255), "abcde"]) key.take(text);
+    for (const text of ["ÿ".repeat(100), "z".repeat(255), "abcde"]) key.load(text);
     expect([...bytesOf(key)]).toEqual([97, 98, 99, 100, 101]);
     expect(key.words[1]).toBe(101);
   });
@@ -40,7 +40,7 @@ describe("a key", () => {
 
   test("that is a tag is refused as one", () => {
     expect(() => {
-      new TableKey(seed, 1_000, "tag").take("");
+      new TableKey(seed, 1_000, "tag").load("");
     }).toThrow("a tag is empty");
   });
 
@@ -55,10 +55,10 @@ test("a key's two sets differ, and all sets are used alike", () => {
   const homes = new Array<number>(sets).fill(0);
   const others = new Array<number>(sets).fill(0);
   for (let n = 0; n < 50_000; n += 1) {
-    const { home, other, fingerprint } = keyOf(`session-${n}`, sets);
-    expect(home === other || fingerprint === 0).toBe(false);
+    const { home, alternate, fingerprint } = keyOf(`session-${n}`, sets);
+    expect(home === alternate || fingerprint === 0).toBe(false);
     homes[home] = (homes[home] ?? 0) + 1;
-    others[other] = (others[other] ?? 0) + 1;
+    others[alternate] = (others[alternate] ?? 0) + 1;
   }
   for (const count of [...homes, ...others]) {
     expect(count).toBeGreaterThan(800);
@@ -69,8 +69,8 @@ test("a key's two sets differ, and all sets are used alike", () => {
 test("with two sets the other one is the other one", () => {
   const seen = new Set<string>();
   for (let n = 0; n < 100; n += 1) {
-    const { home, other } = keyOf(`k${n}`, 2);
-    seen.add(`${home}${other}`);
+    const { home, alternate } = keyOf(`k${n}`, 2);
+    seen.add(`${home}${alternate}`);
   }
   expect([...seen].toSorted()).toEqual(["01", "10"]);
 });

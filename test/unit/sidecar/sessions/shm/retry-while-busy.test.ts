@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { busy } from "../../../../../sidecar/sessions/table/index.ts";
-import { whenFree } from "../../../../../sidecar/sessions/shm/index.ts";
+import { retryWhileBusy } from "../../../../../sidecar/sessions/shm/index.ts";
 
 test("what is busy is tried many times, though this process was paused meanwhile", async () => {
   let tries = 0;
-  const found = await whenFree(() => {
+  const found = await retryWhileBusy(() => {
     tries += 1;
     if (tries === 1) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120);
     return tries < 10 ? busy : "free";
@@ -13,10 +13,10 @@ test("what is busy is tried many times, though this process was paused meanwhile
 });
 
 test("what stays busy is refused as that, or with the reason why", async () => {
-  await expect(whenFree(() => busy)).rejects.toMatchObject({ code: "TABLE_BUSY" });
+  await expect(retryWhileBusy(() => busy)).rejects.toMatchObject({ code: "TABLE_BUSY" });
   const gone = new Error("the table is gone");
   await expect(
-    whenFree(
+    retryWhileBusy(
       () => busy,
       () => gone,
     ),

@@ -51,112 +51,112 @@
  * use one level of hashes instead of a Merkle tree.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { Knowledge } from "./knowledge.ts";
-import type { Answer, Place } from "./messages.ts";
+import type { Membership } from "./membership.ts";
+import type { RingResponse, Cursor } from "./messages.ts";
 import { isMajority, partitionCount } from "./owners.ts";
 
 /** The progress of the pass over one other owner. */
 interface Source {
   /** Where the next page starts. */
-  place: Place;
+  cursor: Cursor;
   /** The number of the request in flight, or 0. */
   call: number;
-  askedAtMs: number;
+  sentAtMs: number;
   /** When the next request is due. */
   dueMs: number;
   /** The current timeout of a request. */
-  waitMs: number;
+  timeoutMs: number;
   /** The generation of its store. A pass over a store that has been replaced does not count. */
   readonly generation: number;
   /** Whether it has been in sync since the start of this pass. */
   inSync: boolean;
   /** The result of the last complete pass. `partial`: the source was not in sync itself. */
-  copied: "nothing" | "its" | "all";
+  copied: "nothing" | "partial" | "complete";
 }
 
 /** A request for the next page of the records that this pod lacks. */
 export interface CopyRequest {
   readonly to: NodeId;
   readonly call: number;
-  readonly from: Place;
+  readonly from: Cursor;
 }
 
 /**
  * The first timeout of a request, and the pause before a source that was not in sync is copied
  * again.
  */
-const askAgainMs = 500;
+const retryMs = 500;
 /** The limit of the backoff. Each repeated request makes a busy source slower still. */
-const longestWaitMs = 8_000;
+const maxTimeoutMs = 8_000;
 /** The time between two repair passes. */
-const repairMs = 5 * 60_000;
+const repairPeriodMs = 5 * 60_000;
 /** The pause after a page. `minRepairMs` is the minimum while nothing is lacking. */
-const rest = { calmMs: 50, longestMs: 1_000 } as const;
-const begin: Place = { partition: 0 };
+const throttle = { minRepairMs: 50, maxMs: 1_000 } as const;
+const start: Cursor = { partition: 0 };
 
 /** The partitions in which a store was in sync, in an epoch. */
-export interface SyncMarks {
+export interface SyncedPartitions {
   readonly epochNumber: number;
   readonly partitions: readonly number[];
 }
 
 /** Tracks which partitions an owner lacks, and schedules its requests for pages. */
-export class Copying {
+export class AntiEntropy {
   readonly #self: NodeId;
-  readonly #knowledge: Knowledge;
+  readonly #membership: Membership;
   /** The partitions that this pod owns now or next. `#lacking` is a subset. */
-  readonly #kept: Set<number>;
+  readonly #owned: Set<number>;
   readonly #lacking = new Set<number>();
   readonly #sources = new Map<NodeId, Source>();
-  #calls = 0;
+  #lastCall = 0;
   /** The number of the epoch that was reviewed last. */
-  #reviewed: number;
-  #hasHeardAll = false;
+  #reviewedEpoch: number;
+  #hasCopiedFromAll = false;
 
   /**
    * Call `review` next.
    * @param saved Only for a store that has lost nothing since they were saved.
    */
-  constructor(self: NodeId, knowledge: Knowledge, marks?: SyncMarks) {
+  constructor(self: NodeId, membership: Membership, saved?: SyncedPartitions) {
     this.#self = self;
-    this.#knowledge = knowledge;
-    this.#kept = new Set(marks?.partitions);
-    this.#reviewed = marks?.epochNumber ?? 0;
+    this.#membership = membership;
+    this.#owned = new Set(saved?.partitions);
+    this.#reviewedEpoch = saved?.epochNumber ?? 0;
   }
 
-  get wholePartitions(): readonly number[] {
-    return [...this.#kept].filter((partition) => !this.#lacking.has(partition));
+  get syncedPartitions(): readonly number[] {
+    return [...this.#owned].filter((partition) => !this.#lacking.has(partition));
   }
 
   /**
    * Whether it has completed a pass over all other owners, which therefore all accept its
    * generation.
    */
-  get hasHeardAll(): boolean {
-    return this.#hasHeardAll;
+  get hasCopiedFromAll(): boolean {
+    return this.#hasCopiedFromAll;
   }
 
   /** Marks all partitions as lacking, and restarts all passes. */
   startOver(nowMs: number): void {
-    for (const partition of this.#kept) this.#lacking.add(partition);
-    this.#hasHeardAll = false;
+    for (const partition of this.#owned) this.#lacking.add(partition);
+    this.#hasCopiedFromAll = false;
     this.#findSources(nowMs);
   }
 
   /** Whether this pod is a current or next owner of a partition. */
-  keeps(partition: number): boolean {
-    return this.#kept.has(partition);
+  owns(partition: number): boolean {
+    return this.#owned.has(partition);
   }
 
   /** Whether a partition is to be compared now. Repair waits while new partitions are copied. */
   wants(partition: number): boolean {
-    const isRepairing = this.isDone || !this.#hasHeardAll;
-    return (isRepairing ? this.#kept : this.#lacking).has(partition);
+    const isRepairing = this.isDone || !this.#hasCopiedFromAll;
+    return (isRepairing ? this.#owned : this.#lacking).has(partition);
   }
 
   /** Whether this pod owns a partition and has caught up with the other owners. */
-  isWhole(partition: number): boolean {
-    return this.#kept.has(partition) && !this.#lacking.has(partition);
+  isInSync(partition: number): boolean {
+    return this.#owned.has(partition) && !this.#lacking.has(partition);
   }
 
   /** Whether no partition is lacking. */
@@ -168,19 +168,19 @@ export class Copying {
    * Whether it is in sync in all partitions that it owns now. Those that it only owns next do not
    * count, or pods that take over partitions from each other would deadlock.
    */
-  get givesAll(): boolean {
-    return !this.#lacks((now) => now.includes(this.#self));
+  get isInSyncAsSource(): boolean {
+    return !this.#lacks((current) => current.includes(this.#self));
   }
 
   /**
    * Call it when the membership has changed. Returns the partitions that this pod no longer owns.
    */
   review(nowMs: number): readonly number[] {
-    if (this.#sources.size === 0 || this.#knowledge.epoch.number > this.#reviewed) {
+    if (this.#sources.size === 0 || this.#membership.epoch.number > this.#reviewedEpoch) {
       return this.#reviewEpoch(nowMs);
     }
     for (const [nodeId, source] of this.#sources) {
-      const isReplaced = source.generation !== this.#knowledge.generationOf(nodeId);
+      const isReplaced = source.generation !== this.#membership.generationOf(nodeId);
       if (isReplaced) this.#addSource(nodeId, !this.isDone, nowMs);
       // The request in flight has an older view, and will be rejected.
       else if (source.call !== 0) Object.assign(source, { call: 0, dueMs: nowMs });
@@ -189,46 +189,46 @@ export class Copying {
   }
 
   #reviewEpoch(nowMs: number): readonly number[] {
-    const left: number[] = [];
-    const { number } = this.#knowledge.epoch;
+    const disowned: number[] = [];
+    const { number } = this.#membership.epoch;
     // In the epoch that this pod missed, its partitions may have had other owners.
-    const hasMissedOne = number > this.#reviewed + 1;
-    this.#reviewed = number;
+    const hasMissedEpoch = number > this.#reviewedEpoch + 1;
+    this.#reviewedEpoch = number;
     for (let partition = 0; partition < partitionCount; partition++) {
-      const { now, next } = this.#knowledge.ownersOf(partition);
-      if (now.includes(this.#self) || next.includes(this.#self)) {
-        if (hasMissedOne || !this.#kept.has(partition)) this.#lacking.add(partition);
-        this.#kept.add(partition);
-      } else if (this.#kept.delete(partition)) {
+      const { current, next } = this.#membership.ownersOf(partition);
+      if (current.includes(this.#self) || next.includes(this.#self)) {
+        if (hasMissedEpoch || !this.#owned.has(partition)) this.#lacking.add(partition);
+        this.#owned.add(partition);
+      } else if (this.#owned.delete(partition)) {
         this.#lacking.delete(partition);
-        left.push(partition);
+        disowned.push(partition);
       }
     }
     this.#findSources(nowMs);
-    return left;
+    return disowned;
   }
 
   #findSources(nowMs: number): void {
     const isNeeded = new Map<NodeId, boolean>();
-    for (const partition of this.#kept) {
-      for (const nodeId of this.#knowledge.ownersOf(partition).now) {
+    for (const partition of this.#owned) {
+      for (const nodeId of this.#membership.ownersOf(partition).current) {
         isNeeded.set(nodeId, isNeeded.get(nodeId) === true || this.#lacking.has(partition));
       }
     }
     isNeeded.delete(this.#self);
     this.#sources.clear();
     for (const [nodeId, it] of isNeeded) this.#addSource(nodeId, it, nowMs);
-    this.#settle();
+    this.#markSynced();
   }
 
   #addSource(nodeId: NodeId, isNeeded: boolean, nowMs: number): void {
     this.#sources.set(nodeId, {
-      place: begin,
+      cursor: start,
       call: 0,
-      askedAtMs: nowMs,
-      dueMs: isNeeded || !this.#hasHeardAll ? nowMs : nowMs + repairMs,
-      waitMs: askAgainMs,
-      generation: this.#knowledge.generationOf(nodeId),
+      sentAtMs: nowMs,
+      dueMs: isNeeded || !this.#hasCopiedFromAll ? nowMs : nowMs + repairPeriodMs,
+      timeoutMs: retryMs,
+      generation: this.#membership.generationOf(nodeId),
       inSync: true,
       copied: "nothing",
     });
@@ -243,61 +243,67 @@ export class Copying {
   /** Returns the requests that are due. */
   advance(nowMs: number): readonly CopyRequest[] {
     const due = [...this.#sources].filter(([, { dueMs }]) => dueMs <= nowMs);
-    return due.map(([to, source]) => this.#ask(to, source, nowMs));
+    return due.map(([to, source]) => this.#request(to, source, nowMs));
   }
 
   /** Records a page, after its entries have been stored. */
-  copied(from: NodeId, answer: Extract<Answer, { readonly type: "copied" }>, nowMs: number): void {
+  copied(
+    from: NodeId,
+    response: Extract<RingResponse, { readonly type: "copied" }>,
+    nowMs: number,
+  ): void {
     const source = this.#sources.get(from);
-    if (source === undefined || source.call !== answer.call) return;
-    source.inSync &&= answer.inSync;
-    Object.assign(source, { call: 0, waitMs: askAgainMs });
-    if (answer.next !== undefined) {
-      source.place = answer.next;
+    if (source === undefined || source.call !== response.call) return;
+    source.inSync &&= response.inSync;
+    Object.assign(source, { call: 0, timeoutMs: retryMs });
+    if (response.next !== undefined) {
+      source.cursor = response.next;
       // On average, this leaves less than one page in flight for all sources together.
-      const restMs = Math.min((nowMs - source.askedAtMs) * this.#sources.size, rest.longestMs);
-      source.dueMs = nowMs + Math.max(restMs, this.isDone ? rest.calmMs : 0);
+      const pauseMs = Math.min((nowMs - source.sentAtMs) * this.#sources.size, throttle.maxMs);
+      source.dueMs = nowMs + Math.max(pauseMs, this.isDone ? throttle.minRepairMs : 0);
       return;
     }
-    source.copied = source.inSync ? "all" : "its";
-    this.#hasHeardAll ||= [...this.#sources.values()].every(({ copied }) => copied !== "nothing");
-    this.#settle();
+    source.copied = source.inSync ? "complete" : "partial";
+    this.#hasCopiedFromAll ||= [...this.#sources.values()].every(
+      ({ copied }) => copied !== "nothing",
+    );
+    this.#markSynced();
     // A source that was not in sync is copied again soon, if a joining partition still needs it.
-    const again = !source.inSync && this.#lacks((now) => !now.includes(this.#self));
+    const again = !source.inSync && this.#lacks((current) => !current.includes(this.#self));
     Object.assign(source, {
-      place: begin,
+      cursor: start,
       inSync: true,
-      dueMs: nowMs + (again ? askAgainMs : repairMs),
+      dueMs: nowMs + (again ? retryMs : repairPeriodMs),
     });
   }
 
-  #ask(to: NodeId, source: Source, nowMs: number): CopyRequest {
+  #request(to: NodeId, source: Source, nowMs: number): CopyRequest {
     if (source.call === 0) {
-      this.#calls += 1;
-      source.call = this.#calls;
+      this.#lastCall += 1;
+      source.call = this.#lastCall;
     } else {
       // The number stays the same, so that a late response still counts.
-      source.waitMs = Math.min(2 * source.waitMs, longestWaitMs);
+      source.timeoutMs = Math.min(2 * source.timeoutMs, maxTimeoutMs);
     }
-    source.askedAtMs = nowMs;
-    source.dueMs = nowMs + source.waitMs;
-    return { to, call: source.call, from: source.place };
+    source.sentAtMs = nowMs;
+    source.dueMs = nowMs + source.timeoutMs;
+    return { to, call: source.call, from: source.cursor };
   }
 
   /** Marks the partitions as in sync for which enough passes are complete. */
-  #settle(): void {
+  #markSynced(): void {
     const copiedOf = (nodeId: NodeId): Source["copied"] =>
       this.#sources.get(nodeId)?.copied ?? "nothing";
     for (const partition of this.#lacking) {
-      const { now } = this.#knowledge.ownersOf(partition);
-      const isWhole = now.includes(this.#self)
-        ? now.every((nodeId) => nodeId === this.#self || copiedOf(nodeId) !== "nothing")
-        : isMajority(now, (nodeId) => copiedOf(nodeId) === "all");
-      if (isWhole) this.#lacking.delete(partition);
+      const { current } = this.#membership.ownersOf(partition);
+      const isInSync = current.includes(this.#self)
+        ? current.every((nodeId) => nodeId === this.#self || copiedOf(nodeId) !== "nothing")
+        : isMajority(current, (nodeId) => copiedOf(nodeId) === "complete");
+      if (isInSync) this.#lacking.delete(partition);
     }
   }
 
-  #lacks(ofThose: (now: readonly NodeId[]) => boolean): boolean {
-    return [...this.#lacking].some((it) => ofThose(this.#knowledge.ownersOf(it).now));
+  #lacks(matches: (current: readonly NodeId[]) => boolean): boolean {
+    return [...this.#lacking].some((it) => matches(this.#membership.ownersOf(it).current));
   }
 }

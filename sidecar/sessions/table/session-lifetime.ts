@@ -2,7 +2,7 @@ import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import { TableError } from "./table-error.ts";
 
 /** The two timeouts of a session. */
-export interface SessionLife {
+export interface SessionLifetime {
   /** The idle timeout: the session expires after this time unless it is touched. */
   readonly ttlMs: number;
   /** The absolute timeout, which no touch extends. */
@@ -10,14 +10,14 @@ export interface SessionLife {
 }
 
 /** The timeouts of one write. */
-export interface WrittenLife extends SessionLife {
+export interface WriteLifetime extends SessionLifetime {
   /** An existing session keeps its TTL, and `ttlMs` only applies to a new one. */
   readonly keepsTtl: boolean;
   /** An existing session keeps its hard expiry, and `maxAgeMs` only applies to a new one. */
-  readonly keepsEnd: boolean;
+  readonly keepsHardExpiry: boolean;
 }
 
-export const defaultLife: SessionLife = { ttlMs: 30 * 60_000, maxAgeMs: 24 * 60 * 60_000 };
+export const defaultLifetime: SessionLifetime = { ttlMs: 30 * 60_000, maxAgeMs: 24 * 60 * 60_000 };
 
 /**
  * Completes the timeouts of a write. For an absent timeout, an existing session keeps its own, and
@@ -25,21 +25,21 @@ export const defaultLife: SessionLife = { ttlMs: 30 * 60_000, maxAgeMs: 24 * 60 
  * @param lifetime The table's timeouts.
  * @throws {TableError} `OUT_OF_BOUNDS` if `maxAgeMs` exceeds the table's.
  */
-export function lifeToWrite(
-  { ttlMs, maxAgeMs }: Partial<SessionLife>,
-  life: SessionLife,
-): WrittenLife {
-  if (maxAgeMs !== undefined && maxAgeMs > life.maxAgeMs) {
+export function resolveLifetime(
+  { ttlMs, maxAgeMs }: Partial<SessionLifetime>,
+  lifetime: SessionLifetime,
+): WriteLifetime {
+  if (maxAgeMs !== undefined && maxAgeMs > lifetime.maxAgeMs) {
     throw new TableError(
       "OUT_OF_BOUNDS",
       `maxAge is ${formatDurationMs(maxAgeMs)}, but sessions of this table may last at most ` +
-        `${formatDurationMs(life.maxAgeMs)}. Use less`,
+        `${formatDurationMs(lifetime.maxAgeMs)}. Use less`,
     );
   }
   return {
-    ttlMs: ttlMs ?? life.ttlMs,
-    maxAgeMs: maxAgeMs ?? life.maxAgeMs,
+    ttlMs: ttlMs ?? lifetime.ttlMs,
+    maxAgeMs: maxAgeMs ?? lifetime.maxAgeMs,
     keepsTtl: ttlMs === undefined,
-    keepsEnd: maxAgeMs === undefined,
+    keepsHardExpiry: maxAgeMs === undefined,
   };
 }

@@ -14,21 +14,21 @@ import { KeptLink, type KeptLinkComponents } from "../../peers/named-links.ts";
 import type { PeerMessage } from "../engine/relief-engine.ts";
 import { Outbox } from "./outbox.ts";
 import {
-  decodeLinkMessages,
-  encodeLinkMessages,
-  type LinkMessage,
+  decodePeerMessages,
+  encodePeerMessages,
+  type WireMessage,
   maxBytesOf,
   peerService,
   type Pong,
 } from "./peer-codec.ts";
 
 /** One end of a channel. */
-export type PeerLink = Pick<KeptLink, "send" | "refuse">;
+export type PeerChannel = Pick<KeptLink, "send" | "refuse">;
 
 /** The pod that owns the channels. */
-export interface PeerLinksClient {
+export interface PeerChannelsClient {
   /** @param channel Carries the response. */
-  readonly onMessage: (from: NodeId, message: PeerMessage, link: PeerLink) => void;
+  readonly onMessage: (from: NodeId, message: PeerMessage, channel: PeerChannel) => void;
   readonly onPong: (from: NodeId, pong: Pong) => void;
   readonly ownState: () => Pick<Pong, "epochMs" | "growthBytes">;
 }
@@ -42,21 +42,21 @@ interface Peer {
  * Sends and receives the messages between relief pods. Messages for a channel that is down are
  * lost.
  */
-export class PeerLinks {
+export class PeerChannels {
   readonly #tier: string;
-  readonly #client: PeerLinksClient;
+  readonly #client: PeerChannelsClient;
   readonly #components: KeptLinkComponents & { readonly clock: Clock };
   readonly #peers = new Map<NodeId, Peer>();
-  readonly #outbox = new Outbox<PeerLink, LinkMessage>({
-    bytesOf: maxBytesOf,
-    encode: encodeLinkMessages,
-    send: (link, bytes) => void link.send(bytes),
+  readonly #outbox = new Outbox<PeerChannel, WireMessage>({
+    estimateSize: maxBytesOf,
+    encode: encodePeerMessages,
+    send: (channel, bytes) => void channel.send(bytes),
   });
 
   /** @param components Its channels must be addressed by member names. */
   constructor(
     tier: string,
-    client: PeerLinksClient,
+    client: PeerChannelsClient,
     components: KeptLinkComponents & { readonly clock: Clock },
   ) {
     this.#tier = tier;
@@ -65,7 +65,7 @@ export class PeerLinks {
   }
 
   /** Keeps channels open to these members, and closes all others. */
-  keep(members: ReadonlySet<NodeId>): void {
+  setMembers(members: ReadonlySet<NodeId>): void {
     for (const [member, { election, records }] of this.#peers) {
       if (members.has(member)) continue;
       this.#peers.delete(member);
@@ -82,7 +82,7 @@ export class PeerLinks {
   /** Accepts a channel that a member has opened. */
   accept(id: LinkId, member: NodeId): LinkOwner {
     const { links } = this.#components;
-    const link: PeerLink = {
+    const channel: PeerChannel = {
       send: (bytes) => {
         links.send(id, bytes);
         return true;
@@ -90,7 +90,7 @@ export class PeerLinks {
       refuse: (reason) => links.refuse(id, reason),
     };
     return {
-      onMessage: (_id, bytes) => this.#receive(member, link, bytes),
+      onMessage: (_id, bytes) => this.#receive(member, channel, bytes),
       onLost: () => undefined,
     };
   }
@@ -99,12 +99,12 @@ export class PeerLinks {
    * Queues a message until `flush`.
    * @param requestChannel The channel of the request, if the message is a response.
    */
-  send(to: NodeId, message: PeerMessage, requestLink: PeerLink | undefined): void {
+  send(to: NodeId, message: PeerMessage, requestChannel: PeerChannel | undefined): void {
     const isElection = message.type === "election";
     const isResponse = isElection ? message.message.type === "votes" : message.type === "response";
     const peer = this.#peers.get(to);
-    const link = isResponse ? requestLink : peer?.[isElection ? "election" : "records"];
-    if (link !== undefined) this.#outbox.add(link, message);
+    const channel = isResponse ? requestChannel : peer?.[isElection ? "election" : "records"];
+    if (channel !== undefined) this.#outbox.add(channel, message);
   }
 
   flush(): void {
@@ -116,31 +116,33 @@ export class PeerLinks {
   }
 
   close(): void {
-    this.keep(new Set());
+    this.setMembers(new Set());
   }
 
-  #ping(link: PeerLink): void {
-    link.send(encodeLinkMessages([{ type: "ping", sentAtMs: this.#components.clock.nowMs() }]));
+  #ping(channel: PeerChannel): void {
+    channel.send(encodePeerMessages([{ type: "ping", sentAtMs: this.#components.clock.nowMs() }]));
   }
 
   #open(member: NodeId, opened: () => void): KeptLink {
-    const link: KeptLink = new KeptLink(
+    const channel: KeptLink = new KeptLink(
       { nodeId: member, service: peerService, name: this.#tier },
-      { opened, message: (bytes) => this.#receive(member, link, bytes), lost: () => undefined },
+      { opened, message: (bytes) => this.#receive(member, channel, bytes), lost: () => undefined },
       this.#components,
     );
-    return link;
+    return channel;
   }
 
-  #receive(from: NodeId, link: PeerLink, bytes: Uint8Array): void {
+  #receive(from: NodeId, channel: PeerChannel, bytes: Uint8Array): void {
     // The engine gets the messages after this call, when `bytes` is no longer valid.
-    const messages = decodeLinkMessages(Buffer.from(bytes));
-    if (messages === undefined) link.refuse("a message of a relief pod is malformed");
+    const messages = decodePeerMessages(Buffer.from(bytes));
+    if (messages === undefined) channel.refuse("a message of a relief pod is malformed");
     for (const message of messages ?? []) {
       if (message.type === "pong") this.#client.onPong(from, message);
-      else if (message.type !== "ping") this.#client.onMessage(from, message, link);
+      else if (message.type !== "ping") this.#client.onMessage(from, message, channel);
       else
-        link.send(encodeLinkMessages([{ ...message, type: "pong", ...this.#client.ownState() }]));
+        channel.send(
+          encodePeerMessages([{ ...message, type: "pong", ...this.#client.ownState() }]),
+        );
     }
   }
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { memoryRoom } from "../../../../../sidecar/sessions/shm/memory-room.ts";
+import { availableMemory } from "../../../../../sidecar/sessions/shm/available-memory.ts";
 
-const from = (files: Readonly<Record<string, string>>) => memoryRoom((path) => files[path]);
+const from = (files: Readonly<Record<string, string>>) => availableMemory((path) => files[path]);
 
 describe("version 2", () => {
   const files = {

@@ -9,7 +9,7 @@ const ages = { minute: 60_000, tenMinutes: 600_000, hour: 3_600_000, day: 86_400
 /**
  * Statistics for people. They are collected without locks, so concurrent writes may be miscounted.
  */
-export interface Survey {
+export interface TableStats {
   /** Live entries. */
   readonly entries: number;
   /** Entries that have expired or were revoked by tag, but have not been freed yet. */
@@ -20,7 +20,7 @@ export interface Survey {
   readonly byAge: Readonly<Record<keyof typeof ages | "older", number>>;
 }
 
-interface SurveyParts {
+interface StatsParts {
   readonly slots: Slots;
   readonly setWays: SetWays;
   /** Whether a slot has a cache entry that has neither expired nor been dropped. */
@@ -28,11 +28,11 @@ interface SurveyParts {
 }
 
 /** Scans every slot in use. */
-export function survey(
-  { slots, setWays, isCurrent }: SurveyParts,
+export function collectStats(
+  { slots, setWays, isCurrent }: StatsParts,
   sets: number,
   nowMs: number,
-): Survey {
+): TableStats {
   const found = { entries: 0, over: 0, tombstones: 0 };
   const byAge = { minute: 0, tenMinutes: 0, hour: 0, day: 0, older: 0 };
   for (let set = 0; set < sets; set += 1) {
@@ -44,13 +44,13 @@ export function survey(
         continue;
       }
       found.entries += 1;
-      byAge[ageOf(nowMs - stampMs(slots.versionOf(at)))] += 1;
+      byAge[ageBucketOf(nowMs - stampMs(slots.versionOf(at)))] += 1;
     }
   }
   return { ...found, byAge };
 }
 
-function ageOf(ageMs: number): keyof Survey["byAge"] {
+function ageBucketOf(ageMs: number): keyof TableStats["byAge"] {
   if (ageMs < ages.minute) return "minute";
   if (ageMs < ages.tenMinutes) return "tenMinutes";
   if (ageMs < ages.hour) return "hour";

@@ -1,31 +1,31 @@
-import { counter, type Counters, type Departure } from "./counters.ts";
+import { counter, type Counters, type RemovalReason } from "./counters.ts";
 import type { Slots } from "./slots.ts";
 import { maxKeyBytes } from "./table-key.ts";
 import { ways } from "./table-limits.ts";
 
 /** An entry that was removed from the table. */
-export interface Departed {
-  readonly reason: Departure;
+export interface Removal {
+  readonly reason: RemovalReason;
   /** UTF-8. */
   readonly key: Uint8Array;
 }
 
 /** More than one operation on a key can remove. Further removals are only counted. */
-const maxNoted = 2 * ways;
+const maxRecorded = 2 * ways;
 
 /**
  * The entries that this process has removed. Removals are always counted, and their keys are
  * recorded while there is a listener. Recording happens under a lock, so it never allocates or
  * calls back.
  */
-export class Departures {
+export class RemovalLog {
   /** Whether keys are recorded. If so, the owner must call `drain` after each operation. */
-  isNoted = false;
+  recordsKeys = false;
   readonly #slots: Slots;
   readonly #counters: Counters;
-  readonly #reasons: Departure[] = Array.from({ length: maxNoted }, () => "evict");
-  readonly #keys = new Uint8Array(maxNoted * (maxKeyBytes + 1));
-  readonly #lengths = new Uint8Array(maxNoted);
+  readonly #reasons: RemovalReason[] = Array.from({ length: maxRecorded }, () => "evict");
+  readonly #keys = new Uint8Array(maxRecorded * (maxKeyBytes + 1));
+  readonly #lengths = new Uint8Array(maxRecorded);
   #count = 0;
 
   constructor(slots: Slots, counters: Counters) {
@@ -34,9 +34,9 @@ export class Departures {
   }
 
   /** @param at The entry's slot, before it is overwritten. */
-  note(reason: Departure, at: number): void {
+  record(reason: RemovalReason, at: number): void {
     this.#counters.add(counter[reason]);
-    if (!this.isNoted || this.#count >= maxNoted) return;
+    if (!this.recordsKeys || this.#count >= maxRecorded) return;
     this.#reasons[this.#count] = reason;
     this.#lengths[this.#count] = this.#slots.copyKey(
       at,
@@ -47,8 +47,8 @@ export class Departures {
   }
 
   /** Returns the removals since the last call. Call it with no lock held. */
-  take(): Departed[] {
-    const found = Array.from({ length: this.#count }, (_, index): Departed => {
+  drain(): Removal[] {
+    const found = Array.from({ length: this.#count }, (_, index): Removal => {
       const first = index * (maxKeyBytes + 1);
       return {
         reason: this.#reasons[index] ?? "evict",

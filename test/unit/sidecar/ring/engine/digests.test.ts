@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Entry } from "../../../../../sidecar/ring/engine/index.ts";
-import { lackingBy, sumBytes, sumsOf } from "../../../../../sidecar/ring/engine/sums.ts";
+import { diffDigests, digestBytes, digestOf } from "../../../../../sidecar/ring/engine/digests.ts";
 
-const stamp = { low: 1, high: 1 };
+const version = { low: 1, high: 1 };
 
 function* entries(count: number, sizeBytes: number): Iterable<Entry> {
   const value = new Uint8Array(sizeBytes);
-  const record = { began: stamp, stamp, endsAtMs: 9, hardEndsAtMs: 9, value };
+  const record = { firstVersion: version, version, expiresAtMs: 9, hardExpiresAtMs: 9, value };
   for (let index = 0; index < count; index += 1) yield [String(index), record];
 }
 
@@ -23,13 +23,13 @@ test.each([
       yield* entries(1, sizeBytes);
     }
   };
-  expect(sumsOf(endless(), 0)).toBeUndefined();
+  expect(digestOf(endless(), 0)).toBeUndefined();
   expect(read).toBeLessThan(count);
-  const sums = sumsOf(entries(10, sizeBytes), 0);
+  const sums = digestOf(entries(10, sizeBytes), 0);
   expect(sums?.some((byte) => byte !== 0)).toBe(true);
   // All may be lacking where nothing is known, here or there.
-  expect(lackingBy(undefined, new Uint8Array(sumBytes))?.("a")).toBe(true);
-  expect(lackingBy(sums, new Uint8Array(0))?.("a")).toBe(true);
+  expect(diffDigests(undefined, new Uint8Array(digestBytes))?.("a")).toBe(true);
+  expect(diffDigests(sums, new Uint8Array(0))?.("a")).toBe(true);
 });
 
 test("whoever lacks some records is sent those, and few others", () => {
@@ -39,20 +39,23 @@ test("whoever lacks some records is sent those, and few others", () => {
   fc.assert(
     fc.property(keys, fc.func(fc.integer({ min: 0, max: 19 })), (all, pick) => {
       const entry = (it: string, low: number): Entry => {
-        const times = { endsAtMs: 9, hardEndsAtMs: 9 };
-        return [it, { began: stamp, stamp: { low, high: 1 }, ...times, value: new Uint8Array(1) }];
+        const times = { expiresAtMs: 9, hardExpiresAtMs: 9 };
+        return [
+          it,
+          { firstVersion: version, version: { low, high: 1 }, ...times, value: new Uint8Array(1) },
+        ];
       };
       const changed = all.filter((it) => pick(it) === 0);
-      const own = sumsOf(
+      const own = digestOf(
         all.map((it) => entry(it, changed.includes(it) ? 2 : 1)),
         0,
       );
       const theirs =
-        sumsOf(
+        digestOf(
           all.toReversed().map((it) => entry(it, 1)),
           0,
         ) ?? new Uint8Array(0);
-      const mayLack = lackingBy(own, theirs);
+      const mayLack = diffDigests(own, theirs);
       if (changed.length === 0) {
         expect(mayLack).toBeUndefined();
         return;
@@ -67,12 +70,18 @@ test("whoever lacks some records is sent those, and few others", () => {
 });
 
 test("a record that was written again under a later term is copied", () => {
-  const record = { began: stamp, stamp, endsAtMs: 9, hardEndsAtMs: 9 };
-  const inTerm = (term: number) => sumsOf([["a", { ...record, term }]], 0) ?? new Uint8Array(0);
-  expect(lackingBy(inTerm(2), inTerm(1))?.("a")).toBe(true);
+  const record = { firstVersion: version, version, expiresAtMs: 9, hardExpiresAtMs: 9 };
+  const inTerm = (term: number) => digestOf([["a", { ...record, term }]], 0) ?? new Uint8Array(0);
+  expect(diffDigests(inTerm(2), inTerm(1))?.("a")).toBe(true);
 });
 
 test("an expired record is copied while one that it replaced would still live", () => {
-  const record = { began: stamp, stamp, endsAtMs: 1, hardEndsAtMs: 9, formerExpiryMs: 9 };
-  expect(lackingBy(sumsOf([["a", record]], 5), new Uint8Array(sumBytes))?.("a")).toBe(true);
+  const record = {
+    firstVersion: version,
+    version,
+    expiresAtMs: 1,
+    hardExpiresAtMs: 9,
+    formerExpiryMs: 9,
+  };
+  expect(diffDigests(digestOf([["a", record]], 5), new Uint8Array(digestBytes))?.("a")).toBe(true);
 });

@@ -7,7 +7,7 @@ export const busyWaitMs = 100;
 /** How long a write waits for a migration. */
 const migrationWaitMs = 10_000;
 /** The minimum number of attempts, in case this process was paused itself. */
-const minTries = 20;
+const minAttempts = 20;
 /** The pause between two attempts. */
 const pauseMs = 1;
 
@@ -18,22 +18,22 @@ const pauseMs = 1;
  *   end.
  * @throws {ShmError} `TABLE_BUSY` after 100 ms and 20 attempts, or the error of `refusalOf`.
  */
-export async function whenFree<T>(
-  act: () => T | typeof busy,
+export async function retryWhileBusy<T>(
+  action: () => T | typeof busy,
   refusalOf: () => Error | undefined = () => undefined,
   isMigrating: () => boolean = () => false,
 ): Promise<T> {
-  const beganMs = performance.now();
-  let endMs = beganMs + busyWaitMs;
-  for (let tries = 1; ; tries += 1) {
-    const result = act();
+  const startMs = performance.now();
+  let endMs = startMs + busyWaitMs;
+  for (let attempts = 1; ; attempts += 1) {
+    const result = action();
     if (result !== busy) return result;
     if (isMigrating()) {
-      if (performance.now() >= beganMs + migrationWaitMs) throw stillMigrating();
-      tries = 0;
+      if (performance.now() >= startMs + migrationWaitMs) throw stillMigrating();
+      attempts = 0;
       endMs = performance.now() + busyWaitMs;
     }
-    if (tries >= minTries && performance.now() >= endMs) throw refusalOf() ?? stillBusy();
+    if (attempts >= minAttempts && performance.now() >= endMs) throw refusalOf() ?? stillBusy();
     await sleep(pauseMs);
   }
 }

@@ -16,11 +16,11 @@ export interface View {
 const maxGenerations = 1_024;
 
 /** The newest epoch and generations that a pod has heard of. */
-export class Knowledge {
+export class Membership {
   #ring: Ring;
   /** By partition. Cleared when something changes. */
   readonly #views = new Map<number, View>();
-  #whole: View | undefined;
+  #fullView: View | undefined;
   readonly #generations = new Map<NodeId, number>();
 
   constructor(epoch: Epoch) {
@@ -36,8 +36,8 @@ export class Knowledge {
   }
 
   /** All partitions that have the same owners as this one. */
-  alikeTo(partition: number): readonly number[] {
-    return this.#ring.alikeTo(partition);
+  groupOf(partition: number): readonly number[] {
+    return this.#ring.groupOf(partition);
   }
 
   /** The partitions, grouped by their set of owners. */
@@ -54,15 +54,15 @@ export class Knowledge {
   viewOf(partition: number): View {
     const known = this.#views.get(partition);
     if (known !== undefined) return known;
-    const { now, next } = this.ownersOf(partition);
-    const view = this.#viewWith([...now, ...next]);
+    const { current, next } = this.ownersOf(partition);
+    const view = this.#viewWith([...current, ...next]);
     this.#views.set(partition, view);
     return view;
   }
 
   /** The view for a message about all partitions. It names every member. */
-  whole(): View {
-    return (this.#whole ??= this.#viewWith([
+  fullView(): View {
+    return (this.#fullView ??= this.#viewWith([
       ...this.#generations.keys(),
       ...membersOf(this.epoch),
     ]));
@@ -86,7 +86,7 @@ export class Knowledge {
     }
     if (!isNew) return false;
     this.#views.clear();
-    this.#whole = undefined;
+    this.#fullView = undefined;
     return true;
   }
 
@@ -96,7 +96,7 @@ export class Knowledge {
       if (nodeId !== self) this.#generations.delete(nodeId);
     }
     this.#views.clear();
-    this.#whole = undefined;
+    this.#fullView = undefined;
   }
 
   #viewWith(nodeIds: readonly NodeId[]): View {

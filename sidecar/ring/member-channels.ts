@@ -9,13 +9,13 @@ export type MemberNodes = ReadonlyMap<string, NodeId>;
  * Channels to the members of a ring, addressed by name. A member keeps its name when it restarts on
  * another node.
  */
-export class MemberLinks implements Pick<Links, keyof KeptLinkComponents["links"]> {
-  readonly #links: KeptLinkComponents["links"];
+export class MemberChannels implements Pick<Links, keyof KeptLinkComponents["links"]> {
+  readonly #channels: KeptLinkComponents["links"];
   readonly #open = new Map<LinkId, { readonly nodeId: NodeId; readonly owner: LinkOwner }>();
   #nodes: MemberNodes;
 
   constructor(links: KeptLinkComponents["links"], nodes: MemberNodes) {
-    this.#links = links;
+    this.#channels = links;
     this.#nodes = nodes;
   }
 
@@ -23,10 +23,10 @@ export class MemberLinks implements Pick<Links, keyof KeptLinkComponents["links"
   configure(nodes: MemberNodes): void {
     this.#nodes = nodes;
     const running = new Set(nodes.values());
-    for (const [link, { nodeId, owner }] of this.#open) {
+    for (const [channel, { nodeId, owner }] of this.#open) {
       if (running.has(nodeId)) continue;
-      this.close(link);
-      owner.onLost(link, false);
+      this.close(channel);
+      owner.onLost(channel, false);
     }
   }
 
@@ -34,7 +34,7 @@ export class MemberLinks implements Pick<Links, keyof KeptLinkComponents["links"
   open(member: string, service: string, owner: LinkOwner): LinkId | undefined {
     const nodeId = this.#nodes.get(member);
     if (nodeId === undefined) return undefined;
-    const link = this.#links.open(nodeId, service, {
+    const channel = this.#channels.open(nodeId, service, {
       onMessage: (from, message) => {
         owner.onMessage(from, message);
       },
@@ -43,20 +43,20 @@ export class MemberLinks implements Pick<Links, keyof KeptLinkComponents["links"
         owner.onLost(lost, clean);
       },
     });
-    if (link !== undefined) this.#open.set(link, { nodeId, owner });
-    return link;
+    if (channel !== undefined) this.#open.set(channel, { nodeId, owner });
+    return channel;
   }
 
-  send(link: LinkId, message: Uint8Array): void {
-    this.#links.send(link, message);
+  send(channel: LinkId, message: Uint8Array): void {
+    this.#channels.send(channel, message);
   }
 
-  refuse(link: LinkId, reason: string): void {
-    this.#links.refuse(link, reason);
+  refuse(channel: LinkId, reason: string): void {
+    this.#channels.refuse(channel, reason);
   }
 
-  close(link: LinkId): void {
-    this.#open.delete(link);
-    this.#links.close(link);
+  close(channel: LinkId): void {
+    this.#open.delete(channel);
+    this.#channels.close(channel);
   }
 }

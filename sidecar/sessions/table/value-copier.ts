@@ -11,22 +11,22 @@ const maxSharedWords = 1_024;
 const maxLoopWords = 64;
 
 /** The memory of a slab. Its offset must be a multiple of 8 bytes. */
-export interface ValueBytes<Value extends Uint8Array> {
+export interface SlabBytes<Value extends Uint8Array> {
   readonly buffer: ArrayBufferLike;
   readonly byteOffset: number;
   subarray(begin: number, end: number): Value;
 }
 
 /** Allocates a slab. It need not be zeroed, because only bytes that were written are handed out. */
-export type NewBytes<Value extends Uint8Array> = (byteLength: number) => ValueBytes<Value>;
+export type AllocateSlab<Value extends Uint8Array> = (byteLength: number) => SlabBytes<Value>;
 
 /** Two views of the same memory: words for copying, and bytes for handing out. */
 class Slab<Value extends Uint8Array> {
   readonly words: BigInt64Array;
-  readonly bytes: ValueBytes<Value>;
+  readonly bytes: SlabBytes<Value>;
 
-  constructor(newBytes: NewBytes<Value>, words: number) {
-    this.bytes = newBytes(words * 8);
+  constructor(allocateSlab: AllocateSlab<Value>, words: number) {
+    this.bytes = allocateSlab(words * 8);
     this.words = new BigInt64Array(this.bytes.buffer, this.bytes.byteOffset, words);
   }
 
@@ -39,32 +39,32 @@ class Slab<Value extends Uint8Array> {
 }
 
 /** Copies values into slabs. A slab stays in memory as long as any of its values is referenced. */
-export class Copies<Value extends Uint8Array> {
-  readonly #newBytes: NewBytes<Value>;
+export class ValueCopier<Value extends Uint8Array> {
+  readonly #allocateSlab: AllocateSlab<Value>;
   #slab: Slab<Value>;
-  #used = 0;
+  #usedWords = 0;
   #viewSlab: Slab<Value>;
   #view: Value | undefined;
 
-  constructor(newBytes: NewBytes<Value>) {
-    this.#newBytes = newBytes;
-    this.#slab = new Slab(newBytes, slabWords);
-    this.#viewSlab = new Slab(newBytes, maxLoopWords);
+  constructor(allocateSlab: AllocateSlab<Value>) {
+    this.#allocateSlab = allocateSlab;
+    this.#slab = new Slab(allocateSlab, slabWords);
+    this.#viewSlab = new Slab(allocateSlab, maxLoopWords);
   }
 
   /** Returns a private copy of the bytes from `at` up to `end`. */
-  of(memory: TableMemory, at: number, end: number): Value {
+  copy(memory: TableMemory, at: number, end: number): Value {
     // Whole words are copied, so the copy has the same alignment as its source.
     const first = Math.floor(at / 8);
     const count = Math.ceil(end / 8) - first;
     const isLong = count > maxSharedWords;
-    if (!isLong && this.#used + count > slabWords) {
-      this.#slab = new Slab(this.#newBytes, slabWords);
-      this.#used = 0;
+    if (!isLong && this.#usedWords + count > slabWords) {
+      this.#slab = new Slab(this.#allocateSlab, slabWords);
+      this.#usedWords = 0;
     }
-    const slab = isLong ? new Slab(this.#newBytes, count) : this.#slab;
-    const to = isLong ? 0 : this.#used;
-    if (!isLong) this.#used += count;
+    const slab = isLong ? new Slab(this.#allocateSlab, count) : this.#slab;
+    const to = isLong ? 0 : this.#usedWords;
+    if (!isLong) this.#usedWords += count;
     slab.copy(memory.longs, first, count, to);
     const begin = to * 8 + at - first * 8;
     return slab.bytes.subarray(begin, begin + end - at);
@@ -75,7 +75,7 @@ export class Copies<Value extends Uint8Array> {
     const first = Math.floor(at / 8);
     const count = Math.ceil(end / 8) - first;
     if (count > this.#viewSlab.words.length) {
-      this.#viewSlab = new Slab(this.#newBytes, count);
+      this.#viewSlab = new Slab(this.#allocateSlab, count);
       this.#view = undefined;
     }
     this.#viewSlab.copy(memory.longs, first, count, 0);

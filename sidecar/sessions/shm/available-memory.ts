@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 /** The file names of one cgroup version. */
-interface Files {
+interface CgroupFiles {
   readonly mount: string;
   readonly limit: string;
   readonly usage: string;
@@ -16,22 +16,23 @@ interface Files {
   readonly inactive: string;
 }
 
-const versions: readonly (Files & { readonly isNamed: (controllers: string) => boolean })[] = [
-  {
-    mount: "/sys/fs/cgroup",
-    limit: "memory.max",
-    usage: "memory.current",
-    inactive: "inactive_file",
-    isNamed: (controllers) => controllers === "",
-  },
-  {
-    mount: "/sys/fs/cgroup/memory",
-    limit: "memory.limit_in_bytes",
-    usage: "memory.usage_in_bytes",
-    inactive: "total_inactive_file",
-    isNamed: (controllers) => controllers.split(",").includes("memory"),
-  },
-];
+const versions: readonly (CgroupFiles & { readonly matches: (controllers: string) => boolean })[] =
+  [
+    {
+      mount: "/sys/fs/cgroup",
+      limit: "memory.max",
+      usage: "memory.current",
+      inactive: "inactive_file",
+      matches: (controllers) => controllers === "",
+    },
+    {
+      mount: "/sys/fs/cgroup/memory",
+      limit: "memory.limit_in_bytes",
+      usage: "memory.usage_in_bytes",
+      inactive: "total_inactive_file",
+      matches: (controllers) => controllers.split(",").includes("memory"),
+    },
+  ];
 
 /** Reads a file. Returns undefined if it is missing or unreadable. */
 export type ReadText = (path: string) => string | undefined;
@@ -41,22 +42,22 @@ export type ReadText = (path: string) => string | undefined;
  * @param read Reads files in /proc and /sys.
  * @returns Infinity if there is no limit.
  */
-export function memoryRoom(read: ReadText = readText): number {
+export function availableMemory(read: ReadText = readText): number {
   const groups = (read("/proc/self/cgroup") ?? "").split("\n").map((line) => line.split(":"));
-  let room = Number.POSITIVE_INFINITY;
+  let available = Number.POSITIVE_INFINITY;
   for (const files of versions) {
-    const group = groups.find(([, controllers = "-"]) => files.isNamed(controllers));
+    const group = groups.find(([, controllers = "-"]) => files.matches(controllers));
     if (group === undefined) continue;
     // In a container the path may be the host's, while the mount shows the container's own cgroup.
     for (let path = group.slice(2).join(":"); ; path = dirname(path)) {
-      room = Math.min(room, roomIn(join(files.mount, path), files, read));
+      available = Math.min(available, availableIn(join(files.mount, path), files, read));
       if (path === "/" || path === "." || path === "") break;
     }
   }
-  return room;
+  return available;
 }
 
-function roomIn(folder: string, files: Files, read: ReadText): number {
+function availableIn(folder: string, files: CgroupFiles, read: ReadText): number {
   const limit = Number.parseInt(read(join(folder, files.limit)) ?? "", 10);
   const usage = Number.parseInt(read(join(folder, files.usage)) ?? "", 10);
   // No limit: "max", a missing file, or in cgroup v1 a number close to 2^63.
