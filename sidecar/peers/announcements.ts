@@ -1,8 +1,3 @@
-/**
- * The loop between the announcer, the key and the ways that announcements go: what the announcer
- * sends is dated, marked and sent every way; what arrives and is believed goes to the list of
- * neighbours under the way that it came.
- */
 import type { DemandSummary } from "../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import {
   Announcer,
@@ -18,46 +13,46 @@ import { EnginePump } from "../../runtime/engine-pump.ts";
 import { LogThrottle } from "../../runtime/log-throttle.ts";
 import { type AnnouncementKey, openAnnouncement, signAnnouncement } from "./signed-announcement.ts";
 
-/** Who announces. */
 export interface AnnouncementsOptions {
-  /** Cluster, namespace and their key, by `announcementKey`. */
+  /** The cluster, the namespace and their key. See `announcementKey`. */
   readonly key: AnnouncementKey;
   /** This node, as its certificate names it. */
   readonly nodeId: string;
-  /** This start of the node. */
+  /** The incarnation of this node. */
   readonly incarnation: number;
-  /** Port of the peer listener as it is bound. */
+  /** The bound port of the peer listener. */
   readonly sessionPort: number;
-  /** SHA-256 of the leaf certificate; empty when there is none. */
+  /** SHA-256 of the leaf certificate. Empty if there is none. */
   readonly fingerprint: Uint8Array;
-  /** Addresses to be dialled at; empty: those that `announceFrom` names. */
+  /** The addresses that peers should dial. If empty, those passed to `announceFrom` are used. */
   readonly advertiseAddresses: readonly string[];
-  /** Time between announcements, ms. */
+  /** The interval between announcements. */
   readonly periodMs: number;
 }
 
-/** What it works with. */
 export interface AnnouncementsComponents {
   readonly clock: Clock;
   readonly wallClock: WallClock;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
-  /** The list of neighbours. */
+  /** Passes an input to the neighbour list. */
   readonly tell: (input: NeighbourInput) => void;
 }
 
-/** A way that packets go; those that come by it are given to `receive`. */
+/** Sends packets by multicast or through the agent. Its owner passes received ones to `receive`. */
 export interface AnnouncementWay {
   readonly source: AnnouncementSource;
-  /** @returns resolves when the packet is out of our hands; never rejects. */
+  /** Resolves when the packet has been handed off. Never rejects. */
   readonly send: (packet: Uint8Array) => Promise<void>;
-  /** A packet that came by it was not believed: counted there. */
+  /** Called when a packet from this transport was refused, for metrics. */
   readonly refused: (reason: AnnouncementRefusal) => void;
   readonly stop: () => void;
 }
 
-/** Refusals that tell of a configuration to mend; the others are normal on a shared network. */
+/**
+ * Refusals that suggest a misconfiguration and are logged. Others are normal on shared networks.
+ */
 const alarming: ReadonlySet<AnnouncementRefusal> = new Set([
   "BAD_MARK",
   "OWN_NODE_ID",
@@ -66,7 +61,10 @@ const alarming: ReadonlySet<AnnouncementRefusal> = new Set([
   "UNKNOWN_VERSION",
 ]);
 
-/** Announcements of one node. */
+/**
+ * Drives the `Announcer`. It timestamps and signs outgoing announcements and sends them on every
+ * transport. It verifies incoming ones and passes them to the neighbour list, with their source.
+ */
 export class Announcements {
   readonly #options: AnnouncementsOptions;
   readonly #components: AnnouncementsComponents;
@@ -97,44 +95,43 @@ export class Announcements {
     });
   }
 
-  /** One more way, from now on. */
   add(way: AnnouncementWay): void {
     this.#ways.set(way.source, way);
   }
 
-  /** One that could not be opened is ended and no longer used. */
+  /** Stops and removes a transport that could not be opened. */
   remove(source: AnnouncementSource): void {
     this.#ways.get(source)?.stop();
     this.#ways.delete(source);
   }
 
-  /** Announces this node from now on. */
+  /** Starts announcing this node. */
   start(): void {
     this.#pump.handle({ type: "start" });
   }
 
-  /** Says which demands this node holds, with their counts. */
+  /** Sets the demands that this node holds, with their counts. */
   setDemands(demands: readonly DemandSummary[]): void {
     this.#pump.handle({ type: "demandsChanged", demands });
   }
 
-  /** Says with which certificate this node proves itself from now on. */
+  /** Sets the fingerprint of this node's current certificate. */
   setFingerprint(fingerprint: Uint8Array): void {
     this.#pump.handle({ type: "certificateChanged", fingerprint });
   }
 
-  /** Others may hear us now that did not: announced at once. */
+  /** Announces at once, because nodes that could not hear us before may hear us now. */
   announce(): void {
     this.#pump.handle({ type: "pathsChanged", addresses: this.#addresses });
   }
 
-  /** As `announce`, from these addresses unless others were configured. */
+  /** Like `announce`, with these addresses unless others are configured. */
   announceFrom(addresses: readonly string[]): void {
     if (this.#options.advertiseAddresses.length === 0) this.#addresses = addresses;
     this.announce();
   }
 
-  /** A packet came, from anybody. @param fromAddress unproven; empty when it is not known. */
+  /** Handles an untrusted packet. @param fromAddress Not authenticated, and empty if unknown. */
   receive(source: AnnouncementSource, bytes: Uint8Array, fromAddress: string): void {
     if (this.#stopped) return;
     const opened = openAnnouncement(bytes, this.#options.key);
@@ -147,7 +144,7 @@ export class Announcements {
     this.#pump.handle({ type: "received", source, announcement, fromAddress, receivedAtEpochMs });
   }
 
-  /** Says goodbye and ends every way; extra calls are harmless. */
+  /** Sends a goodbye and stops all transports. Idempotent. */
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#pump.handle({ type: "stop" });

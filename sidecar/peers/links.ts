@@ -1,71 +1,70 @@
 /**
- * Links: one capability and one demand talking over one channel of a PeerSession, or inside this
- * node when it holds both. The engines know a link by its number only.
+ * The channels of a node, as its services see them. A channel connects two parties, such as a
+ * capability and a demand. It runs over a *wire channel* of a peer connection, or inside this node
+ * if both parties are here. Engines know a channel only by its id.
  */
 import type { NodeId } from "../../runtime/pure/ports.ts";
 import type { Logger, Timers } from "../../runtime/index.ts";
 import type { Lane, PeerSession } from "./transport/ports.ts";
 import { TransportError } from "./transport/index.ts";
 
-/** Number of a link in this node; never used twice. */
+/** Identifies a channel within this node. It is never reused, and is not the number on the wire. */
 export type LinkId = number;
 
-/** Whoever a link belongs to on this side. */
+/** Receives the events of one end of a channel. */
 export interface LinkOwner {
-  /** @param message whole, a view that is valid only during the call. */
+  /** @param message A complete message, as a view that is valid only during the call. */
   onMessage(link: LinkId, message: Uint8Array): void;
-  /** @param clean true when the peer said that it ends. Called once; the link is gone then. */
+  /** Called once, when the channel is gone. @param clean True if the peer said that it stops. */
   onLost(link: LinkId, clean: boolean): void;
 }
 
-/** The other end of a link. */
+/** The other end of a channel. */
 export interface LinkPeer {
   readonly nodeId: NodeId;
   readonly incarnation: number;
-  /** Undefined for a link inside the node. */
+  /** Undefined for a channel inside this node. */
   readonly session: PeerSession | undefined;
 }
 
-/** Takes a link that a peer, or this node, opens for a service. */
+/** Accepts a channel that a peer, or this node, opens for a service. */
 export type AcceptLink = (link: LinkId, peer: LinkPeer) => LinkOwner;
 
-/** What the links tell the node. */
 export interface LinkEvents {
-  /** A peer says which demands it holds (bytes of a discovery.v1.Announcement). */
+  /** A peer reports which demands it holds, as an encoded discovery.v1.Announcement. */
   announcement(session: PeerSession, bytes: Uint8Array): void;
-  /** The session has its data lane: links can be opened. */
+  /** The connection has its data stream, so channels can be opened. */
   ready(session: PeerSession): void;
 }
 
-/** What links work with. */
 export interface LinksComponents {
   readonly timers: Timers;
   readonly logger: Logger;
 }
 
-/** A payload up to this size does not wait for large ones of other links. */
+/** Payloads up to this size are encoded at once, and do not wait behind large lazy messages. */
 const smallBytes = 16_384;
 
-/** A peer is held for so long at most, so that its leases are renewed in time. */
+/** The longest time for which a peer is paused, so that its leases are renewed in time. */
 const maxHeldMs = 1_000;
 
 /**
- * Bytes that a peer may send while engines have yet to take what they got, and one message. So what
- * takes long waits at its sender, not here before the messages of others.
+ * How many bytes a peer may deliver while engines have a backlog, plus one message. The peer is
+ * then paused, so that slow work waits at its sender and not ahead of other peers' messages.
  */
 const maxGivenBytes = 262_144;
 
-/** Added to each of these messages, so that empty ones count too. */
+/** Added to the size of each such message, so that empty ones count too. */
 const givenCostBytes = 64;
 
-/** The channel on which both sides say which demands they hold. */
+/** The wire channel on which both sides report which demands they hold. */
 const announcementChannel = 0;
 
 interface SessionEntry {
   readonly session: PeerSession;
   readonly lane: Lane;
   readonly linkByChannel: Map<number, LinkId>;
-  /** Bytes of messages since all engines had taken what they got. */
+  /** The bytes delivered since the engines last had no backlog. */
   givenBytes: number;
 }
 
@@ -76,11 +75,11 @@ type Route =
 interface Link {
   readonly owner: LinkOwner;
   readonly route: Route;
-  /** Set while a link inside the node is paused: what is to be delivered when it resumes. */
+  /** Set while a local channel is paused: the deliveries to make when it resumes. */
   paused?: (() => void)[] | undefined;
 }
 
-/** All links of a node. */
+/** All channels of a node. */
 export class Links {
   readonly #own: LinkPeer;
   readonly #events: LinkEvents;
@@ -88,9 +87,9 @@ export class Links {
   readonly #links = new Map<LinkId, Link>();
   readonly #entries = new Map<NodeId, SessionEntry>();
   readonly #services = new Map<string, AcceptLink>();
-  /** Engines that have yet to take messages. */
+  /** The number of engines that have a backlog of messages. */
   #busy = 0;
-  /** Who sent something since none was busy. */
+  /** The connections that have delivered messages since the engines last had no backlog. */
   readonly #given = new Set<SessionEntry>();
   #next: LinkId = 1;
 
@@ -104,15 +103,15 @@ export class Links {
     this.#components = components;
   }
 
-  /** Takes links of a service from now on. Those of a service that nobody takes are closed. */
+  /** Starts accepting channels for a service. Channels for unknown services are closed. */
   serve(service: string, accept: AcceptLink): void {
     this.#services.set(service, accept);
   }
 
-  /** Takes a session that has just opened. The dialler's side opens its data lane. */
+  /** Registers a connection that has just opened. The dialler opens its data stream. */
   attach(session: PeerSession): void {
     session.onClosed((end) => {
-      // Only a node that ends gives up what it holds; after any other close it comes back.
+      // Only a node that stops gives up its leases. After any other close it may reconnect.
       const ends = end.code === "SHUTDOWN" || end.code === "DRAINING";
       this.#detach(session, end.clean && ends);
     });
@@ -127,9 +126,8 @@ export class Links {
   }
 
   /**
-   * Opens a link to a service of a node.
-   * @returns undefined when there is no session with that node, no channel is left on it, or the
-   *   node is too old for the service.
+   * Opens a channel to a service of a node.
+   * @returns undefined if there is no connection to the node, or if it has no free channel.
    */
   open(nodeId: NodeId, service: string, owner: LinkOwner): LinkId | undefined {
     if (nodeId === this.#own.nodeId) {
@@ -142,7 +140,7 @@ export class Links {
     try {
       return this.#add(entry, entry.lane.openChannel(service), { link: this.#next++, owner });
     } catch (error) {
-      // The session ended in this turn, or carries as many channels as it may: no link now.
+      // The connection ended in this tick, or has reached its limit of channels.
       if (error instanceof TransportError) return undefined;
       throw error;
     }
@@ -159,7 +157,7 @@ export class Links {
     } else if (route !== undefined) this.send(link, encode());
   }
 
-  /** Sends a message; one on a link that is gone is dropped, for its owner has been told. */
+  /** Sends a message. It is dropped if the channel is gone, which its handler already knows. */
   send(link: LinkId, message: Uint8Array): void {
     const route = this.#links.get(link)?.route;
     if (route === undefined) {
@@ -169,7 +167,7 @@ export class Links {
       route.entry.lane.send(route.channel, message);
       return;
     }
-    // A turn later, as over a network: an engine is never entered while it is being left.
+    // Deliver asynchronously, as a network would, so that an engine is never reentered.
     const { other } = route;
     queueMicrotask(() => {
       this.#deliverLocally(other, () => this.#links.get(other)?.owner.onMessage(other, message));
@@ -177,8 +175,8 @@ export class Links {
   }
 
   /**
-   * A bug: this node failed to handle a message of the link. It ends the session, or the link
-   * inside the node, not the process.
+   * Reports a bug: this node failed to handle a message of the channel. It closes the connection,
+   * or the local channel, and the process continues.
    */
   fail(link: LinkId, error: unknown): void {
     this.#components.logger.error({ err: error, link }, "a message could not be handled");
@@ -195,14 +193,14 @@ export class Links {
     }
   }
 
-  /** Delivers no message of the link until `resume`. Its sender runs out of credit and waits. */
+  /** Stops delivering the channel's messages until `resume`. A remote sender runs out of credit. */
   pause(link: LinkId): void {
     const known = this.#links.get(link);
     if (known?.route.kind === "remote") known.route.entry.lane.hold(known.route.channel);
     else if (known !== undefined) known.paused ??= [];
   }
 
-  /** Delivers what has arrived since `pause`. Harmless for a link that is not paused. */
+  /** Delivers what has arrived since `pause`. Does nothing if the channel is not paused. */
   resume(link: LinkId): void {
     const known = this.#links.get(link);
     if (known === undefined) return;
@@ -212,7 +210,7 @@ export class Links {
     for (const deliver of paused) this.#deliverLocally(link, deliver);
   }
 
-  /** An engine has messages that it has yet to take, or has taken them all. */
+  /** An engine reports that it now has a backlog of messages (true), or has cleared it (false). */
   engineWaits(waits: boolean): void {
     this.#busy += waits ? 1 : -1;
     if (this.#busy > 0) return;
@@ -225,13 +223,13 @@ export class Links {
     const isHeld = entry.givenBytes > maxGivenBytes;
     entry.givenBytes = 0;
     if (!isHeld) return;
-    // In another turn, so that the rest of the process has its own.
+    // Resume from a timer, so that the rest of the process gets to run first.
     this.#components.timers.after(0, () => {
       entry.lane.resumeAll();
     });
   }
 
-  /** What was sent goes out now: peers work on it while this node goes on. */
+  /** Writes all output now, so that peers can work on it while this node continues. */
   flush(): void {
     for (const { lane } of this.#entries.values()) lane.flush();
   }
@@ -246,7 +244,7 @@ export class Links {
     }
   }
 
-  /** Ends a link on this side and tells the other; the own owner is not called. */
+  /** Closes a channel and notifies the other end. This end's handler is not called. */
   close(link: LinkId): void {
     const gone = this.#remove(link);
     if (gone?.route.kind === "remote") {
@@ -259,7 +257,7 @@ export class Links {
     }
   }
 
-  /** A peer broke the protocol: its session ends. Inside the node that is a bug of this program. */
+  /** Closes the connection of a peer that violated the protocol. On a local channel it is a bug. */
   refuse(link: LinkId, reason: string): void {
     const route = this.#links.get(link)?.route;
     if (route?.kind === "local") {
@@ -268,14 +266,14 @@ export class Links {
     route?.entry.session.close("MALFORMED", reason);
   }
 
-  /** Says to every connected peer which demands this node holds. */
+  /** Tells every connected peer which demands this node holds. */
   announce(bytes: Uint8Array): void {
     for (const entry of this.#entries.values()) {
       entry.lane.send(announcementChannel, bytes.slice());
     }
   }
 
-  /** Says it to one peer. */
+  /** Like `announce`, for one peer. */
   announceTo(session: PeerSession, bytes: Uint8Array): void {
     const entry = this.#entries.get(session.peer.nodeId);
     if (entry?.session === session) {
@@ -283,7 +281,7 @@ export class Links {
     }
   }
 
-  /** True while any link runs over the session. */
+  /** Whether the connection carries any channel. */
   inUse(session: PeerSession): boolean {
     const entry = this.#entries.get(session.peer.nodeId);
     return entry?.session === session && entry.linkByChannel.size > 0;
@@ -292,7 +290,7 @@ export class Links {
   #adopt(session: PeerSession, lane: Lane): void {
     const replaced = this.#entries.get(session.peer.nodeId);
     if (replaced?.session === session) {
-      // With each lane, the peer would get its share of the memory again.
+      // Each further stream would give the peer another share of the memory budgets.
       session.close("MALFORMED", "the peer opened a second data lane");
       return;
     }
@@ -310,7 +308,7 @@ export class Links {
     this.#events.ready(session);
   }
 
-  /** Not clean: a peer that gives up what it holds has said Leave before. */
+  /** The loss is not clean: a peer that gives up its leases has sent Leave before. */
   #lose(entry: SessionEntry, channel: number): void {
     const link = entry.linkByChannel.get(channel);
     if (link !== undefined) this.#remove(link)?.owner.onLost(link, false);
@@ -333,13 +331,13 @@ export class Links {
     entry.givenBytes += messageBytes;
     if (isHeld || entry.givenBytes <= maxGivenBytes) return;
     entry.lane.holdAll();
-    // Others may keep the engines busy for ever.
+    // Other peers could keep the engines busy forever.
     this.#components.timers.after(maxHeldMs, () => {
       this.#taken(entry);
     });
   }
 
-  /** @returns undefined for a service that is not here: the closed channel tells the peer. */
+  /** @returns undefined for an unknown service. The peer learns that from the closed channel. */
   #accept(entry: SessionEntry, channel: number): LinkId | undefined {
     const { session, lane } = entry;
     const accept = this.#services.get(lane.serviceOf(channel) ?? "");
@@ -397,7 +395,7 @@ export class Links {
   }
 }
 
-/** @returns undefined when the session ended in the turn in which it opened. */
+/** @returns undefined if the connection ended in the tick in which it opened. */
 function laneOf(session: PeerSession): Lane | undefined {
   try {
     return session.openLane();

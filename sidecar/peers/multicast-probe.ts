@@ -1,4 +1,3 @@
-/** What a node reports of multicast: its membership, and what was measured of it. */
 import {
   MulticastFinding,
   MulticastReachability,
@@ -13,19 +12,19 @@ import {
 } from "./discovery/index.ts";
 import type { MulticastGroupMember } from "./multicast/index.ts";
 
-/** Where this node and its peers run, as far as the operator tells it. */
+/** The hosts that this node and its peers run on, as far as the operator has reported them. */
 export interface Machines {
-  /** Machine of this node; empty when it is not known. */
+  /** The host of this node. Empty if unknown. */
   readonly own: string;
-  /** Machine of a node; empty or undefined when it is not known. */
+  /** The host of another node. Empty or undefined if unknown. */
   readonly of: (nodeId: string) => string | undefined;
 }
 
-/** Multicast as it was set up. */
+/** The result of setting up multicast. */
 export type MulticastSetup =
-  /** The configuration does not ask for it. */
+  /** Multicast is not configured. */
   | { readonly type: "off"; readonly reason: string }
-  /** The group can't be bound. */
+  /** The group cannot be bound. */
   | { readonly type: "failed"; readonly reason: string }
   | { readonly type: "on"; readonly member: Pick<MulticastGroupMember, "paths" | "settings"> };
 
@@ -40,10 +39,10 @@ const findings = {
   ALL_HEARD: [MulticastFinding.ALL_HEARD, MulticastReachability.REACHABLE],
 } as const satisfies Record<Finding, readonly [MulticastFinding, MulticastReachability]>;
 
-/** Announcements of others should have come after so many of their periods. */
+/** A live node's announcement should arrive within this many periods. */
 const patiencePeriods = 3;
 
-/** Measures multicast of one node. */
+/** Reports whether multicast is set up, and how many of the known nodes it reaches. */
 export class MulticastProbe {
   readonly #setup: MulticastSetup;
   readonly #measure: MulticastMeasure;
@@ -54,7 +53,7 @@ export class MulticastProbe {
     this.#measure = new MulticastMeasure(patiencePeriods * periodMs);
   }
 
-  /** Looks at who is known and who is heard. @param nowMs monotonic. */
+  /** @param nowMs Monotonic time. */
   status(neighbours: readonly Neighbour[], machines: Machines, nowMs: number): MulticastStatus {
     const setup = this.#setup;
     if (setup.type !== "on") {

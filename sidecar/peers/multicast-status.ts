@@ -3,14 +3,14 @@ import type {
   MulticastReachability,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 
-/** What was measured of multicast. */
+/** The result of measuring multicast. */
 export interface MulticastStatus {
   readonly reachability: MulticastReachability;
   readonly finding: MulticastFinding;
-  /** One sentence. */
+  /** A human-readable sentence. */
   readonly message: string;
   /** Known nodes whose announcements are heard by multicast. */
   readonly heard: number;
-  /** Nodes that are known and had time to be heard, those heard included. */
+  /** The heard nodes, plus the known nodes that have had time to be heard. */
   readonly known: number;
 }

@@ -1,18 +1,17 @@
 /**
- * Links of a service that is there several times, such as once for each session tier: the first
- * message of a link is the name of whom it is for.
+ * Channels for a service that has several named instances, such as one for each session tier. The
+ * first message of a channel is the name of the instance.
  */
 import type { Logger, Timers } from "../../runtime/index.ts";
 import type { AcceptLink, LinkId, LinkOwner, LinkPeer, Links } from "./links.ts";
 
-/** Longest name, bytes. */
 const maxNameBytes = 63;
-/** After this a link is opened again that could not be, or was lost, ms. */
+/** The delay before reopening a channel that was lost or could not be opened. */
 const openAgainMs = 200;
 
-/** Who takes links of a name, and from whom. */
+/** One named instance of a service. */
 export interface NamedService {
-  /** Nodes whose links are taken. */
+  /** The nodes whose channels are accepted. */
   readonly from: ReadonlySet<string>;
   readonly accept: AcceptLink;
 }
@@ -23,7 +22,7 @@ interface OpenLink {
   readonly owner: LinkOwner;
 }
 
-/** Hands links of a service to whom they are for. */
+/** Routes the incoming channels of a service to its named instances. */
 export class NamedLinks {
   readonly #links: Links;
   readonly #services = new Map<string, NamedService>();
@@ -43,7 +42,9 @@ export class NamedLinks {
     }));
   }
 
-  /** Takes links of this name from now on, and ends those that would not be taken any more. */
+  /**
+   * Sets or removes the instance with this name, and closes channels that are no longer allowed.
+   */
   serve(name: string, service: NamedService | undefined): void {
     if (service === undefined) this.#services.delete(name);
     else this.#services.set(name, service);
@@ -55,7 +56,7 @@ export class NamedLinks {
     }
   }
 
-  /** Ends a link that was taken. Its owner is not called. */
+  /** Closes an accepted channel. Its handler is not called. */
   close(link: LinkId): void {
     this.#open.delete(link);
     this.#links.close(link);
@@ -70,7 +71,7 @@ export class NamedLinks {
     const name = Buffer.from(message.subarray(0, maxNameBytes)).toString();
     const service = this.#services.get(name);
     if (service?.from.has(peer.nodeId) !== true) {
-      // It may be here soon, or the peer be one of those: it asks again.
+      // The instance may exist soon, or allow this peer soon. The peer retries.
       this.#links.close(link);
       return;
     }
@@ -78,30 +79,27 @@ export class NamedLinks {
   }
 }
 
-/** Where a kept link leads. */
 export interface LinkTarget {
   readonly nodeId: string;
   readonly service: string;
   readonly name: string;
 }
 
-/** What becomes of it. */
 export interface KeptLinkEvents {
-  /** It is open: messages arrive from now on. */
+  /** The channel is open, and messages can arrive from now on. */
   readonly opened: () => void;
-  /** @param message a view that is valid only during the call. */
+  /** @param message A view that is valid only during the call. */
   readonly message: (message: Uint8Array) => void;
   readonly lost: () => void;
 }
 
-/** What kept links work with. */
 export interface KeptLinkComponents {
   readonly links: Pick<Links, "open" | "send" | "refuse" | "close">;
   readonly timers: Timers;
   readonly logger: Logger;
 }
 
-/** A link to another node that is opened again whenever it is lost. */
+/** A channel to a named instance at another node. It is reopened whenever it is lost. */
 export class KeptLink {
   readonly #target: LinkTarget;
   readonly #events: KeptLinkEvents;
@@ -114,7 +112,7 @@ export class KeptLink {
     this.#target = target;
     this.#events = events;
     this.#components = components;
-    // A turn later: whoever makes it has it by then.
+    // Deferred, so that no event fires before the constructor has returned.
     this.#tryAfter(0);
   }
 
@@ -122,19 +120,19 @@ export class KeptLink {
     return this.#link !== undefined;
   }
 
-  /** @param message owned by the link from now on. @returns false: it is not open. */
+  /** Takes ownership of `message`. @returns false if the channel is not open. */
   send(message: Uint8Array): boolean {
     if (this.#link === undefined) return false;
     this.#components.links.send(this.#link, message);
     return true;
   }
 
-  /** The peer broke the protocol. */
+  /** Closes the connection, because the peer violated the protocol. */
   refuse(reason: string): void {
     if (this.#link !== undefined) this.#components.links.refuse(this.#link, reason);
   }
 
-  /** Ends it for good; nothing is told of that. */
+  /** Closes the channel permanently, without an event. */
   close(): void {
     this.#isClosed = true;
     this.#cancelTry?.();

@@ -1,6 +1,9 @@
 /**
- * Who is around: the neighbours that discovery knows, the dials that the pools ask for, the
- * sessions that come of them, and what each side says of its demands once a session is open.
+ * Joins discovery and the transport. It keeps the neighbour list, dials the nodes that services
+ * want, and exchanges demands with each connected peer.
+ *
+ * discovery/neighbour-list.ts explains discovery, and transport/frames/session-protocol.ts explains
+ * connections.
  */
 import type { PeerView } from "./peer-view.ts";
 import { type Clock, type NodeId, type Random, assertNever } from "../../runtime/pure/ports.ts";
@@ -22,16 +25,15 @@ import { Links } from "./links.ts";
 import { readSessionAnnouncement } from "./session-announcement.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
-/** Sources that name their peers all at once: the configuration, the operator. */
+/** Sources that report all their peers at once: the configuration and the operator. */
 export type NamingSource = "static" | "control";
 
-/** A peer that one of them names. */
+/** A peer that such a source reports. */
 export type NamedPeer = Omit<Sighting, "ttlMs" | "fingerprint"> & {
-  /** It is on the same machine. @default not known */
+  /** Whether the peer runs on the same host. @default unknown */
   readonly isNear?: boolean;
 };
 
-/** What the neighbourhood needs. */
 export interface NeighbourhoodComponents {
   readonly self: { readonly nodeId: NodeId; readonly incarnation: number };
   readonly transport: PeerTransport;
@@ -41,7 +43,6 @@ export interface NeighbourhoodComponents {
   readonly logger: Logger;
 }
 
-/** What it tells the node. */
 export interface NeighbourhoodEvents {
   /** Some neighbour's demands changed, or a neighbour came or went. */
   readonly demandsChanged: () => void;
@@ -50,7 +51,7 @@ export interface NeighbourhoodEvents {
   readonly dialFailed: (nodeId: NodeId) => void;
 }
 
-/** Ends of an opening that the same peer would answer again; any other may pass by itself. */
+/** Handshake failures that the same peer would repeat. Any other failure may be transient. */
 const refusals: ReadonlySet<TransportErrorCode> = new Set([
   "IDENTITY_MISMATCH",
   "NEGOTIATION_MISMATCH",
@@ -59,7 +60,7 @@ const refusals: ReadonlySet<TransportErrorCode> = new Set([
   "LIMIT_EXCEEDED",
 ]);
 
-/** Neighbours, dials and sessions of one node. */
+/** The neighbours, dials and connections of one node. */
 export class Neighbourhood {
   readonly links: Links;
   readonly #components: NeighbourhoodComponents;
@@ -69,7 +70,7 @@ export class Neighbourhood {
   readonly #dialler: EnginePump<DiallerInput, DiallerEffect>;
   readonly #sessions = new Map<NodeId, PeerSession>();
   readonly #whyNotConnected = new Map<NodeId, string>();
-  /** A dial may end with a session that the peer had dialled meanwhile, which is known already. */
+  /** A dial may resolve to a connection that the peer dialled, which is already attached. */
   readonly #attached = new WeakSet<PeerSession>();
   #ownAnnouncement: Uint8Array | undefined;
   readonly #wantedByService = new Map<string, ReadonlySet<NodeId>>();
@@ -110,30 +111,30 @@ export class Neighbourhood {
     });
   }
 
-  /** What a further source (multicast, later gossip) says. */
+  /** Passes a source's report to the neighbour list. */
   tell(input: NeighbourInput): void {
     this.#neighbours.handle(input);
   }
 
-  /** Every neighbour. */
   neighbours(): readonly Neighbour[] {
     return this.#list.neighbours();
   }
 
-  /** Open sessions, those with a data lane. */
+  /** The open connections that have their data stream. */
   sessions(): readonly PeerSession[] {
     return [...this.#sessions.values()];
   }
 
-  /** Nodes that a service wants sessions with. A session stays while one service wants its node. */
+  /** Sets the nodes that a service wants connections to. One service is enough to keep one open. */
   want(service: string, nodeIds: ReadonlySet<NodeId>): void {
     this.#wantedByService.set(service, nodeIds);
     this.#wantAll();
   }
 
   /**
-   * Takes over the peers that a source names; those it named before and does not now are forgotten.
-   * @param dialUnknown also dial those whose demands it does not tell: only a session tells them.
+   * Replaces the peers of a source. Those that it no longer names are removed.
+   * @param dialUnknown Whether to dial peers whose demands the source does not report. Only a
+   *   connection can reveal those.
    */
   configurePeers(source: NamingSource, peers: readonly NamedPeer[], dialUnknown: boolean): void {
     const named = new Set(peers.map((peer) => peer.nodeId));
@@ -149,7 +150,7 @@ export class Neighbourhood {
     this.#wantAll();
   }
 
-  /** Says over every session which demands this node holds. */
+  /** Tells all current and future connections which demands this node holds. */
   announce(encoded: Uint8Array): void {
     this.#ownAnnouncement = encoded;
     this.links.announce(encoded);
@@ -160,7 +161,7 @@ export class Neighbourhood {
     return this.#list.neighbours().map((neighbour) => this.#viewOf(neighbour));
   }
 
-  /** Dials nobody any more. Sessions end with the transport. */
+  /** Stops dialling. Connections are closed by the transport. */
   close(): void {
     this.#closed = true;
     this.#neighbours.close();
@@ -239,14 +240,16 @@ export class Neighbourhood {
     this.#whyNotConnected.delete(nodeId);
     this.#neighbours.handle({ type: "sessionOpened", nodeId, incarnation });
     this.#dialler.handle({ type: "sessionOpened", nodeId, dialled: session.dialled });
-    // First what the node makes of the end, so that links hear of it before the dialler goes on.
+    // Attach first, so that channels learn of a close before the dialler reacts to it.
     this.links.attach(session);
     session.onClosed((end) => {
       this.#lost(session, end.reason);
     });
   }
 
-  /** The data lane is there. A session that replaces another ends the links of that first. */
+  /**
+   * The data stream is open. If the connection replaces another, that one is reported down first.
+   */
   #ready(session: PeerSession): void {
     const { nodeId } = session.peer;
     if (this.#sessions.has(nodeId)) {
@@ -276,7 +279,7 @@ export class Neighbourhood {
     }
   }
 
-  /** Only for listed nodes, so that it ends with them. */
+  /** Only for listed nodes, so that the entry is deleted when the node vanishes. */
   #explain(nodeId: NodeId, reason: string): void {
     if (this.#list.neighbour(nodeId) !== undefined) this.#whyNotConnected.set(nodeId, reason);
   }
@@ -316,7 +319,7 @@ export class Neighbourhood {
   }
 }
 
-/** A queue is a candidate only when it is known which start of its node holds it. */
+/** A demand is a candidate for providers only if the incarnation of its node is known. */
 function tellsDemands({ demands, incarnation }: NamedPeer): boolean {
   return demands !== undefined && incarnation !== undefined;
 }

@@ -2,13 +2,13 @@
 export interface PeerView {
   readonly id: string;
   readonly addresses: readonly string[];
-  /** `multicast`, `static`, … */
+  /** The discovery sources that know the peer, such as `multicast` or `static`. */
   readonly sources: readonly string[];
   readonly connected: boolean;
   readonly rttMs?: number;
   readonly lanes?: number;
   readonly sentBytes?: number;
   readonly receivedBytes?: number;
-  /** Why it is not connected, one sentence. */
+  /** A sentence that says why the peer is not connected. */
   readonly notConnected?: string;
 }

@@ -1,6 +1,6 @@
 /**
- * What a node says of its demands over an open session: the same Announcement as over multicast,
- * unmarked, since the session has proven who speaks.
+ * The announcement of a node's demands over an open connection. It is the same message as in
+ * multicast, but is not signed, because the connection has authenticated the sender.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
@@ -13,13 +13,12 @@ import type { PeerIdentity, SessionCloseCode } from "./transport/ports.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { readMessage } from "../../runtime/pure/read-message.ts";
 
-/** Demands that one node may announce; docs/limits.md names it. */
+/** Listed in docs/limits.md. */
 export const maxAnnouncedDemands = 1_000;
 
-/** Of one announcement: 1,000 demands with the longest names have 92 KiB. */
+/** 1,000 demands with the longest names take 92 KiB. */
 export const maxAnnouncementBytes = 128 * 1_024;
 
-/** Who announces. */
 export interface AnnouncingNode {
   readonly clusterId: string;
   readonly namespace: string;
@@ -28,14 +27,13 @@ export interface AnnouncingNode {
 }
 
 /**
- * The demands of a peer, or how the session is to be closed. Nothing else of its announcement
- * counts: who it is the session has proven, and where it can be dialled others say.
+ * The demands of a peer, or why its connection must be closed. The rest of the announcement is not
+ * used: the connection has proved the identity, and other sources supply the endpoints.
  */
 export type SessionAnnouncement =
   | { readonly ok: true; readonly demands: readonly DemandSummary[] }
   | { readonly ok: false; readonly code: SessionCloseCode; readonly reason: string };
 
-/** @returns the bytes that every peer gets. */
 export function writeSessionAnnouncement(
   self: AnnouncingNode,
   demands: readonly DemandSummary[],
@@ -51,7 +49,7 @@ export function writeSessionAnnouncement(
   );
 }
 
-/** @param bytes may be a view that ends with the turn. */
+/** @param bytes May be a temporary view. The result does not refer to it. */
 export function readSessionAnnouncement(
   bytes: Uint8Array,
   peer: PeerIdentity,

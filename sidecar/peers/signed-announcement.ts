@@ -1,7 +1,7 @@
 /**
- * SignedAnnouncement ↔ bytes. The mark is HMAC-SHA256 cut to 16 bytes (RFC 2104 §5: at least half
- * of the hash), made with a key that is derived per namespace, so that a namespace's key, should a
- * pod ever be given only that, marks nothing in another.
+ * Signs and verifies announcements. The MAC (the field `mark`) is HMAC-SHA256, truncated to 16
+ * bytes, which is the half that RFC 2104 §5 recommends. Its key is derived for each namespace, so a
+ * pod that is given only that key cannot sign for another namespace.
  */
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { isIP } from "node:net";
@@ -16,27 +16,26 @@ import {
 import { readMessage } from "../../runtime/pure/read-message.ts";
 import { type AnnouncementRefusal, discoveryLimits } from "./discovery/index.ts";
 
-/** Layout of SignedAnnouncement that is written and understood. */
+/** The version of SignedAnnouncement that is written and accepted. */
 export const announcementVersion = 1;
 
-/** Bytes of a mark. */
 const markBytes = 16;
 const nothing = new Uint8Array(0);
 
-/** What announcements of one namespace are marked and checked with. */
+/** The key that signs and verifies the announcements of one namespace. */
 export interface AnnouncementKey {
   readonly clusterId: string;
   readonly namespace: string;
-  /** HMAC-SHA256(clusterKey, "announcement/" + namespace), 32 bytes; a secret. */
+  /** HMAC-SHA256(clusterKey, "announcement/" + namespace), 32 bytes. It is a secret. */
   readonly key: Uint8Array;
 }
 
-/** An announcement that may be judged further, or why not. */
+/** An announcement with a valid MAC, or the reason why it was refused. */
 export type OpenedAnnouncement =
   | { readonly ok: true; readonly announcement: Announcement }
   | { readonly ok: false; readonly reason: AnnouncementRefusal };
 
-/** Derives a namespace's key. @param clusterKey secret of the cluster, 32 bytes. */
+/** Derives the key of a namespace. @param clusterKey The cluster's secret, 32 bytes. */
 export function announcementKey(
   clusterKey: Uint8Array,
   clusterId: string,
@@ -46,10 +45,7 @@ export function announcementKey(
   return { clusterId, namespace, key };
 }
 
-/**
- * Encodes and marks an announcement.
- * @returns one packet. `makePackets` keeps it within 1,200 bytes.
- */
+/** Encodes and signs an announcement as one packet. `makePackets` keeps it within 1,200 bytes. */
 export function signAnnouncement(announcement: Announcement, key: AnnouncementKey): Uint8Array {
   const bytes = toBinary(AnnouncementSchema, announcement);
   return toBinary(
@@ -63,11 +59,9 @@ export function signAnnouncement(announcement: Announcement, key: AnnouncementKe
 }
 
 /**
- * Decodes and checks a packet: size, bytes, version, mark, cluster, namespace. Of one without a
- * sound mark no more is read than where it says that it comes from: the packet of another cluster
- * has another mark, and would otherwise always look like a forgery.
- * @param bytes from anybody.
- * @returns never throws.
+ * Decodes an untrusted packet, and checks its size, format, version, MAC, cluster and namespace. It
+ * never throws. If the MAC is wrong, only the claimed origin is read: a packet of another cluster
+ * has another key, and would otherwise be reported as a forgery.
  */
 export function openAnnouncement(bytes: Uint8Array, key: AnnouncementKey): OpenedAnnouncement {
   if (bytes.length > discoveryLimits.packetBytes) return refused("OVERSIZE");
@@ -85,13 +79,11 @@ export function openAnnouncement(bytes: Uint8Array, key: AnnouncementKey): Opene
   return announcement === undefined ? refused("BAD_MARK") : { ok: true, announcement };
 }
 
-/** Where an announcement comes from. */
 type Origin = Pick<Announcement, "clusterId" | "namespace">;
 
 /**
- * Where a packet says that it comes from. Nothing proves it: only who has the namespace's key can.
- * @param bytes from anybody.
- * @returns undefined when it is not an announcement.
+ * Reads the origin that an untrusted packet claims. Verifying it would take the namespace's key.
+ * @returns undefined if the packet is not an announcement.
  */
 export function announcedOrigin(bytes: Uint8Array): Origin | undefined {
   const signed = signedParts(bytes);
@@ -99,9 +91,9 @@ export function announcedOrigin(bytes: Uint8Array): Origin | undefined {
 }
 
 /**
- * What a route is found by: the first 8 bytes of SHA-256 over the three names, each ended by a zero
- * byte (no name holds one, so no two routes run together).
- * @returns read little-endian, so that the bytes on the wire (fixed64) are the hash's own.
+ * Identifies a route: the first 8 bytes of SHA-256 over the three names, each followed by a zero
+ * byte. Names contain no zero byte, so the input is unambiguous. The bytes are read little-endian,
+ * so that the fixed64 on the wire has them in their original order.
  */
 export function routeHash(namespace: string, request: string, response: string): bigint {
   const hash = createHash("sha256");
@@ -129,10 +121,9 @@ function originOf(announcement: Uint8Array): Origin | undefined {
 }
 
 /**
- * The first fields of a message, as they are written: in order, each once. Anybody can send packets
- * to the group without end, and a decoder takes a hundred times as long for the dearest of them.
- * @returns the fields' values, undefined for each that is absent; undefined instead of the list
- *   when the bytes are no message.
+ * Reads the first `count` fields of a message, which must be in order and occur once. Anybody can
+ * flood the group with packets, and a full decoder takes a hundred times as long on the worst ones.
+ * @returns the values, with undefined for absent fields, or undefined if the bytes are malformed.
  */
 function firstFields(
   bytes: Uint8Array,
@@ -155,7 +146,7 @@ function firstFields(
 function decodeAnnouncement(bytes: Uint8Array): Announcement | undefined {
   try {
     const announcement = readMessage(AnnouncementSchema, bytes);
-    // A host name would be looked up. That may take long, and other look-ups wait behind it.
+    // Host names are refused: a DNS lookup can be slow, and would block other lookups.
     return announcement.addresses.every((it) => isIP(it) !== 0) ? announcement : undefined;
   } catch {
     return undefined;

@@ -1,7 +1,3 @@
-/**
- * The sidecar's end: one connection to the agent of its machine, opened again when it is lost. When
- * to do what is decided by `AgentLink`; here is the socket.
- */
 import { connect, type TLSSocket } from "node:tls";
 import { AgentLink, type AgentLinkEffect, type AgentLinkInput } from "../discovery/index.ts";
 import { assertNever, type Clock, type Random } from "../../../runtime/pure/ports.ts";
@@ -16,14 +12,12 @@ import { packetFrame, PacketReader } from "./packet-frames.ts";
 export type { AgentSecurity } from "./agent-security.ts";
 import { destroyOnError } from "../../../runtime/destroy-on-error.ts";
 
-/** Where an agent listens. */
 export interface AgentPlace {
-  /** IP address or host name; in a pod, status.hostIP. */
+  /** An IP address or a host name. In a pod, it is status.hostIP. */
   readonly host: string;
   readonly port: number;
 }
 
-/** What a connection works with. */
 export interface AgentConnectionComponents {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -32,15 +26,17 @@ export interface AgentConnectionComponents {
   readonly metrics: Handles<(typeof agentMetrics)["declarations"]>;
 }
 
-/** What a connection tells. */
 export interface AgentConnectionEvents {
-  /** The agent gave a packet. @param bytes may be kept. */
+  /** A packet has arrived from the agent. The receiver may retain `bytes`. */
   readonly packet: (bytes: Uint8Array) => void;
-  /** It is connected, again or for the first time: announce. */
+  /** The connection has opened or reopened, so the node should announce itself. */
   readonly up: () => void;
 }
 
-/** A connection to one agent. */
+/**
+ * A sidecar's connection to the discovery agent of its host, which is reopened when it is lost.
+ * This class owns the socket, and `AgentReconnector` makes the decisions.
+ */
 export class AgentConnection {
   readonly #place: AgentPlace;
   readonly #components: AgentConnectionComponents;
@@ -49,7 +45,7 @@ export class AgentConnection {
   readonly #pump: EnginePump<AgentLinkInput, AgentLinkEffect>;
   #security: AgentSecurity;
   #socket: TLSSocket | undefined;
-  /** Why the last one ended: told once, not at each try. */
+  /** The last reason that was logged, so that retries do not repeat it. */
   #told = "";
 
   constructor(
@@ -71,12 +67,12 @@ export class AgentConnection {
     });
   }
 
-  /** Begins to connect; returns at once. */
+  /** Starts connecting, and returns at once. */
   start(): void {
     this.#pump.handle({ type: "start" });
   }
 
-  /** Hands a packet over, if the agent is there and reads; else it is dropped, as by a network. */
+  /** Sends a packet. Like UDP, it is dropped if the agent is unavailable or reads too slowly. */
   send(packet: Uint8Array): void {
     const socket = this.#socket;
     if (socket === undefined || !this.#link.isOpen) return;
@@ -85,12 +81,12 @@ export class AgentConnection {
     this.#components.metrics.packetsSent.inc({});
   }
 
-  /** Proves and checks by these from the next connection on. */
+  /** Uses these credentials from the next connection on. */
   updateSecurity(security: AgentSecurity): void {
     this.#security = security;
   }
 
-  /** Ends it, once what was handed over is written; nothing is opened any more. */
+  /** Closes the connection after pending packets are written, and stops reconnecting. */
   stop(): void {
     this.#pump.handle({ type: "stop" });
     this.#pump.close();
@@ -119,8 +115,8 @@ export class AgentConnection {
       host,
       port,
       ...tlsOptionsOf(this.#security),
-      // Its certificate must carry this name, whatever address was dialled: those of sidecars come
-      // from the same authority and carry none.
+      // The agent's certificate must have this name, whatever address was dialled. Certificates of
+      // sidecars come from the same CA, but lack the name.
       servername: serverNameOfRole(discoveryAgentRole),
     });
     destroyOnError(socket);
@@ -173,7 +169,7 @@ export class AgentConnection {
     this.#components.metrics.connected.set({}, 0);
     if (socket === undefined) return;
     if (reason === "STOPPED" && !socket.connecting) {
-      // The goodbye that was handed over still goes out; a reader that holds it back is left.
+      // Let the goodbye go out, but do not wait long for an agent that does not read.
       this.#components.timers.after(endMs, () => socket.destroy());
       socket.end(() => socket.destroy());
       return;
@@ -198,5 +194,5 @@ export class AgentConnection {
   }
 }
 
-/** Time that a goodbye gets. */
+/** How long the goodbye may take to be written. */
 const endMs = 500;

@@ -1,4 +1,4 @@
-/** With what each end proves itself, and how it reads who is at the other. */
+/** Mutual TLS between a sidecar and its discovery agent. */
 import { constants } from "node:crypto";
 import { createSecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { type CertificateName, nameInSubjectAltName } from "../../../runtime/certificate-name.ts";
@@ -6,15 +6,15 @@ import { realWallClock, type Timers } from "../../../runtime/index.ts";
 import { AgentError } from "./agent-error.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 
-/** Certificate, key and authorities of one end, and the cluster that they are of. */
+/** The certificate, key and CAs of one side, and its cluster. */
 export interface AgentSecurity {
-  /** Both ends must be of this cluster. */
+  /** Both sides must belong to this cluster. */
   readonly clusterId: string;
-  /** PEM texts. The key is a secret. */
+  /** PEM strings. The key is a secret. */
   readonly secureContext: Readonly<Pick<SecureContextOptions, "ca" | "cert" | "key">>;
 }
 
-/** The options of TLS on either side. */
+/** The TLS options for either side. */
 export function tlsOptionsOf({ secureContext }: AgentSecurity) {
   const { ca, cert, key } = secureContext;
   return {
@@ -22,14 +22,14 @@ export function tlsOptionsOf({ secureContext }: AgentSecurity) {
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
     minVersion: "TLSv1.3",
-    // A resumed connection would be taken without a look at the end of the sidecar's certificate.
+    // A resumed TLS session would skip the expiry check of the sidecar's certificate.
     secureOptions: constants.SSL_OP_NO_TICKET,
   } as const;
 }
 
 /**
- * Checks that the parts fit together and that somebody vouches for the other end: without an
- * authority Node would ask the public ones.
+ * Checks that the credentials fit together and include a CA. Without one, Node would trust the
+ * public CAs.
  * @throws {AgentError} `CREDENTIALS_INVALID`.
  */
 export function checkSecurity(security: AgentSecurity): void {
@@ -46,16 +46,15 @@ export function checkSecurity(security: AgentSecurity): void {
   }
 }
 
-/** Who is at the other end. */
+/** The identity of the other side. */
 export interface AgentPeer extends CertificateName {
-  /** Wall clock, ms since 1970, at which its certificate ends. */
+  /** When its certificate expires, in Unix time. */
   readonly notAfterMs: number;
 }
 
-/** @returns who is at the other end; undefined when its certificate names no node. */
+/** @returns the identity of the other side, or undefined if its certificate names no node. */
 export function peerOf(socket: TLSSocket): AgentPeer | undefined {
-  // Without a certificate Node gives an empty object, and null when the connection was reset,
-  // whatever its type says.
+  // Despite its type, Node returns an empty object without a certificate, and null after a reset.
   const certificate: Partial<ReturnType<TLSSocket["getPeerCertificate"]>> | null =
     socket.getPeerCertificate();
   const { subjectaltname, valid_to } = certificate ?? {};
@@ -64,7 +63,7 @@ export function peerOf(socket: TLSSocket): AgentPeer | undefined {
   return name && { ...name, notAfterMs: Date.parse(valid_to) };
 }
 
-/** Calls back when the certificate of the other end ends, unless the connection ended before. */
+/** Calls back when the certificate of the other side expires, unless the socket closes first. */
 export function atCertificateEnd(
   connection: {
     readonly peer: AgentPeer;
@@ -77,7 +76,7 @@ export function atCertificateEnd(
   const look = (): void => {
     const leftMs = peer.notAfterMs - realWallClock.nowEpochMs();
     if (leftMs <= 0) onEnd();
-    // A time that is too long for a timer is shortened by it: then there is another look.
+    // Timers shorten very long delays, so check again when the timer fires.
     else cancel = timers.after(leftMs, look);
   };
   let cancel = timers.after(0, look);

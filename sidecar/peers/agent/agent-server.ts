@@ -1,7 +1,3 @@
-/**
- * The agent's end: a listener over mutual TLS, one connection per sidecar. What becomes of packets
- * is decided by `PacketRelay`; here are the sockets.
- */
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
@@ -24,7 +20,6 @@ import type { agentServerMetrics } from "./metrics.ts";
 import { packetFrame, PacketReader, signOfLifeFrame } from "./packet-frames.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 
-/** What a server works with. */
 export interface AgentServerComponents {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -40,10 +35,13 @@ interface Connection {
   isPaused: boolean;
 }
 
-/** Why a connection ended before its sidecar had proved who it is; a value of the counter. */
+/** Why a connection was refused before authentication. Also a label value in metrics. */
 type Refusal = "TOO_MANY_SOCKETS" | "HANDSHAKE" | "NO_NODE" | "OTHER_CLUSTER";
 
-/** The listener of an agent. */
+/**
+ * The listener of a discovery agent, with one mutual-TLS connection for each sidecar. This class
+ * owns the sockets, and `PacketRelay` decides what happens to packets.
+ */
 export class AgentServer {
   readonly #components: AgentServerComponents;
   readonly #server: Server;
@@ -107,7 +105,7 @@ export class AgentServer {
     return address;
   }
 
-  /** A packet came from the network: the sidecars of its namespace get it. */
+  /** Passes a packet from the network to the sidecars of its namespace. */
   heard(bytes: Uint8Array): void {
     this.#components.metrics.packets.inc({ from: "network" });
     const origin = announcedOrigin(bytes);
@@ -116,8 +114,8 @@ export class AgentServer {
   }
 
   /**
-   * Proves and checks by these from the next handshake on; connections stay.
-   * @throws {AgentError} `CREDENTIALS_INVALID`; then everything stays as it was.
+   * Uses these credentials from the next handshake on. Open connections stay.
+   * @throws {AgentError} `CREDENTIALS_INVALID`, in which case nothing changes.
    */
   updateSecurity(security: AgentSecurity): void {
     checkSecurity(security);
@@ -125,7 +123,7 @@ export class AgentServer {
     this.#server.setSecureContext(tlsOptionsOf(security));
   }
 
-  /** Ends every connection and stops listening. */
+  /** Closes all connections and stops listening. */
   async close(): Promise<void> {
     this.#pump.close();
     const closed = once(this.#server, "close");
@@ -135,14 +133,14 @@ export class AgentServer {
   }
 
   #secured(socket: TLSSocket): void {
-    // A reset connection is an end like any other; without a listener it would end the process.
+    // A reset is a normal way to close, but without a listener it would crash the process.
     socket.on("error", () => undefined);
     const peer = peerOf(socket);
     if (peer === undefined) return this.#refuse("NO_NODE", socket, "its certificate names no node");
     if (peer.clusterId !== this.#security.clusterId) {
       return this.#refuse("OTHER_CLUSTER", socket, `it belongs to cluster ${peer.clusterId}`);
     }
-    // The relay bounds how many sidecars there are, and has one connection of each.
+    // From here on, the relay limits the number of sidecars, with one connection for each.
     this.#sockets.exempt(socket);
     this.#lastId += 1;
     const id = this.#lastId;
@@ -236,7 +234,7 @@ export class AgentServer {
     this.#pump.handle({ type: "closed", connection: id });
   }
 
-  /** Anybody may come here, so it is counted, and a line only for who looks closely. */
+  /** Anybody can cause a refusal, so it is counted, but logged only at debug level. */
   #refuse(reason: Refusal, socket: TLSSocket, detail: string): void {
     this.#components.metrics.refused.inc({ reason });
     const address = socket.remoteAddress ?? "";

@@ -1,9 +1,9 @@
 /**
- * The way between a sidecar and the discovery agent of its machine: signed announcements as
- * length-prefixed frames over mutual TLS. Entries: `AgentServer` (the agent's end) and
- * `AgentConnection` (the sidecar's). What to do is decided in `sidecar/peers/discovery`
- * (`PacketRelay`, `AgentLink`).
- * Invariant: nobody here looks into a packet; both ends have proved who they are before one passes.
+ * The connection between a sidecar and the discovery agent of its host: signed announcements in
+ * length-prefixed frames over mutual TLS. `AgentServer` is the agent's side, and `AgentConnection`
+ * the sidecar's. `PacketRelay` and `AgentReconnector` in sidecar/peers/discovery make the
+ * decisions. No packet passes before both sides are authenticated, and nothing here verifies a
+ * packet.
  */
 export {
   AgentConnection,

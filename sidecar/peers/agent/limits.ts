@@ -1,9 +1,10 @@
-/** Bounds of sockets between sidecars and their agent; each is in docs/limits.md. */
+/** The limits of connections between sidecars and their agent, listed in docs/limits.md. */
 export const agentLimits = {
-  /** Connections at once on which no sidecar has proved itself yet. */
+  /** The number of connections that are not authenticated yet. */
   unprovenSockets: 512,
-  /** A handshake that takes longer has failed. */
   handshakeTimeoutMs: 5_000,
-  /** A reader for whom more bytes wait is cut off: it reads too slowly, or not at all. */
+  /**
+   * With more than this buffered, the agent disconnects the reader, and a sidecar drops packets.
+   */
   waitingBytes: 256 * 1_024,
 } as const;

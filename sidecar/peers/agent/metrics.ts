@@ -1,7 +1,6 @@
-/** Metrics of discovery by agent: the sidecar's, and the agent's own. */
 import { declareMetrics } from "../../../runtime/index.ts";
 
-/** Of a sidecar. Declared here, registered where the process is wired. */
+/** The metrics of a sidecar's connection to its discovery agent. */
 export const agentMetrics = declareMetrics("sidecar/peers/agent", {
   connected: {
     kind: "gauge",
@@ -35,7 +34,7 @@ export const agentMetrics = declareMetrics("sidecar/peers/agent", {
   },
 });
 
-/** Of the agent's process. */
+/** The metrics of the discovery agent. */
 export const agentServerMetrics = declareMetrics("sidecar/peers/agent", {
   sidecars: {
     kind: "gauge",

@@ -1,26 +1,26 @@
 /**
- * Packets as the frames that peers use (`sidecar/peers/transport/frames/frame.ts`), on channel 0: a
- * packet is a `message`, a sign of life a `ping` that nobody answers. Frames of other types are
- * skipped, so that a newer end may send more. Chosen over HTTP/2, which Node has too: frames need
- * one decoder whose bounds and hostile inputs are tested already, and a slow reader shows at its
- * socket instead of behind windows.
+ * Packets travel in the frames that peers use (sidecar/peers/transport/frames/frame.ts), on channel
+ * 0. A packet is a `message`, and a heartbeat is a `ping` that is not answered. Other types are
+ * skipped, so that a newer version can add some.
+ *
+ * We chose this over HTTP/2, because the frame decoder is already tested against hostile input, and
+ * a slow reader shows at its socket instead of being hidden by flow control.
  */
 import { discoveryLimits } from "../discovery/index.ts";
 import { frameType, lengthBytes, writeU32 } from "../transport/frames/frame.ts";
 import { FrameDecoder } from "../transport/frames/frame-decoder.ts";
 
-/** Type and channel. */
+/** The type and the channel. */
 const headBytes = 2;
 const maxFrameBytes = headBytes + discoveryLimits.packetBytes;
 
-/** What a reader tells. */
 export interface PacketReaderEvents {
-  /** @param bytes a copy: may be kept. */
+  /** @param bytes A copy, which the receiver may retain. */
   readonly packet: (bytes: Uint8Array) => void;
   readonly signOfLife: () => void;
 }
 
-/** Cuts a byte stream into packets. */
+/** Splits a byte stream into packets. */
 export class PacketReader {
   readonly #decoder: FrameDecoder;
 
@@ -38,20 +38,18 @@ export class PacketReader {
   }
 
   /**
-   * Takes the next bytes; never throws for what is in them.
-   * @returns why the connection is to be ended, a clause; undefined while all is well.
+   * Decodes the next chunk. Invalid input never throws.
+   * @returns the reason why the connection must be closed, if there is one.
    */
   push(chunk: Uint8Array): string | undefined {
     return this.#decoder.push(chunk)?.reason;
   }
 }
 
-/** A packet as a frame. */
 export function packetFrame(bytes: Uint8Array): Uint8Array {
   return frame(frameType.message, bytes);
 }
 
-/** A sign of life as a frame. */
 export function signOfLifeFrame(): Uint8Array {
   return frame(frameType.ping, new Uint8Array(0));
 }

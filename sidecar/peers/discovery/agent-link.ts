@@ -1,50 +1,47 @@
 /**
- * The sidecar's end of the way to the discovery agent of its machine: when to connect, and when a
- * connection counts as dead. An agent is a convenience: while it is away nothing waits for it.
+ * Decides when a sidecar connects to the discovery agent of its host, and when that connection
+ * counts as dead. The agent is optional: nothing waits for it while it is unavailable.
  *
- * States, and what leaves them:
- * - `stopped`: before `start` and after `stop`. → `connecting`.
- * - `waiting` until a time. → `connecting` when it has come.
- * - `connecting` until a time. → `open`; → `waiting` when it failed or took too long.
- * - `open` until a silence is too long. → `waiting` when it ends.
- * Full jitter: AWS Architecture Blog, Exponential Backoff And Jitter.
+ * States:
+ * - `stopped`: before `start` and after `stop`. `start` leads to `connecting`.
+ * - `waiting`: backs off, and then goes to `connecting`.
+ * - `connecting`: goes to `open`, or to `waiting` on a failure or timeout.
+ * - `open`: goes to `waiting` when the connection ends or the agent is silent for too long.
+ *
+ * The backoff has full jitter (AWS Architecture Blog, "Exponential Backoff And Jitter").
  */
 import { assertNever, type Random } from "../../../runtime/pure/ports.ts";
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
-/** Times of the link; each is in docs/limits.md. */
+/** Listed in docs/limits.md. */
 export const agentLinkLimits = {
-  /** A connection that is not there by then has failed. */
   connectTimeoutMs: 5_000,
-  /** An agent that gives no sign of life for so long is gone: three of its signs were missed. */
+  /** An agent that sends nothing for this long has missed three heartbeats, and counts as dead. */
   silenceMs: 30_000,
-  /** Failed connections wait at random within a bound that doubles from here … */
+  /** The delay after a failure is random, up to a limit that starts here and doubles. */
   backoffInitialMs: 500,
-  /** … to here. */
   backoffMaxMs: 30_000,
-  /** A connection that held for this long was good: its loss begins at the first backoff again. */
+  /** A connection that has lasted this long resets the backoff. */
   steadyAfterMs: 10_000,
 } as const;
 
-/** Everything the link may be told. */
 export type AgentLinkInput =
   | { readonly type: "start" }
-  /** Both ends have proved who they are. */
+  /** Both sides are authenticated. */
   | { readonly type: "opened" }
-  /** Anything came. */
+  /** Data has arrived. */
   | { readonly type: "heard" }
   /** The connection failed or ended. */
   | { readonly type: "ended" }
-  /** Nothing is opened any more. */
+  /** Closes the connection and stops reconnecting. */
   | { readonly type: "stop" };
 
-/** Everything it asks the outside to do. */
 export type AgentLinkEffect =
-  /** Answered by `opened` or `ended`. */
+  /** Answer with `opened` or `ended`. */
   | { readonly type: "connect" }
-  /** Close it; `ended` is not expected (one is harmless). */
+  /** Close the connection. No `ended` is expected, but one is harmless. */
   | { readonly type: "close"; readonly reason: "TIMEOUT" | "SILENT" | "STOPPED" }
-  /** Announcements can go out; those of others may have been missed. */
+  /** Announcements can be sent now. Those of other nodes may have been missed. */
   | { readonly type: "up" };
 
 type State =
@@ -53,7 +50,6 @@ type State =
   | { readonly type: "connecting"; readonly untilMs: number }
   | { readonly type: "open"; readonly sinceMs: number; silentAtMs: number };
 
-/** Decides about connections to one agent. */
 export class AgentLink {
   readonly #random: Random;
   #state: State = { type: "stopped" };
@@ -63,12 +59,11 @@ export class AgentLink {
     this.#random = random;
   }
 
-  /** True while packets can be handed to the agent. */
+  /** Whether packets can be sent to the agent. */
   get isOpen(): boolean {
     return this.#state.type === "open";
   }
 
-  /** Takes one input. */
   handle(input: AgentLinkInput, nowMs: number): AgentLinkEffect[] {
     const state = this.#state;
     switch (input.type) {
@@ -92,14 +87,14 @@ export class AgentLink {
     }
   }
 
-  /** When `advance` is due; Infinity when stopped. */
+  /** When `advance` is due. Infinity when stopped. */
   nextDeadlineMs(): number {
     const state = this.#state;
     if (state.type === "stopped") return Infinity;
     return state.type === "open" ? state.silentAtMs : state.untilMs;
   }
 
-  /** Does what is due; extra calls are harmless. */
+  /** Handles timeouts. Extra calls are harmless. */
   advance(nowMs: number): AgentLinkEffect[] {
     if (nowMs < this.nextDeadlineMs()) return [];
     if (this.#state.type === "waiting") return this.#connect(nowMs);

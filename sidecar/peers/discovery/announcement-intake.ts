@@ -1,11 +1,3 @@
-/**
- * Decides which announcements are believed and puts the packets of a round together. What arrives
- * here has the right size, version, cluster, namespace and mark
- * (`sidecar/peers/signed-announcement.ts`).
- *
- * Believed once: each (node, incarnation) has a window of sequences. The first packet heard of a
- * start is held against the clock instead, since a recorded one would pass an empty window.
- */
 import type {
   Announcement,
   DemandSummary,
@@ -16,7 +8,6 @@ import type { AnnouncementRefusal } from "./refusal.ts";
 import { ReplayWindow } from "./replay-window.ts";
 import { demandKey, type Endpoint, type Sighting } from "./sighting.ts";
 
-/** What became of an announcement. */
 export type IntakeResult =
   | { readonly type: "refused"; readonly reason: AnnouncementRefusal }
   /** Our own packet, looped back. */
@@ -25,49 +16,52 @@ export type IntakeResult =
   | {
       readonly type: "heard";
       readonly sighting: Sighting & { readonly incarnation: Incarnation };
-      /** True for a node, or a start of it, that was unknown or silent for longer than its ttl. */
+      /** True if the node is unknown, has restarted, or was silent for longer than its TTL. */
       readonly isNew: boolean;
     };
 
-/** A packet as it arrived. */
 export interface ReceivedAnnouncement {
   readonly announcement: Announcement;
-  /** Source address of the packet; an IPv6 link-local one with its zone. Unproven. */
+  /** The unauthenticated source address. An IPv6 link-local one includes its zone. */
   readonly fromAddress: string;
-  /** This node's date when it arrived, ms since 1970. */
+  /** This node's wall clock when the packet arrived. */
   readonly receivedAtEpochMs: number;
 }
 
-/** What is remembered of a sender. */
+/** The state that is kept for each sender. */
 interface Sender {
   readonly incarnation: Incarnation;
   readonly window: ReplayWindow;
-  /** Sequence of the first packet of the newest round. */
+  /** The sequence number of the first packet of the newest round. */
   roundFirst: number;
-  /** Packets of that round so far, by index. */
+  /** The indexes of the packets of that round that have arrived. */
   roundParts: Set<number>;
-  /** Keys of the demands in them that are believed. */
+  /** The keys of the accepted demands in those packets. */
   roundDemands: Set<string>;
   demands: Map<string, DemandSummary>;
   heardAtMs: number;
   ttlMs: number;
 }
 
-/** Believes each announcement once. */
+/**
+ * Rejects invalid and replayed announcements, and merges the packets of a round.
+ * signed-announcement.ts has already checked their size, version, cluster, namespace and MAC.
+ * neighbour-list.ts explains the protocol.
+ */
 export class AnnouncementIntake {
   readonly #nodeId: NodeId;
   readonly #incarnation: Incarnation;
   readonly #replayWindowMs: number;
   readonly #senders = new Map<NodeId, Sender>();
 
-  /** @param own.replayWindowMs greatest difference of clocks for the first packet of a start. */
+  /** @param own.replayWindowMs The clock skew allowed for the first packet of an incarnation. */
   constructor(own: { nodeId: NodeId; incarnation: Incarnation; replayWindowMs: number }) {
     this.#nodeId = own.nodeId;
     this.#incarnation = own.incarnation;
     this.#replayWindowMs = own.replayWindowMs;
   }
 
-  /** Judges one packet; the checks come in the order of `announcementRefusals`. */
+  /** Validates one packet. The checks run in the order of `announcementRefusals`. */
   take(received: ReceivedAnnouncement, nowMs: number): IntakeResult {
     const { announcement } = received;
     if (!isWithinBounds(announcement)) return refused("MALFORMED");
@@ -94,7 +88,7 @@ export class AnnouncementIntake {
     sender.ttlMs = announcement.ttlMs;
     if (announcement.goodbye) {
       sender.demands.clear();
-      // Silent from now on: whatever it says next is news.
+      // Treat the node as expired, so that its next announcement counts as new.
       sender.heardAtMs = -Infinity;
       return { type: "goodbye", nodeId: announcement.nodeId, incarnation };
     }
@@ -102,7 +96,7 @@ export class AnnouncementIntake {
     return { type: "heard", isNew, sighting: sightingOf(received, incarnation, sender) };
   }
 
-  /** Forgets senders whose packets would be refused by the time window anyway. */
+  /** Forgets senders whose recorded packets would fail the clock check anyway. */
   sweep(nowMs: number): void {
     for (const [nodeId, sender] of this.#senders) {
       const keptMs = 2 * this.#replayWindowMs + sender.ttlMs;
@@ -141,12 +135,12 @@ function refused(reason: AnnouncementRefusal): IntakeResult {
 }
 
 /**
- * Demands of a packet count at once. A demand that is gone is dropped when a round has come in
- * whole: until then it could stand in the packet that is missing.
+ * Adds the demands of a packet at once. A demand that is no longer announced is removed only when a
+ * round is complete, because until then it could be in a missing packet.
  */
 function mergeRound(sender: Sender, announcement: Announcement): void {
   const first = Number(announcement.sequence) - announcement.packetIndex;
-  // A late packet of an older round would bring back counts, or demands, that have changed since.
+  // A late packet of an older round would restore outdated counts or demands.
   if (first < sender.roundFirst) return;
   if (first > sender.roundFirst) {
     sender.roundFirst = first;
@@ -180,8 +174,8 @@ function sightingOf(received: ReceivedAnnouncement, incarnation: Incarnation, se
 }
 
 /**
- * The source address is where the packet got through, so it comes first; but it is unproven, so it
- * counts only when the marked announcement names it too, or names none at all.
+ * Puts the source address first, because the packet got through from there. That address is not
+ * authenticated, so it is used only if the signed announcement names it too, or names no address.
  */
 function endpointsOf(announcement: Announcement, fromAddress: string): Endpoint[] {
   const { addresses, sessionPort: port } = announcement;
@@ -195,7 +189,7 @@ function endpointsOf(announcement: Announcement, fromAddress: string): Endpoint[
 const addressPattern = /^[-A-Za-z0-9.:%_]+$/;
 const namePattern = /^[-A-Za-z0-9.]+$/;
 
-/** The mark proves who wrote it, not that it is sound: an older version may have other bounds. */
+/** The MAC does not prove that the content is valid: another version may have other limits. */
 function isWithinBounds(a: Announcement): boolean {
   const limits = discoveryLimits;
   const portOk = a.sessionPort <= 65_535 && (a.goodbye || a.sessionPort > 0);
@@ -217,7 +211,7 @@ function isWithinBounds(a: Announcement): boolean {
   );
 }
 
-/** Whether a text can be the name of a node or a demand. */
+/** Whether a string is a valid name for a node or a demand. */
 export function isName(name: string): boolean {
   return name.length <= discoveryLimits.nameLength && namePattern.test(name);
 }

@@ -1,6 +1,6 @@
 /**
- * Cuts what a node announces into packets. Each is whole: it names the node, its addresses and a
- * part of its demands, so that a lost packet costs only those demands until the next round.
+ * Splits a node's announcement into packets. Each packet is self-contained: it has the node, its
+ * addresses and some of its demands. A lost packet delays only those demands, until the next round.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
@@ -11,7 +11,7 @@ import {
 } from "../../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import { discoveryLimits } from "./discovery-limits.ts";
 
-/** What every packet of a round says. */
+/** The fields that every packet of a round contains. */
 export interface AnnouncedNode {
   readonly clusterId: string;
   readonly namespace: string;
@@ -19,21 +19,22 @@ export interface AnnouncedNode {
   readonly incarnation: number;
   readonly addresses: readonly string[];
   readonly sessionPort: number;
-  /** SHA-256 of the leaf certificate, 32 bytes; empty when there is none. */
+  /** SHA-256 of the leaf certificate, 32 bytes. Empty if there is none. */
   readonly fingerprint: Uint8Array;
   readonly ttlMs: number;
 }
 
-/** Of SignedAnnouncement: version 2, length of the announcement 3, mark 18 bytes. */
+/** The overhead of SignedAnnouncement: version (2), length of the announcement (3), MAC (18). */
 const envelopeBytes = 2 + 3 + 18;
-/** Greatest encoding of what is filled in later: sequence, send time, packet index and count. */
+/**
+ * The maximum size of the fields that are set later: sequence, send time, packet index and count.
+ */
 const laterBytes = 11 + 11 + 3 + 3;
 
 /**
- * Makes the packets of one round.
- * @param firstSequence of the first packet; the others follow on. `sentAtMs` stays 0: the sender's
- *   date is put in when the packet is marked.
- * @returns 1 … 256 packets; demands beyond the bound are left out, last ones first.
+ * Builds the packets of one round. `sentAtMs` stays 0 until a packet is signed.
+ * @param firstSequence The sequence number of the first packet. The others follow consecutively.
+ * @returns 1 to 256 packets. If there are too many demands, the last ones are left out.
  */
 export function makePackets(
   node: AnnouncedNode,
@@ -52,7 +53,7 @@ export function makePackets(
   );
 }
 
-/** The packet that says goodbye. */
+/** Builds the packet that announces a shutdown. */
 export function makeGoodbye(node: AnnouncedNode, sequence: number): Announcement {
   return create(AnnouncementSchema, {
     ...fixedPart(node),
@@ -86,7 +87,7 @@ function splitDemands(demands: readonly DemandSummary[], roomBytes: number): Dem
   let leftBytes = roomBytes;
   for (const demand of demands.slice(0, discoveryLimits.demandsPerNode)) {
     const body = toBinary(DemandSummarySchema, demand).length;
-    // Tag, length (a summary is shorter than 128 bytes), body.
+    // Tag, length and body. A summary is normally shorter than 128 bytes.
     const sizeBytes = 1 + (body < 128 ? 1 : 2) + body;
     if (sizeBytes > roomBytes) continue;
     if (sizeBytes > leftBytes) {

@@ -1,12 +1,15 @@
 /**
- * When this node announces itself, and what it makes of the announcements of others.
+ * Decides when this node announces itself, and passes received announcements through validation.
+ * neighbour-list.ts explains the protocol.
  *
- * A round (one packet, or several when the demands do not fit) goes out at start, once more after
- * 50–150 ms (others may have been about to listen), and then every period, jittered. Beyond that at
- * once when a new node is heard, when the addresses change, and when the demands change materially.
- * Such extra rounds keep 20 ms from the round before, so that a node that starts among many answers
- * all their answers with one, and share a bucket of 5, refilled by 5 a second; what comes too soon
- * is one round later. 1,000 nodes that start together cannot answer each other into a storm.
+ * A *round* is one packet, or several if the demands do not fit into one. A round is sent at start,
+ * again after 50–150 ms for nodes that were about to listen, and then once per period with jitter.
+ * An extra round is sent when a new node is heard, the addresses change, or the demands change
+ * materially.
+ *
+ * Extra rounds are rate-limited, so that 1,000 nodes that start together cannot cause a storm. They
+ * use a token bucket (5 tokens, 5 a second) and wait 20 ms after the previous round, so a starting
+ * node answers many responses with one round. A round that comes too early is delayed.
  */
 import type {
   Announcement,
@@ -30,30 +33,27 @@ import {
   type Sighting,
 } from "./sighting.ts";
 
-/** Who announces. */
 export interface AnnouncerOptions extends Omit<AnnouncedNode, "ttlMs"> {
-  /** Time between rounds. @default 5,000 */
+  /** The interval between rounds. @default 5,000 */
   readonly periodMs?: number;
-  /** Greatest difference of two nodes' dates. @default 60,000 */
+  /** The maximum clock skew between two nodes. @default 60,000 */
   readonly replayWindowMs?: number;
 }
 
-/** Everything the announcer may be told. */
 export type AnnouncerInput =
   | { readonly type: "start" }
-  /** The interfaces in use changed; announced at once, also when the addresses stayed. */
+  /** The interfaces in use have changed. Causes a round even if the addresses are the same. */
   | { readonly type: "pathsChanged"; readonly addresses: readonly string[] }
   | { readonly type: "demandsChanged"; readonly demands: readonly DemandSummary[] }
-  /** The certificate was renewed; told with the next round. */
+  /** The certificate was renewed. The next round carries the new fingerprint. */
   | { readonly type: "certificateChanged"; readonly fingerprint: Uint8Array }
-  /** A packet that came over one of the ways; the same one may come over another too. */
+  /** A packet has arrived from one source. The same packet may arrive from the other too. */
   | ({ readonly type: "received"; readonly source: AnnouncementSource } & ReceivedAnnouncement)
-  /** Says goodbye; nothing is sent after it. */
+  /** Sends a goodbye, and nothing after it. */
   | { readonly type: "stop" };
 
-/** Everything it asks the outside to do. */
 export type AnnouncerEffect =
-  /** Date it, mark it, send it every way there is. */
+  /** Set the send time, sign the announcement, and send it on every transport. */
   | { readonly type: "send"; readonly announcement: Announcement }
   | {
       readonly type: "heard";
@@ -75,20 +75,21 @@ export type AnnouncerEffect =
 const bucketSize = 5;
 const refillMs = 200;
 const extraGapMs = 20;
-/** ttl in periods: four announcements may be lost in a row. */
+/** The TTL in periods. Four announcements in a row may be lost. */
 const ttlPeriods = 5;
 
-/** Announces one node. */
 export class Announcer {
   readonly #random: Random;
   readonly #periodMs: number;
-  /** One for each way: whether a way carries anything can be seen only when all that came is. */
+  /**
+   * One for each source. A shared one would hide a working source behind the other's duplicates.
+   */
   readonly #intakes: ReadonlyMap<AnnouncementSource, AnnouncementIntake>;
   #node: AnnouncedNode;
   #demands: readonly DemandSummary[] = [];
   #sequence = 0;
   #running = false;
-  /** The next of the period; the repetition after start; an extra round that the bucket delayed. */
+  /** When the periodic round, the repetition after start and a delayed extra round are due. */
   #periodDueMs = Infinity;
   #repeatDueMs = Infinity;
   #extraDueMs = Infinity;
@@ -96,7 +97,7 @@ export class Announcer {
   #bucketAtMs = 0;
   #roundAtMs = -Infinity;
 
-  /** @throws {DiscoveryError} `INVALID_PERIOD` outside 10 ms … 2 min. */
+  /** @throws {DiscoveryError} `INVALID_PERIOD` if the period is not between 10 ms and 2 min. */
   constructor(options: AnnouncerOptions, random: Random) {
     const { periodMs = 5_000, replayWindowMs = 60_000, ...node } = options;
     const ttlMs = ttlPeriods * periodMs;
@@ -114,7 +115,6 @@ export class Announcer {
     );
   }
 
-  /** Takes one input. */
   handle(input: AnnouncerInput, nowMs: number): AnnouncerEffect[] {
     switch (input.type) {
       case "start":
@@ -139,12 +139,12 @@ export class Announcer {
     }
   }
 
-  /** When the next round is due; Infinity before start and after stop. */
+  /** When the next round is due. Infinity before start and after stop. */
   nextDeadlineMs(): number {
     return Math.min(this.#periodDueMs, this.#repeatDueMs, this.#extraDueMs);
   }
 
-  /** Sends the round that is due; extra calls are harmless. */
+  /** Sends the round that is due. Extra calls are harmless. */
   advance(nowMs: number): AnnouncerEffect[] {
     return nowMs < this.nextDeadlineMs() ? [] : this.#round(nowMs);
   }
@@ -184,7 +184,7 @@ export class Announcer {
     }
   }
 
-  /** At once when the last round is far enough and the bucket not empty, else when both are so. */
+  /** Sends an extra round now, or schedules it for when the rate limits allow it. */
   #announceSoon(nowMs: number): AnnouncerEffect[] {
     if (!this.#running || this.#extraDueMs !== Infinity) return [];
     this.#bucket = Math.min(bucketSize, this.#bucket + (nowMs - this.#bucketAtMs) / refillMs);
@@ -211,8 +211,9 @@ export class Announcer {
 }
 
 /**
- * What providers choose by has changed: a demand came or went, its bounds changed, or it went from
- * one group (below desired, below max, full) to another. Other counts wait for the next period.
+ * Whether a change affects how providers choose demands: a demand came or went, its limits changed,
+ * or it moved to another group (below desired, below max, full). Other changes of counts wait for
+ * the next period.
  */
 function isMaterialChange(
   before: readonly DemandSummary[],

@@ -1,16 +1,18 @@
 /**
- * Whom to dial, where and when. Wanted nodes (the work engine says which) are dialled until a
- * session is open; sessions that nobody wants any more are reported idle.
+ * Decides which nodes to dial, at which endpoint and when. Nodes that a service wants are dialled
+ * until a connection is open. Connections that are no longer wanted are reported as idle.
  *
- * States of a node, and what leaves them:
- * - `resting`: not wanted, or no endpoint known, or a session is not needed. → `waiting` as soon as
- *   it is wanted and has an endpoint.
- * - `waiting` until a time. → `dialling` when it has come and fewer than 16 dials run.
- * - `dialling` one endpoint. → `connected`; on failure the next endpoint at once, and when all have
- *   failed `waiting` with a longer backoff. No answer in 10 s counts as a failure.
- * - `connected`. → `waiting` or `resting` when the session closes.
- * Full jitter: the wait is random in [0, min(10 s, 100 ms × 2^failures)].
- * Source: AWS Architecture Blog, Exponential Backoff And Jitter.
+ * States of a node:
+ * - `inactive`: not wanted, or no endpoint is known. Goes to `waiting` when it is wanted and has
+ *   one.
+ * - `waiting`: goes to `dialling` when its time has come and fewer than 16 dials are in flight.
+ * - `dialling`: goes to `connected` on success. After a failure, or 10 s without an answer, the
+ *   next endpoint is tried at once. When all have failed, it goes to `waiting` with a longer
+ *   backoff.
+ * - `connected`: goes to `waiting` or `inactive` when the connection closes.
+ *
+ * The backoff has full jitter: it is random in [0, min(10 s, 100 ms × 2^failures)] (AWS
+ * Architecture Blog, "Exponential Backoff And Jitter").
  */
 import {
   assertNever,
@@ -21,9 +23,8 @@ import {
 import { type Endpoint, endpointKey } from "./sighting.ts";
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
-/** Everything the dialler may be told. */
 export type DiallerInput =
-  /** Every node that is wanted now; replaces the set before. */
+  /** All nodes that are wanted now. It replaces the previous set. */
   | { readonly type: "wanted"; readonly nodeIds: ReadonlySet<NodeId> }
   /** A neighbour appeared or changed. */
   | {
@@ -33,17 +34,15 @@ export type DiallerInput =
       readonly endpoints: readonly Endpoint[];
     }
   | { readonly type: "neighbourGone"; readonly nodeId: NodeId }
-  /** A session is open: ours (`dialled`) or one that the peer dialled. */
+  /** A connection has opened. `dialled` is true if this node dialled it. */
   | { readonly type: "sessionOpened"; readonly nodeId: NodeId; readonly dialled: boolean }
   /**
-   * A `dial` came to nothing.
-   * @param refused true when the peer answered and will answer the same again (identity,
-   *   negotiation): trying quickly makes no sense.
+   * A `dial` has failed. `refused` means that the peer answered and would answer the same again
+   * (wrong identity, failed negotiation), so a quick retry is pointless.
    */
   | { readonly type: "dialFailed"; readonly nodeId: NodeId; readonly refused: boolean }
   | { readonly type: "sessionClosed"; readonly nodeId: NodeId };
 
-/** Everything it asks the outside to do. */
 export type DiallerEffect =
   | {
       readonly type: "dial";
@@ -52,12 +51,11 @@ export type DiallerEffect =
       readonly port: number;
     }
   /**
-   * A session that this node dialled has not been wanted for 30 s. Said again every 30 s: the peer
-   * may have work over it, so whether to close is the node's decision.
+   * A connection that this node dialled has not been wanted for 30 s. Repeated every 30 s. The peer
+   * may still be using the connection, so the caller decides whether to close it.
    */
   | { readonly type: "idle"; readonly nodeId: NodeId };
 
-/** Settings with their defaults. */
 export interface DiallerOptions {
   /** @default 16 */
   readonly maxConcurrentDials?: number;
@@ -65,10 +63,9 @@ export interface DiallerOptions {
   readonly backoffInitialMs?: number;
   /** @default 10,000 */
   readonly backoffMaxMs?: number;
-  /** A session that held for this long was good: its loss starts at the initial backoff.
-   * @default 10,000 */
+  /** A connection that has lasted this long resets the backoff. @default 10,000 */
   readonly steadyAfterMs?: number;
-  /** A dial without an answer has failed; beyond the transport's own 5 s. @default 10,000 */
+  /** Longer than the transport's own timeout of 5 s. @default 10,000 */
   readonly dialTimeoutMs?: number;
   /** @default 30,000 */
   readonly idleAfterMs?: number;
@@ -82,7 +79,7 @@ type State =
       readonly type: "connected";
       readonly sinceMs: number;
       readonly dialled: boolean;
-      /** Infinity while it is wanted, or not ours to close. */
+      /** Infinity while the node is wanted, or if the peer dialled. */
       readonly idleAtMs: number;
     };
 
@@ -91,13 +88,13 @@ interface Peer {
   incarnation: Incarnation | undefined;
   endpoints: readonly Endpoint[];
   failures: number;
-  /** The endpoints of the dial that runs are out of date: dial again at once when it fails. */
+  /** The dial in flight uses outdated endpoints. If it fails, retry without a longer backoff. */
   isStale: boolean;
   lastDialMs: number;
   state: State;
 }
 
-/** Dials wanted nodes. Invariant: never more than `maxConcurrentDials` in state `dialling`. */
+/** Dials wanted nodes, at most `maxConcurrentDials` at a time. */
 export class Dialler {
   readonly #ownNodeId: NodeId;
   readonly #options: Required<DiallerOptions>;
@@ -120,7 +117,7 @@ export class Dialler {
     };
   }
 
-  /** Takes one input; dials that became due are in the answer. */
+  /** Handles one input. The effects include the dials that have become due. */
   handle(input: DiallerInput, nowMs: number): DiallerEffect[] {
     switch (input.type) {
       case "wanted":
@@ -148,20 +145,20 @@ export class Dialler {
     return this.advance(nowMs);
   }
 
-  /** When something is due; Infinity when idle. Cost: one walk over the known peers. */
+  /** When `advance` is due, or Infinity. O(known peers). */
   nextDeadlineMs(): number {
     const isFull = this.#dialling >= this.#options.maxConcurrentDials;
     let next = Infinity;
     for (const { state } of this.#peers.values()) {
       if (state.type === "dialling") next = Math.min(next, state.untilMs);
       else if (state.type === "connected") next = Math.min(next, state.idleAtMs);
-      // With no place free the end of a dial comes first, and it is an input.
+      // At the limit of dials, one must end first, and that arrives as an input.
       else if (state.type === "waiting" && !isFull) next = Math.min(next, state.untilMs);
     }
     return next;
   }
 
-  /** Dials what is due, the longest due first; extra calls are harmless. */
+  /** Starts the dials that are due, the most overdue first. Extra calls are harmless. */
   advance(nowMs: number): DiallerEffect[] {
     const effects: DiallerEffect[] = [];
     const due: { peer: Peer; untilMs: number }[] = [];
@@ -213,7 +210,7 @@ export class Dialler {
     peer.incarnation = input.incarnation ?? peer.incarnation;
     if (isNews) {
       peer.failures = 0;
-      // News may come often, so it does not shorten the wait below the initial backoff.
+      // Updates may be frequent, so they never shorten the wait below the initial backoff.
       const atMs = Math.max(nowMs, peer.lastDialMs + this.#options.backoffInitialMs);
       if (peer.state.type === "waiting" && peer.state.untilMs > atMs) {
         peer.state = { type: "waiting", untilMs: atMs };
@@ -244,7 +241,7 @@ export class Dialler {
 
   #failed(nodeId: NodeId, refused: boolean, nowMs: number): DiallerEffect[] {
     const peer = this.#peers.get(nodeId);
-    // A session may have come the other way meanwhile; then the failure means nothing.
+    // The peer may have connected to us in the meantime. The failure is then irrelevant.
     if (peer === undefined || peer.state.type !== "dialling") return [];
     const next = peer.state.endpointIndex + 1;
     this.#leaveDialling(peer);
@@ -296,7 +293,9 @@ export class Dialler {
     peer.state = { type: "resting" };
   }
 
-  /** From `resting` on: waits for a dial when it is wanted, is forgotten when nothing is known. */
+  /**
+   * For an inactive peer: forgets it if it has no endpoint, or schedules a dial if it is wanted.
+   */
   #rest(peer: Peer, nowMs: number, delayMs = 0): void {
     if (peer.endpoints.length === 0) this.#peers.delete(peer.nodeId);
     else if (this.#wanted.has(peer.nodeId)) this.#wait(peer, nowMs + delayMs);

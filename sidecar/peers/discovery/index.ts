@@ -1,8 +1,7 @@
 /**
- * Who is there and how to reach them: announcements, the list of neighbours, whom to dial.
- * Entry: `Announcer` (one per multicast group), `NeighbourList` and `Dialler` (one per node).
- * Invariant: no IO, no keys; what arrives here has been checked by
- * `sidecar/peers/signed-announcement.ts`.
+ * Which nodes exist, and how to reach them. The entry points are `Announcer`, `NeighbourList` and
+ * `Dialler`, and neighbour-list.ts explains the protocol. This module has no I/O and no keys:
+ * sidecar/peers/signed-announcement.ts verifies packets before they arrive here.
  */
 export {
   AgentLink,

@@ -1,89 +1,87 @@
 /**
- * Whether multicast reaches other nodes: measured, not assumed. Each announcement is a probe: every
- * node sends one at its start, one more after 50–150 ms and one each period. A node counts when
- * other sources know it and it has had time to announce itself.
+ * Measures whether multicast reaches other nodes. Announcements serve as probes: every node sends
+ * one at start, one after 50–150 ms, and one per period. A node counts as unheard if another source
+ * knows it and it has had time to announce itself.
  */
 import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
 import type { DiscoverySource } from "./sighting.ts";
 
-/** What was found of multicast. */
+/** The possible results of the measurement. */
 export const multicastFindings = [
-  /** Switched off, or nothing to mark announcements with. */
+  /** Multicast is switched off, or there is no key to sign announcements with. */
   "DISABLED",
-  /** No interface to multicast on, or the group cannot be bound. */
+  /** There is no interface for multicast, or the group cannot be bound. */
   "NO_INTERFACE",
-  /** No other node is known by any source: nobody could be heard. */
+  /** No source knows another node, so there is nobody to hear. */
   "NOBODY_KNOWN",
-  /** Others are known; not all of them have had time to be heard. */
+  /** Other nodes are known, but not all of them have had time to announce themselves. */
   "MEASURING",
   /** Nodes are known, and none of them is heard. */
   "NONE_HEARD",
-  /** Some are heard, all of them of this node's machine; of other machines none is. */
+  /** Nodes on this host are heard, but none on other hosts. */
   "ONLY_SAME_NODE",
-  /** Some are heard, of other machines too or of machines that are not known. */
+  /** Some nodes are heard, and the hosts do not explain which. */
   "SOME_HEARD",
   /** Every known node is heard. */
   "ALL_HEARD",
 ] as const;
 
-/** One finding of the closed list. */
 export type MulticastFinding = (typeof multicastFindings)[number];
 
-/** What was found, with the counts behind it. */
+/** A finding with the counts behind it. */
 export interface MulticastReach {
   readonly finding: MulticastFinding;
   /** Known nodes whose announcements are heard by multicast. */
   readonly heard: number;
-  /** Nodes that are known by any source and have had time to be heard, those heard included. */
+  /** The heard nodes, plus the known nodes that have had time to be heard. */
   readonly known: number;
 }
 
-/** A known node. */
 export interface KnownNode {
   readonly nodeId: NodeId;
   readonly sources: readonly DiscoverySource[];
 }
 
-/** What is looked at. */
+/** The input of one measurement. */
 export interface MulticastLook {
   readonly neighbours: readonly KnownNode[];
-  /** Machine of this node; empty when it is not known. */
+  /** The Kubernetes node that this node runs on. Empty if unknown. */
   readonly ownKubeNode: string;
-  /** Machine of a node; empty or undefined when it is not known. */
+  /** The Kubernetes node that another node runs on. Empty or undefined if unknown. */
   readonly kubeNodeOf: (nodeId: NodeId) => string | undefined;
   /** Whether there is an interface to multicast on. */
   readonly hasInterface: boolean;
 }
 
-/** Compares who is known with who is heard. */
+/** Compares the nodes that are known with those that are heard. */
 export class MulticastMeasure {
   readonly #patienceMs: number;
-  /** Since when a node is known; of those that are known now. */
+  /** When each of the currently known nodes became known. */
   #knownSinceMs: ReadonlyMap<NodeId, number> = new Map();
-  /** The first nodes settle together; later ones do not unsettle what was found. */
+  /** When the grace period of the first nodes ends. Later nodes do not restart it. */
   #settledAtMs: number | undefined;
 
-  /** @param patienceMs time in which the announcement of a node that is there should have come. */
+  /** @param graceMs The time within which a live node's announcement should arrive. */
   constructor(patienceMs: number) {
     this.#patienceMs = patienceMs;
   }
 
-  /** Looks. @param nowMs monotonic, never less than before. Cost: a walk of the neighbours. */
-  look(look: MulticastLook, nowMs: number): MulticastReach {
+  /** O(neighbours). @param nowMs Monotonic time. */
+  look(sample: MulticastLook, nowMs: number): MulticastReach {
     const sinceMs = new Map(
-      look.neighbours.map(({ nodeId }) => [nodeId, this.#knownSinceMs.get(nodeId) ?? nowMs]),
+      sample.neighbours.map(({ nodeId }) => [nodeId, this.#knownSinceMs.get(nodeId) ?? nowMs]),
     );
     this.#knownSinceMs = sinceMs;
-    if (!look.hasInterface) return { finding: "NO_INTERFACE", heard: 0, known: 0 };
-    if (look.neighbours.length > 0) this.#settledAtMs ??= nowMs + this.#patienceMs;
-    const heard = look.neighbours.filter(({ sources }) => sources.includes("multicast"));
-    const silent = look.neighbours.filter(({ sources }) => !sources.includes("multicast"));
+    if (!sample.hasInterface) return { finding: "NO_INTERFACE", heard: 0, known: 0 };
+    if (sample.neighbours.length > 0) this.#settledAtMs ??= nowMs + this.#patienceMs;
+    const heard = sample.neighbours.filter(({ sources }) => sources.includes("multicast"));
+    const silent = sample.neighbours.filter(({ sources }) => !sources.includes("multicast"));
     const unheard = silent.filter(
       ({ nodeId }) => nowMs - (sinceMs.get(nodeId) ?? nowMs) >= this.#patienceMs,
     );
     const isSettling = silent.length > 0 && nowMs < (this.#settledAtMs ?? Infinity);
     return {
-      finding: isSettling ? "MEASURING" : findingOf(heard, unheard, look),
+      finding: isSettling ? "MEASURING" : findingOf(heard, unheard, sample),
       heard: heard.length,
       known: heard.length + unheard.length,
     };
@@ -106,7 +104,7 @@ function findingOf(
   return isLimited ? "ONLY_SAME_NODE" : "SOME_HEARD";
 }
 
-/** A finding as a sentence. */
+/** Describes a finding in one sentence. */
 export function sentenceOfReach({ finding, heard, known }: MulticastReach): string {
   const counts = `${String(heard)} of ${String(known)} known nodes are heard by multicast`;
   switch (finding) {

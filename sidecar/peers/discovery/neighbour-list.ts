@@ -1,16 +1,59 @@
 /**
- * The one list of neighbours, merged from every source. A neighbour is a node id in its newest
- * incarnation: what an older one said is dropped, and what a source says counts until its ttl.
+ * The discovery protocol, and the list of neighbours that results from it.
  *
- * An open session and the operator know which start of a node lives and which demands it holds.
- * Announcements do not change their word: every node of the namespace can mark one in any name.
+ * **The problem.** A node must learn which other nodes exist, where to dial them and which demands
+ * they hold, with or without an operator. Packets can be lost, duplicated, recorded and replayed,
+ * and anybody on the network can send them. Discovery only gives hints: the certificate check of a
+ * connection decides who a peer is.
  *
- * A neighbour is listed while a source names it or a session with it is open. Expiry and goodbye
- * only take a source away: with a session open they are hints, since the session itself proves that
- * the node lives, and tells when it does not. What was last said then stays in force.
+ * **Sources.** A source reports *sightings* of nodes. In order of trust:
+ * - `session`: the peer itself, over an open connection (../session-announcement.ts).
+ * - `control`: the operator.
+ * - `multicast` and `agent`: signed announcements, received directly or through the discovery agent
+ *   of the host (packet-relay.ts).
+ * - `gossip`: reserved for reports of other peers.
+ * - `static`: the configuration.
  *
- * In a full list, a node that only announcements name gives its place to one that is known by
- * something better: whoever has the key can announce as many nodes as the list has places.
+ * The first two are *authenticated*: they know the node by its certificate or its token.
+ *
+ * **Announcements.** Each node multicasts its id, its *incarnation* (which grows with each
+ * restart), its addresses and its demands every 5 s, with a TTL of five periods (announcer.ts). It
+ * sends a goodbye when it stops. Each packet has an HMAC under a key of the namespace
+ * (../signed-announcement.ts). All nodes of the namespace have this key, so it keeps outsiders out,
+ * but does not prove which node sent a packet.
+ *
+ * **Replay protection.** Packets have sequence numbers, and a receiver keeps a sliding window of
+ * 256 for the newest incarnation of each sender (announcement-intake.ts). Older incarnations are
+ * refused. An empty window would accept a recorded packet, so the send time of the first packet
+ * must be within 60 s of the receiver's clock. A window is dropped only when its packets would fail
+ * that check.
+ *
+ * **The list.** A node *appears* with its first sighting or connection. It *vanishes* when it has
+ * no connection and its last sighting has expired, was removed or ended with a goodbye. While a
+ * connection is open, the last sighting stays in effect, because the connection's heartbeat is the
+ * better failure detector. Endpoints are merged in order of trust. Demands come from an
+ * authenticated source if one knows them, and otherwise from the newest sighting.
+ *
+ * **Invariants.**
+ * - An entry describes one incarnation. A new one discards the sightings of the previous one.
+ * - An announcement never overrides the incarnation or the demands of an authenticated source. An
+ *   authenticated source overrides an announced incarnation, even a higher one.
+ * - The list has at most 4,096 nodes. If it is full, a node that is only announced is evicted for a
+ *   node from a better source, because a holder of the key can announce any number of nodes.
+ *
+ * **Who dials.** Being listed causes no connection. Services say which nodes they want, and the
+ * node that wants a connection dials it, with backoff (dialler.ts). If both sides dial, the
+ * transport keeps one connection. Only the side that dialled closes an idle one.
+ *
+ * **Failures.**
+ * - Packets are lost: four rounds in a row may be missed before a sighting expires.
+ * - A node crashes: its connections time out after 3 s, and its announcements after 25 s.
+ * - A node restarts: its new incarnation replaces the entry and resets the backoff of dials.
+ * - Multicast or the agent fails: the other sources and open connections are not affected.
+ *   multicast-reach.ts measures whether multicast works.
+ * - Two clocks differ by more than 60 s: the announcements are refused, counted and logged.
+ *
+ * Sources: RFC 2104 (HMAC); RFC 4303 §3.4.3 (anti-replay window).
  */
 import type { DemandSummary } from "../../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import { assertNever, type Incarnation, type NodeId } from "../../../runtime/pure/ports.ts";
@@ -26,17 +69,17 @@ import {
   type Sighting,
 } from "./sighting.ts";
 
-/** A neighbour as the list shows it; a value that never changes. */
+/** An immutable snapshot of a neighbour. */
 export interface Neighbour {
   readonly nodeId: NodeId;
-  /** Absent while only sources that cannot know it name the node. */
+  /** Absent if none of its sources knows it. */
   readonly incarnation?: Incarnation;
-  /** Most believed source first, without repeats. */
+  /** Without duplicates, those of the most trusted source first. */
   readonly endpoints: readonly Endpoint[];
   readonly fingerprint?: string;
-  /** Absent while no source can know them: dial to find out. */
+  /** Absent if none of its sources knows them. A connection would tell. */
   readonly demands?: readonly DemandSummary[];
-  /** Who sees it now, most believed first. */
+  /** The sources that report it now, the most trusted first. */
   readonly sources: readonly DiscoverySource[];
   readonly sessionOpen: boolean;
 }
@@ -44,17 +87,16 @@ export interface Neighbour {
 /** Why a neighbour is no longer listed. */
 export type VanishReason = "EXPIRED" | "GOODBYE" | "REMOVED" | "SESSION_CLOSED" | "DISPLACED";
 
-/** Everything the list may be told. */
 export type NeighbourInput =
   | { readonly type: "sighted"; readonly source: DiscoverySource; readonly sighting: Sighting }
-  /** The node said goodbye to this source; of a newer incarnation nothing is changed. */
+  /** The node sent a goodbye through this source. Ignored if a newer incarnation is listed. */
   | {
       readonly type: "left";
       readonly source: DiscoverySource;
       readonly nodeId: NodeId;
       readonly incarnation: Incarnation;
     }
-  /** The source does not name the node any more (a changed configuration). */
+  /** The source no longer names the node, for example after a change of configuration. */
   | { readonly type: "removed"; readonly source: DiscoverySource; readonly nodeId: NodeId }
   | {
       readonly type: "sessionOpened";
@@ -63,10 +105,9 @@ export type NeighbourInput =
     }
   | { readonly type: "sessionClosed"; readonly nodeId: NodeId };
 
-/** Everything it tells the outside. */
 export type NeighbourEffect =
   | { readonly type: "appeared"; readonly neighbour: Neighbour }
-  /** At least one of the four is true. */
+  /** At least one of the four flags is true. */
   | {
       readonly type: "changed";
       readonly neighbour: Neighbour;
@@ -76,40 +117,39 @@ export type NeighbourEffect =
       readonly sourcesChanged: boolean;
     }
   | { readonly type: "vanished"; readonly nodeId: NodeId; readonly reason: VanishReason }
-  /** The list is full; nothing was changed. */
+  /** The list is full, and nothing was changed. */
   | { readonly type: "refused"; readonly nodeId: NodeId; readonly reason: "TOO_MANY_NODES" };
 
-/** What one source said last. */
+/** The latest sighting of one source. */
 interface Seen {
   readonly sighting: Sighting;
   readonly seenAtMs: number;
   readonly expiresAtMs: number;
 }
 
-/** A listed node. Invariant: `seen` is not empty or `session` is set. */
+/** A listed node. It has at least one sighting or an open connection. */
 interface Entry {
   readonly nodeId: NodeId;
   incarnation: Incarnation | undefined;
   readonly seen: Map<DiscoverySource, Seen>;
-  /** Kept while a session is open although its source expired. */
+  /** A sighting whose source is gone. It is retained while the connection is open. */
   lastSaid: Seen | undefined;
   session: boolean;
   shown: Neighbour;
 }
 
-/** Merges the sources. */
+/** Merges the sightings of all sources into one list. */
 export class NeighbourList {
   readonly #ownNodeId: NodeId;
   readonly #entries = new Map<NodeId, Entry>();
-  /** Lower bound of all expiries: exact after `advance`, early at most. */
+  /** A lower bound of all expiry times. It is exact after `advance`. */
   #nextExpiryMs = Infinity;
 
-  /** @param ownNodeId never listed. */
+  /** @param ownNodeId This node, which is never listed. */
   constructor(ownNodeId: NodeId) {
     this.#ownNodeId = ownNodeId;
   }
 
-  /** Takes one input. */
   handle(input: NeighbourInput, nowMs: number): NeighbourEffect[] {
     switch (input.type) {
       case "sighted":
@@ -127,12 +167,12 @@ export class NeighbourList {
     }
   }
 
-  /** When the next source may expire; Infinity when none can. */
+  /** When the next sighting may expire, or Infinity. */
   nextDeadlineMs(): number {
     return this.#nextExpiryMs;
   }
 
-  /** Takes away what has expired; extra calls are harmless. Cost: a walk when something is due. */
+  /** Removes expired sightings, in O(neighbours) if any is due. Extra calls are harmless. */
   advance(nowMs: number): NeighbourEffect[] {
     if (nowMs < this.#nextExpiryMs) return [];
     const effects: NeighbourEffect[] = [];
@@ -147,14 +187,13 @@ export class NeighbourList {
     return effects;
   }
 
-  /** Every neighbour, by node id. */
+  /** All neighbours, sorted by node id. */
   neighbours(): readonly Neighbour[] {
     return [...this.#entries.values()]
       .map((entry) => entry.shown)
       .toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
   }
 
-  /** @returns undefined for a node that is not listed. */
   neighbour(nodeId: NodeId): Neighbour | undefined {
     return this.#entries.get(nodeId)?.shown;
   }
@@ -204,16 +243,16 @@ export class NeighbourList {
     if (entry === undefined || !entry.session) return [];
     entry.session = false;
     entry.lastSaid = undefined;
-    // What the session itself told ends with it.
+    // What the peer reported over the connection ends with it.
     entry.seen.delete("session");
     return this.#show(entry, "SESSION_CLOSED");
   }
 
-  /** Cost: a walk when the list is full. */
+  /** If the list is full, evicts a node that is only announced. That takes O(neighbours). */
   #makeRoom(nodeId: NodeId): NeighbourEffect[] {
     const isFull = this.#entries.size >= discoveryLimits.nodes;
     if (!isFull || nodeId === this.#ownNodeId || this.#entries.has(nodeId)) return [];
-    // The newest one: those that were there before a flood stay.
+    // Evict the newest, so that the nodes from before a flood stay.
     const entry = [...this.#entries.values()].findLast(({ shown }) => isOnlyAnnounced(shown));
     if (entry === undefined) return [];
     this.#entries.delete(entry.nodeId);
@@ -237,9 +276,10 @@ export class NeighbourList {
   }
 
   /**
-   * Takes note of the incarnation that a source names; another one makes what was said of the one
-   * before void.
-   * @returns false when it does not count: it is old, or an announcement against a proof.
+   * Records the incarnation that a source reports. A different one discards the sightings of the
+   * previous one.
+   * @returns false if the report must be ignored: it is outdated, or it is not authenticated and
+   *   contradicts a source that is.
    */
   #meet(entry: Entry, incarnation: Incarnation | undefined, proof: boolean): boolean {
     if (incarnation === undefined) return true;
@@ -252,13 +292,13 @@ export class NeighbourList {
         if (sighting.incarnation !== undefined) entry.seen.delete(source);
       }
       entry.lastSaid = undefined;
-      // The open session is the old process's; the transport ends it, and says so.
+      // An open connection belongs to the old process. The transport closes it and reports that.
     }
     entry.incarnation = incarnation;
     return true;
   }
 
-  /** Compares what is now with what was shown last. */
+  /** Updates the snapshot of an entry, and returns the difference as effects. */
   #show(entry: Entry, reason: VanishReason = "EXPIRED"): NeighbourEffect[] {
     const isListed = this.#entries.has(entry.nodeId);
     if (entry.seen.size === 0 && !entry.session) {
@@ -293,14 +333,14 @@ function isProof(source: DiscoverySource): boolean {
   return proofs.some((proof) => proof === source);
 }
 
-/** Sources that anybody with the key of the namespace can fill. */
+/** Sources that anybody with the namespace's key can write to. */
 const hearsay = [...announcementSources, "gossip"] as const satisfies readonly DiscoverySource[];
 
 function isHearsay(source: DiscoverySource): boolean {
   return hearsay.some((it) => it === source);
 }
 
-/** Whether nothing but hearsay names a node. */
+/** Whether a node is known only from announcements or gossip. */
 export function isOnlyAnnounced({ sessionOpen, sources }: Neighbour): boolean {
   return !sessionOpen && sources.every(isHearsay);
 }
@@ -336,7 +376,7 @@ function provenDemands({ seen }: Entry): readonly DemandSummary[] | undefined {
   return told.find((demands) => demands !== undefined);
 }
 
-/** Counts age quickly, so of announcements the newest counts, whichever way it came. */
+/** Counts go stale quickly, so the newest sighting wins, whatever its source. */
 function newestDemands(said: readonly Seen[]): readonly DemandSummary[] | undefined {
   return said
     .filter(({ sighting }) => sighting.demands !== undefined)

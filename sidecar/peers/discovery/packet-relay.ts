@@ -1,109 +1,104 @@
 /**
- * The discovery agent's decisions. What a sidecar hands in is sent to the network and to the other
- * sidecars of its namespace. What the network sends is given to the sidecars of the namespace that
- * the packet names: no namespace hears of another.
+ * The decisions of the discovery agent. A packet from a sidecar is multicast, and delivered to the
+ * other sidecars of its namespace. A packet from the network is delivered to the sidecars of the
+ * namespace that it names, so no namespace sees another's. It is never multicast again, so packets
+ * cannot loop.
  *
- * What is heard is never called out again, so no packet goes in a circle. A connection that hands
- * in more than its rate loses what is too much and is not read for as long as it takes: its own
- * sender is held back, and nobody else pays. The network has a rate for each namespace: whoever
- * can send to the group can use up that of one, and no other hears less.
+ * Each connection has a rate limit. Excess packets are dropped, and the agent stops reading from
+ * that connection for a while, which slows down only the sender. Packets from the network have a
+ * rate limit for each namespace, so a flood for one namespace does not affect the others.
  */
 import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
 import { TokenBucket } from "../../../runtime/pure/token-bucket.ts";
 import { discoveryLimits } from "./discovery-limits.ts";
 
-/** Bounds of an agent; each is in docs/limits.md. */
+/** Listed in docs/limits.md. */
 export const relayLimits = {
-  /** Sidecars connected at once; a machine runs some hundred pods at most. */
+  /** The number of connected sidecars. A host runs a few hundred pods at most. */
   connections: 512,
-  /** Packets taken of one connection on average: a sidecar announces itself every 5 s. */
+  /** The average packet rate of one connection. A sidecar announces itself every 5 s. */
   packetsPerSecond: 50,
-  /** … and at once: a round of 1,000 demands has 256. */
+  /** The burst of one connection. A round with 1,000 demands has up to 256 packets. */
   packetBurst: 300,
-  /** Packets of the network that are passed on to a namespace, on average … */
+  /** The average rate of packets from the network, for each namespace. */
   heardPerSecond: 2_000,
-  /** … and at once: 1,000 nodes that start together announce themselves twice. */
+  /** Their burst. 1,000 nodes that start together each announce themselves twice. */
   heardBurst: 4_000,
-  /** A connection that hands in nothing for so long is cut: twelve announcements were missed. */
+  /** A connection that sends nothing for this long has missed twelve rounds, and is closed. */
   idleMs: 60_000,
-  /** Each connection hears a sign of life this often. */
+  /** The interval of the heartbeats that the agent sends on each connection. */
   signOfLifeMs: 10_000,
 } as const;
 
-/** Number of a connection, given by who holds the sockets; never used twice. */
+/** Identifies a connection. The owner of the sockets assigns it and never reuses it. */
 export type ConnectionId = number;
 
-/** Why a connection is ended. The order is of no meaning. */
+/** Why the agent closes a connection. */
 export const cutReasons = [
-  /** The agent has as many as it may. */
+  /** The agent has reached its limit of connections. */
   "TOO_MANY_CONNECTIONS",
-  /** The same sidecar connected again: the older connection is half open. */
+  /** The same sidecar connected again, so the older connection is half open. */
   "SUPERSEDED",
-  /** It handed in a packet of no bytes, or of more than a packet may have. */
+  /** The sidecar sent an empty or oversized packet. */
   "PACKET_SIZE",
-  /** It handed in nothing for a minute. */
+  /** The sidecar sent nothing for a minute. */
   "IDLE",
 ] as const;
 
-/** One reason of the closed list. */
 export type CutReason = (typeof cutReasons)[number];
 
-/** Everything the relay may be told. */
 export type RelayInput =
-  /** A sidecar proved by its certificate who it is. */
+  /** A sidecar has connected, and its certificate was verified. */
   | {
       readonly type: "opened";
       readonly connection: ConnectionId;
       readonly nodeId: NodeId;
       readonly namespace: string;
     }
-  /** It handed in a packet. */
+  /** A sidecar sent a packet. */
   | { readonly type: "packet"; readonly connection: ConnectionId; readonly bytes: Uint8Array }
   | { readonly type: "closed"; readonly connection: ConnectionId }
-  /** A packet came from the network. @param namespace as the packet says, unproven. */
+  /** A packet came from the network. `namespace` is what the packet claims, and is not verified. */
   | { readonly type: "heard"; readonly namespace: string; readonly bytes: Uint8Array };
 
-/** Everything it asks the outside to do. */
 export type RelayEffect =
-  /** Send it to the group on every interface. */
+  /** Send the packet to the group on every interface. */
   | { readonly type: "multicast"; readonly bytes: Uint8Array }
-  /** Give it to these connections. */
+  /** Send the packet on these connections. */
   | {
       readonly type: "deliver";
       readonly connections: readonly ConnectionId[];
       readonly bytes: Uint8Array;
     }
-  /** Say that the agent lives. */
+  /** Send a heartbeat on these connections. */
   | { readonly type: "signOfLife"; readonly connections: readonly ConnectionId[] }
-  /** Read nothing of it for a while. */
+  /** Stop reading from the connection for a while. */
   | { readonly type: "pause"; readonly connection: ConnectionId; readonly forMs: number }
-  /** End it; `closed` is not expected (one is harmless). */
+  /** Close the connection. No `closed` is expected, but one is harmless. */
   | { readonly type: "cut"; readonly connection: ConnectionId; readonly reason: CutReason }
-  /** A packet was more than the rate allows. */
+  /** A packet exceeded a rate limit. */
   | { readonly type: "dropped"; readonly from: "sidecar" | "network" };
 
 interface Connection {
   readonly nodeId: NodeId;
   readonly namespace: string;
   readonly rate: TokenBucket;
-  /** For what the network sends; shared by all of the namespace. */
+  /** The rate limit for packets from the network. All connections of a namespace share it. */
   readonly heardRate: TokenBucket;
   heardAtMs: number;
 }
 
-/** Passes packets on. */
 export class PacketRelay {
   readonly #connections = new Map<ConnectionId, Connection>();
   #signDueMs = Infinity;
-  /** Lower bound of all ends by idleness: exact after `advance`, early at most. */
+  /** A lower bound of all idle deadlines. It is exact after `advance`. */
   #idleDueMs = Infinity;
 
-  /** Connections now. */
+  /** The number of connections. */
   get size(): number {
     return this.#connections.size;
   }
 
-  /** Takes one input. */
   handle(input: RelayInput, nowMs: number): RelayEffect[] {
     switch (input.type) {
       case "opened":
@@ -120,12 +115,12 @@ export class PacketRelay {
     }
   }
 
-  /** When `advance` is due; Infinity without connections. */
+  /** When `advance` is due. Infinity without connections. */
   nextDeadlineMs(): number {
     return this.#connections.size === 0 ? Infinity : Math.min(this.#signDueMs, this.#idleDueMs);
   }
 
-  /** Does what is due; extra calls are harmless. Cost: a walk when something is. */
+  /** Closes idle connections and sends heartbeats. Extra calls are harmless. */
   advance(nowMs: number): RelayEffect[] {
     const effects: RelayEffect[] = [];
     if (nowMs >= this.#idleDueMs) effects.push(...this.#cutIdle(nowMs));
@@ -149,7 +144,7 @@ export class PacketRelay {
       return [...effects, { type: "cut", connection, reason: "TOO_MANY_CONNECTIONS" }];
     }
     const { idleMs, signOfLifeMs } = relayLimits;
-    // Who connects again may not say more for it.
+    // Reconnecting must not reset a sidecar's rate limit.
     const [[, { rate }] = [0, { rate: newRate() }]] = older;
     const heardRate = this.#heardRateOf(namespace) ?? newHeardRate();
     if (this.#connections.size === 0) this.#signDueMs = nowMs + signOfLifeMs;
@@ -171,7 +166,7 @@ export class PacketRelay {
         { type: "pause", connection: id, forMs: turn.retryAfterMs },
       ];
     }
-    // Others of the same namespace only: to the rest it would be one more packet to refuse.
+    // Only to the same namespace. Other sidecars would just refuse the packet.
     const connections = this.#inNamespace(connection.namespace).filter((other) => other !== id);
     const multicast = { type: "multicast", bytes } as const;
     return connections.length === 0
@@ -189,7 +184,7 @@ export class PacketRelay {
     return [{ type: "deliver", connections: this.#inNamespace(namespace), bytes }];
   }
 
-  /** @returns undefined when no sidecar of the namespace is connected. */
+  /** @returns undefined if no sidecar of the namespace is connected. */
   #heardRateOf(namespace: string): TokenBucket | undefined {
     for (const connection of this.#connections.values()) {
       if (connection.namespace === namespace) return connection.heardRate;

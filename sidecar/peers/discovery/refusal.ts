@@ -1,4 +1,4 @@
-/** Why an announcement was not believed. The order of the list is the order of the checks. */
+/** Why an announcement was refused, in the order of the checks. */
 export const announcementRefusals = [
   /** The packet is too long. */
   "OVERSIZE",
@@ -26,5 +26,5 @@ export const announcementRefusals = [
   "REPLAYED",
 ] as const;
 
-/** One reason of the closed list; also the value of the counter's label. */
+/** Also the value of the `reason` label in metrics. */
 export type AnnouncementRefusal = (typeof announcementRefusals)[number];

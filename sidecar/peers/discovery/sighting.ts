@@ -1,16 +1,15 @@
-/** What one source says of one node, whatever the source is. */
+/** What a discovery source reports about a node. */
 import type { DemandSummary } from "../../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 
-/** Ways that announcements come: the network itself, the discovery agent of the machine. */
+/** How announcements arrive: directly from the network, or through the host's discovery agent. */
 export const announcementSources = ["multicast", "agent"] as const;
 
-/** One of these ways. */
 export type AnnouncementSource = (typeof announcementSources)[number];
 
 /**
- * Who can know of a node, most believed first: an open session with it, the operator, its own
- * announcements, other peers, the configuration.
+ * The sources of discovery, the most trusted first: an open connection to the node (`session`), the
+ * operator, the node's announcements, other peers, and the configuration.
  */
 export const discoverySources = [
   "session",
@@ -20,12 +19,11 @@ export const discoverySources = [
   "static",
 ] as const;
 
-/** One of the sources. */
 export type DiscoverySource = (typeof discoverySources)[number];
 
 /** Where a node's peer listener can be dialled. */
 export interface Endpoint {
-  /** IP address (an IPv6 one may carry its zone) or host name. */
+  /** An IP address or a host name. An IPv6 address may include its zone. */
   readonly host: string;
   readonly port: number;
 }
@@ -33,19 +31,19 @@ export interface Endpoint {
 /** A node as one source sees it. */
 export interface Sighting {
   readonly nodeId: NodeId;
-  /** Absent when the source cannot know it (static). */
+  /** Absent if the source cannot know it, like the configuration. */
   readonly incarnation?: Incarnation;
-  /** Most preferred first; empty when the source knows none. */
+  /** The most preferred first. Empty if the source knows none. */
   readonly endpoints: readonly Endpoint[];
-  /** SHA-256 of the leaf certificate, lower-case hex; absent when unknown. */
+  /** SHA-256 of the leaf certificate, lower-case hex. Absent if unknown. */
   readonly fingerprint?: string;
-  /** Absent when the source cannot know them: not the same as none. */
+  /** Absent if the source cannot know them, which is not the same as an empty list. */
   readonly demands?: readonly DemandSummary[];
-  /** How long it may be believed; Infinity for ever. */
+  /** How long the sighting is valid. May be Infinity. */
   readonly ttlMs: number;
 }
 
-/** @returns true when both name the same demands with the same counts, in any order. */
+/** Whether both lists have the same demands with the same counts, in any order. */
 export function sameDemands(
   a: readonly DemandSummary[] | undefined,
   b: readonly DemandSummary[] | undefined,
@@ -64,18 +62,17 @@ export function sameDemands(
   });
 }
 
-/** @returns true when both hold the same endpoints, in any order. */
+/** Whether both lists have the same endpoints, in any order. */
 export function sameEndpoints(a: readonly Endpoint[], b: readonly Endpoint[]): boolean {
   const keys = new Set(a.map(endpointKey));
   return keys.size === new Set(b.map(endpointKey)).size && b.every((e) => keys.has(endpointKey(e)));
 }
 
-/** What makes a demand of a node one: its route and its name. */
+/** Identifies a demand within a node, by its route and its name. */
 export function demandKey(demand: DemandSummary): string {
   return `${demand.routeHash} ${demand.name}`;
 }
 
-/** What makes an endpoint one. */
 export function endpointKey(endpoint: Endpoint): string {
   return `${endpoint.host} ${endpoint.port}`;
 }

@@ -1,7 +1,7 @@
 /**
- * UDP multicast over every interface. Entry: `MulticastGroupMember`; who feeds it is
- * `sidecar/peers/announcements.ts`, and in a discovery agent `sidecar/process/agent-process.ts`.
- * Invariant: bytes in, bytes out; nothing here knows what an announcement is.
+ * UDP multicast on all interfaces. The entry point is `MulticastGroupMember`, which is used by
+ * sidecar/peers/announcements.ts and by sidecar/process/agent-process.ts. This module only moves
+ * bytes, and does not know what an announcement is.
  */
 export { multicastMetrics } from "./metrics.ts";
 export { MulticastError, type MulticastErrorCode } from "./multicast-error.ts";

@@ -1,7 +1,6 @@
-/** Metrics of multicast discovery. */
 import { declareMetrics } from "../../../runtime/index.ts";
 
-/** Declared here, registered where the process is wired. */
+/** The metrics of multicast discovery. */
 export const multicastMetrics = declareMetrics("sidecar/peers/multicast", {
   packetsSent: {
     kind: "counter",

@@ -8,5 +8,5 @@ export type MulticastErrorCode =
   | "INVALID_PATTERN"
   | "BIND_FAILED";
 
-/** Multicast cannot start; the message names the setting and its value. */
+/** Multicast cannot start. The message names the setting and its value. */
 export class MulticastError extends CodedError<MulticastErrorCode> {}

@@ -1,7 +1,3 @@
-/**
- * Membership of the group on every interface that there is now: looks at the interfaces again and
- * again, joins where one came, lets go where one went. Decides nothing but when to look.
- */
 import { networkInterfaces } from "node:os";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Handles, Logger, Timers } from "../../../runtime/index.ts";
@@ -20,7 +16,6 @@ import {
 } from "./multicast-settings.ts";
 import { type MulticastFailure, MulticastSockets } from "./multicast-sockets.ts";
 
-/** What a member works with. */
 export interface MulticastMemberComponents {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -30,23 +25,25 @@ export interface MulticastMemberComponents {
   readonly interfaces?: () => NetworkInterfaces;
 }
 
-/** What a member tells. */
 export interface MulticastMemberEvents {
-  /** @param bytes valid as long as it is held; @param fromAddress unproven. */
+  /** The receiver may retain `bytes`. `fromAddress` is not authenticated. */
   readonly packet: (bytes: Uint8Array, fromAddress: string) => void;
   /**
-   * Interfaces or their addresses changed: others may hear us now that did not.
-   * @param addresses of the interfaces in use, those that others can dial.
+   * The interfaces or their addresses have changed, so more nodes may be able to hear us.
+   * @param addresses The addresses of the interfaces in use that other nodes can dial.
    */
   readonly pathsChanged: (addresses: readonly string[]) => void;
 }
 
-/** A failed send may mean that an interface went; to look is cheap, but not for each packet. */
+/** A failure may mean that an interface is gone. The delay avoids a poll for each failed packet. */
 const lookAfterFailureMs = 200;
 
-/** A member of the group. */
+/**
+ * Keeps a membership of the multicast group on every interface. It polls the interfaces, joins the
+ * group on new ones, and closes the sockets of those that are gone.
+ */
 export class MulticastGroupMember {
-  /** Complete, as they are used. */
+  /** The settings, with defaults applied. */
   readonly settings: ResolvedMulticastSettings;
   readonly #components: MulticastMemberComponents;
   readonly #events: MulticastMemberEvents;
@@ -58,7 +55,7 @@ export class MulticastGroupMember {
   #cancelLook: (() => void) | undefined;
   #stopped = false;
 
-  /** @throws {MulticastError} for settings outside their bounds. */
+  /** @throws {MulticastError} for invalid settings. */
   constructor(
     settings: MulticastSettings,
     components: MulticastMemberComponents,
@@ -84,7 +81,7 @@ export class MulticastGroupMember {
   }
 
   /**
-   * Joins on every interface there is now; those that come later are taken up within a period.
+   * Joins the group on all current interfaces. Later ones are picked up within one period.
    * @throws {MulticastError} `BIND_FAILED`.
    */
   async start(): Promise<void> {
@@ -96,17 +93,17 @@ export class MulticastGroupMember {
     this.#lookLater(this.settings.periodMs);
   }
 
-  /** Interfaces and families in use now. */
+  /** The interfaces and address families that are in use. */
   paths(): readonly MulticastPath[] {
     return this.#sockets.paths();
   }
 
-  /** Sends a packet on every path. @returns resolves when the system has taken or refused it. */
+  /** Sends a packet on every path. Resolves when the system has accepted or refused it. */
   send(packet: Uint8Array): Promise<void> {
     return this.#sockets.send(packet);
   }
 
-  /** Closes the sockets; extra calls are harmless. */
+  /** Closes the sockets. Idempotent. */
   stop(): void {
     this.#stopped = true;
     this.#cancelLook?.();
@@ -122,7 +119,7 @@ export class MulticastGroupMember {
     if (operation !== "join") this.#lookLater(lookAfterFailureMs);
   }
 
-  /** Looks after a while; what is planned sooner stays. */
+  /** Schedules a poll, unless an earlier one is already scheduled. */
   #lookLater(delayMs: number): void {
     const dueMs = this.#components.clock.nowMs() + delayMs;
     if (this.#stopped || this.#looking || this.#lookDueMs <= dueMs) return;

@@ -1,23 +1,23 @@
-/** Which interfaces are multicast on, and at which addresses a node says that it can be dialled. */
+/** Chooses the interfaces for multicast, and the addresses that a node advertises. */
 import type { NetworkInterfaceInfo } from "node:os";
 import type { ResolvedMulticastSettings } from "./multicast-settings.ts";
 
-/** What `os.networkInterfaces` gives: only interfaces that are up and have an address. */
+/** The result of `os.networkInterfaces`: the interfaces that are up and have an address. */
 export type NetworkInterfaces = Readonly<Record<string, NetworkInterfaceInfo[] | undefined>>;
 
-/** One interface in one family: where packets are sent and a membership is held. */
+/** One interface with one address family, on which packets are sent and the group is joined. */
 export interface MulticastPath {
   readonly interfaceName: string;
   readonly family: 4 | 6;
-  /** Address that packets are sent from; an IPv6 link-local one with its zone. */
+  /** The source address of packets. An IPv6 link-local one includes its zone. */
   readonly localAddress: string;
-  /** How Node wants the interface named: IPv4 by an address of it, IPv6 by its zone. */
+  /** How Node identifies the interface: by an address for IPv4, and by its zone for IPv6. */
   readonly interfaceAddress: string;
 }
 
 /**
- * Chooses one path per interface and family of a group.
- * @returns in the order of the interfaces; empty when nothing fits now.
+ * Chooses one path for each interface and each address family that has a group.
+ * @returns the paths in the order of the interfaces. Empty if none is suitable.
  */
 export function selectPaths(
   interfaces: NetworkInterfaces,
@@ -40,8 +40,8 @@ export function selectPaths(
 }
 
 /**
- * The addresses of the chosen interfaces that others can dial, IPv4 first. IPv6 link-local ones are
- * left out: they mean nothing without the zone of whoever dials.
+ * The addresses of the chosen interfaces that other nodes can dial, IPv4 first. IPv6 link-local
+ * ones are left out, because they are useless without the dialler's own zone.
  */
 export function dialableAddresses(
   interfaces: NetworkInterfaces,
@@ -54,7 +54,7 @@ export function dialableAddresses(
     .map((info) => info.address);
 }
 
-/** What makes a path one: a changed address makes another. */
+/** Identifies a path. A changed address makes it a different path. */
 export function pathKey(path: MulticastPath): string {
   return `${path.interfaceName} ${path.family} ${path.localAddress}`;
 }

@@ -1,29 +1,28 @@
-/** How a node multicasts, checked and completed. */
 import { isIPv4, isIPv6 } from "node:net";
 import { MulticastError } from "./multicast-error.ts";
 
-/** What may be left out takes its default. */
+/** The multicast settings of a node. */
 export interface MulticastSettings {
   /**
    * Group address, IPv4 or IPv6.
    * @default "239.255.77.77", and on each interface also `group6`
    */
   readonly group?: string;
-  /** IPv6 group used beside an IPv4 `group`; empty turns it off. @default "ff02::4d4d" */
+  /** An IPv6 group to use besides an IPv4 `group`. Empty turns it off. @default "ff02::4d4d" */
   readonly group6?: string;
   /** UDP port of the group. @default 7077 */
   readonly port?: number;
-  /** Interfaces by name or address; loopback only when it is named. @default all that are up */
+  /** Interface names or addresses. Loopback is used only if listed. @default all that are up */
   readonly interfaces?: readonly string[];
-  /** Interface names to leave out unless they are named. @default those of container plugins */
+  /** A pattern of interface names to skip unless listed. @default those of container plugins */
   readonly skipInterfaces?: string;
-  /** Time between two announcements, and between two looks at the interfaces. @default 5,000 */
+  /** The interval between announcements, and between polls of the interfaces. @default 5,000 */
   readonly periodMs?: number;
-  /** Whether others of this machine, and we ourselves, hear what we send. @default true */
+  /** Whether processes on this host, including this one, receive our packets. @default true */
   readonly loopback?: boolean;
 }
 
-/** Complete settings. */
+/** Validated settings, with defaults applied. */
 export interface ResolvedMulticastSettings {
   readonly groups: readonly MulticastGroup[];
   readonly port: number;
@@ -33,22 +32,21 @@ export interface ResolvedMulticastSettings {
   readonly loopback: boolean;
 }
 
-/** One group and the family it is reached over. */
 export interface MulticastGroup {
   readonly family: 4 | 6;
   readonly address: string;
 }
 
 /**
- * Bridges and virtual pairs of container engines and of CNI plugins: what is sent there reaches the
- * node's own containers at best, and each would cost a membership.
+ * The bridges and virtual interfaces of container engines and CNI plugins. Packets sent there reach
+ * only the host's own containers, and each would use up a group membership.
  */
 export const defaultSkippedInterfaces =
   "^(docker|br-|veth|cni|flannel|cali|cilium|lxc|kube-|nodelocaldns|virbr|podman|weave|vxlan|" +
   "tunl|dummy|ovn|antrea|genev|bridge|awdl|llw|utun)";
 
 /**
- * Completes settings.
+ * Validates settings and applies defaults.
  * @throws {MulticastError} `INVALID_GROUP`, `INVALID_PORT`, `INVALID_PERIOD` or `INVALID_PATTERN`.
  */
 export function resolveMulticastSettings(settings: MulticastSettings): ResolvedMulticastSettings {
@@ -57,7 +55,7 @@ export function resolveMulticastSettings(settings: MulticastSettings): ResolvedM
   if (!Number.isInteger(port) || port < 1 || port > 65_535) {
     throw new MulticastError("INVALID_PORT", `multicast port ${port}: must be 1 to 65535`);
   }
-  // The announcer's ttl, five periods, is bounded by 10 min.
+  // The TTL of announcements is five periods, and may be at most 10 min.
   if (!(periodMs >= 10 && periodMs <= 120_000)) {
     const bound = "must be 10 ms to 2 min";
     throw new MulticastError("INVALID_PERIOD", `multicast period ${periodMs} ms: ${bound}`);

@@ -1,14 +1,14 @@
 /**
- * UDP multicast in Node, as measured:
- * - Node picks an interface of its own when none is named, so each membership and each sending
- *   socket names one; one sending socket cannot serve two interfaces, so each has its own.
- * - TTL, loopback and interface are set inside the bind callback: before it there is no descriptor.
- * - The receiving socket is bound to the group's address, else it would take unicast to the port.
- *   All processes of a machine share group and port by `reuseAddr`. One socket serves every IPv4
- *   interface (several would each get every packet); IPv6 needs one per interface, since a
- *   link-local group has a zone.
- * - `send` without a callback throws from nowhere when a name does not resolve or a route is gone.
- * - A membership can be asked for again: EADDRINUSE says that it is there.
+ * UDP multicast sockets. We measured this behaviour of Node:
+ * - Node picks an interface itself if none is given, so each membership and each sending socket
+ *   names one. A sending socket cannot serve two interfaces, so each interface has its own.
+ * - TTL, loopback and interface must be set in the bind callback. Before it there is no descriptor.
+ * - The receiving socket is bound to the group's address, or it would also get unicast to the port.
+ *   The processes of a host share group and port through `reuseAddr`. One socket serves all IPv4
+ *   interfaces, because several would each get every packet. IPv6 needs one for each interface,
+ *   because a link-local group has a zone.
+ * - `send` without a callback throws asynchronously if a name does not resolve or a route is gone.
+ * - Joining a group twice is harmless: it fails with EADDRINUSE.
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { once } from "node:events";
@@ -16,31 +16,32 @@ import { MulticastError } from "./multicast-error.ts";
 import { type MulticastPath, pathKey } from "./multicast-path.ts";
 import type { MulticastGroup, ResolvedMulticastSettings } from "./multicast-settings.ts";
 
-/** What went wrong with one operation; nothing of it ends the sockets. */
+/** A failed operation on one interface. It is not fatal. */
 export interface MulticastFailure {
   readonly operation: "bind" | "join" | "send" | "receive";
-  /** The system's code, for example `ENODEV`; `UNKNOWN` when there is none. */
+  /** The system's error code, such as `ENODEV`, or `UNKNOWN` if there is none. */
   readonly code: string;
   readonly interfaceName: string;
   readonly message: string;
 }
 
-/** What the sockets tell. */
 export interface MulticastEvents {
-  /** @param bytes valid as long as it is held; @param fromAddress unproven. */
+  /** The receiver may retain `bytes`. `fromAddress` is not authenticated. */
   readonly packet: (bytes: Uint8Array, fromAddress: string) => void;
-  /** One packet went out on one path. */
+  /** One packet was sent on one path. */
   readonly sent: () => void;
   readonly failed: (failure: MulticastFailure) => void;
 }
 
-/** Packets that may wait in one socket; more are dropped as `QUEUE_FULL`: a round is near. */
+/**
+ * Sends in flight on one socket. More are dropped with `QUEUE_FULL`, and the next round repeats.
+ */
 const maxQueuedSends = 512;
 
 interface Sender {
   readonly path: MulticastPath;
   readonly socket: Socket;
-  /** Packets without an answer. The socket's own count leaves out those of the same turn. */
+  /** Sends in flight. The socket's own count leaves out those of the current tick. */
   waiting: number;
 }
 
@@ -51,7 +52,7 @@ export class MulticastSockets {
   readonly #loopback: boolean;
   readonly #events: MulticastEvents;
   readonly #senders = new Map<string, Sender>();
-  /** By group for IPv4, by path for IPv6. */
+  /** One for all IPv4 paths, and one for each IPv6 path. */
   readonly #receivers = new Map<string, Socket>();
   #closed = false;
 
@@ -65,16 +66,16 @@ export class MulticastSockets {
     this.#events = events;
   }
 
-  /** Paths that packets go out on now. */
+  /** The paths on which packets are currently sent. */
   paths(): readonly MulticastPath[] {
     return [...this.#senders.values()].map((sender) => sender.path);
   }
 
   /**
-   * Takes over the paths that are there now: opens what is new, closes what is gone, joins again
-   * everywhere. A path that cannot be opened is told as a failure and tried again at the next call.
-   * @returns whether the set of paths changed.
-   * @throws {MulticastError} `BIND_FAILED` when group and port themselves cannot be bound.
+   * Sets the paths: opens new ones, closes those that are gone, and rejoins the group on all. A
+   * path that cannot be opened is reported as a failure, and retried in the next call.
+   * @returns whether the set of paths has changed.
+   * @throws {MulticastError} `BIND_FAILED` if the group and port cannot be bound at all.
    */
   async use(paths: readonly MulticastPath[]): Promise<boolean> {
     const before = [...this.#senders.keys()].toSorted().join();
@@ -94,7 +95,7 @@ export class MulticastSockets {
     return [...this.#senders.keys()].toSorted().join() !== before;
   }
 
-  /** Sends a packet on every path. @returns resolves when the system has taken or refused it. */
+  /** Sends a packet on every path. Resolves when the system has accepted or refused it. */
   async send(bytes: Uint8Array): Promise<void> {
     await Promise.all(
       [...this.#senders.values()].map(
@@ -106,7 +107,7 @@ export class MulticastSockets {
     );
   }
 
-  /** Closes every socket; extra calls are harmless. */
+  /** Closes all sockets. Idempotent. */
   close(): void {
     this.#closed = true;
     for (const { socket } of this.#senders.values()) closeQuietly(socket);
@@ -123,7 +124,7 @@ export class MulticastSockets {
       done();
       return;
     }
-    // The zone names the interface: without it a link-local group is "invalid".
+    // The zone selects the interface. Without it, a link-local group is an invalid address.
     const to = path.family === 4 ? group : `${group}%${path.interfaceName}`;
     sender.waiting += 1;
     socket.send(bytes, this.#port, to, (error) => {
@@ -177,7 +178,7 @@ export class MulticastSockets {
       await listening(socket);
     } catch (error) {
       closeQuietly(socket);
-      // An interface without IPv6 is a matter of that interface; IPv4 fails for all of them.
+      // An IPv6 failure affects only this interface, but the IPv4 socket serves all of them.
       if (path.family === 4) throw this.#bindFailed(error);
       this.#fail("bind", path, error);
       return undefined;
@@ -203,7 +204,7 @@ export class MulticastSockets {
     }
   }
 
-  /** IPv4 memberships of an interface that is gone end with it; the socket serves the others. */
+  /** The IPv4 socket stays for the other interfaces. Its membership ends with the interface. */
   #dropReceiver(path: MulticastPath): void {
     if (path.family === 4) return;
     const key = this.#receiverKey(path);
@@ -236,7 +237,7 @@ export class MulticastSockets {
   }
 }
 
-/** @throws whatever the socket says instead of listening. */
+/** Rejects if the socket emits an error instead. */
 async function listening(socket: Socket): Promise<void> {
   await once(socket, "listening");
 }
@@ -245,7 +246,7 @@ function closeQuietly(socket: Socket): void {
   try {
     socket.close();
   } catch {
-    // Closed already, by its own error.
+    // The socket has already closed because of an error.
   }
 }
 

@@ -1,36 +1,36 @@
 /**
- * The capability advertisement as bytes, all integers little-endian:
- * "CAP" 0x01 | u32 count | count × { u16 nameLen | ASCII name | u16 valueCount |
- * valueCount × { u32 len | bytes } }.
- * The decoder has the limits and the order of checks of the dynomite-engine 0.0.2 registry; the
+ * The encoding of a feature advertisement. All integers are little-endian:
+ *
+ *     "CAP" 0x01 | u32 count | count × entry
+ *     entry = u16 nameLen | ASCII name | u16 valueCount | valueCount × { u32 len | bytes }
+ *
+ * The decoder has the same limits and order of checks as the registry of dynomite-engine 0.0.2. The
  * encoder is stricter than that one, which silently clamped lengths.
  */
 import { CapabilityError } from "./capability-error.ts";
 
-/** One advertised capability: its name and encoded values, lowest to highest preference. */
+/** An advertised feature: its name and its encoded values, from least to most preferred. */
 export interface CapabilityAdEntry {
   readonly name: string;
   readonly values: readonly Uint8Array[];
 }
 
-/** What a node advertises. */
 export interface CapabilityAd {
   readonly entries: readonly CapabilityAdEntry[];
 }
 
-/** Why bytes are no advertisement. `count` is the offending number: entries or a length. */
+/** Why bytes are not an advertisement. `count` is the number of entries or the length at fault. */
 export type AdDecodeError =
   | { readonly code: "TRUNCATED" }
   | { readonly code: "BAD_MAGIC" }
   | { readonly code: "NON_ASCII_NAME" }
   | { readonly code: "TOO_MANY_ENTRIES"; readonly count: number };
 
-/** A decoded advertisement or the reason why there is none. */
 export type AdDecodeResult =
   | { readonly ok: true; readonly ad: CapabilityAd }
   | { readonly ok: false; readonly error: AdDecodeError };
 
-/** Bounds of an advertisement; `maxAdBytes` is the encoder's (a receiver caps what it reads). */
+/** Only the encoder checks `maxAdBytes`. A receiver limits the size before it decodes. */
 export const adLimits = {
   maxEntries: 1024,
   maxNameBytes: 256,
@@ -39,14 +39,13 @@ export const adLimits = {
   maxAdBytes: 64 * 1024,
 } as const;
 
-/** "CAP" and the format version: both wrong alike for a reader of this version. */
+/** "CAP" and the format version. An unknown version is treated like a wrong magic. */
 const magic = [0x43, 0x41, 0x50, 0x01] as const;
 const headerBytes = 8;
 
 /**
- * Encodes an advertisement.
- * @returns a fresh buffer of exactly the encoded size, at most 64 KiB.
- * @throws {CapabilityError} `TOO_MANY_ENTRIES`, `TOO_MANY_VALUES`, `EMPTY_NAME`, `NAME_TOO_LONG`,
+ * Encodes an advertisement into a new buffer of at most 64 KiB.
+ * @throws {FeatureError} `TOO_MANY_ENTRIES`, `TOO_MANY_VALUES`, `EMPTY_NAME`, `NAME_TOO_LONG`,
  *   `NON_ASCII_NAME`, `DUPLICATE_NAME`, `VALUE_TOO_LONG` or `AD_TOO_LARGE`.
  */
 export function encodeAd(ad: CapabilityAd): Uint8Array {
@@ -72,10 +71,8 @@ export function encodeAd(ad: CapabilityAd): Uint8Array {
 }
 
 /**
- * Decodes an advertisement. Trailing bytes are ignored; a name that occurs twice is kept twice, and
- * `adValues` takes the last.
- * @param bytes from a peer; values are copied out of it.
- * @returns the advertisement, or a typed error. Never throws.
+ * Decodes a peer's advertisement, and copies its values. It never throws. Trailing bytes are
+ * ignored. A name that occurs twice is kept twice, and `adValues` uses the last.
  */
 export function decodeAd(bytes: Uint8Array): AdDecodeResult {
   if (bytes.length < headerBytes) return failed({ code: "TRUNCATED" });
@@ -93,15 +90,12 @@ export function decodeAd(bytes: Uint8Array): AdDecodeResult {
   return { ok: true, ad: { entries } };
 }
 
-/** @returns the values of a name, those of its last occurrence; undefined when it is absent. */
+/** @returns the values of the last entry with this name, or undefined if there is none. */
 export function adValues(ad: CapabilityAd, name: string): readonly Uint8Array[] | undefined {
   return ad.entries.findLast((entry) => entry.name === name)?.values;
 }
 
-/**
- * Checks a capability name.
- * @throws {CapabilityError} `EMPTY_NAME`, `NAME_TOO_LONG` or `NON_ASCII_NAME`.
- */
+/** @throws {FeatureError} `EMPTY_NAME`, `NAME_TOO_LONG` or `NON_ASCII_NAME`. */
 export function checkCapabilityName(name: string): void {
   if (name.length === 0) throw new CapabilityError("EMPTY_NAME", "a capability name is empty");
   if (name.length > adLimits.maxNameBytes) {
@@ -118,7 +112,7 @@ export function checkCapabilityName(name: string): void {
   }
 }
 
-/** Order of checks as in the seed: name length, name present, ASCII, then value by value. */
+/** Checks in the order of dynomite-engine: name length, name bytes, ASCII, and then each value. */
 function decodeEntry(cursor: Cursor): CapabilityAdEntry | AdDecodeError {
   const nameLength = cursor.u16();
   if (nameLength === undefined) return { code: "TRUNCATED" };
@@ -182,7 +176,7 @@ function failed(error: AdDecodeError): AdDecodeResult {
   return { ok: false, error };
 }
 
-/** Reads forward; undefined where the bytes end too early. */
+/** A sequential reader. Its methods return undefined if the input ends too early. */
 class Cursor {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;

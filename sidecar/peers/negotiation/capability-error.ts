@@ -1,6 +1,6 @@
 import { CodedError } from "../../../runtime/pure/coded-error.ts";
 
-/** What our own side did wrong. What a peer sends is returned instead, see `AdDecodeError`. */
+/** Mistakes on this side. Invalid input from a peer is returned as an `AdDecodeError` instead. */
 export type CapabilityErrorCode =
   | "TOO_MANY_ENTRIES"
   | "TOO_MANY_VALUES"
@@ -15,5 +15,5 @@ export type CapabilityErrorCode =
   | "VALUE_NOT_DECODABLE"
   | "UNKNOWN_CAPABILITY";
 
-/** A bug in what this node registers or encodes; the message names the value and the bound. */
+/** A bug in the features that this node registers or encodes. */
 export class CapabilityError extends CodedError<CapabilityErrorCode> {}

@@ -1,35 +1,26 @@
-/**
- * What two nodes can agree on: a name and the values that this node has really implemented.
- *
- * Symmetry. Both sides compute the result alone, from (own values, peer's values), and must arrive
- * at the same one. That holds exactly when `merge` depends only on the *set* of common values and
- * on an order of values that belongs to the capability's name, never on the local list's order:
- * with lists [1, 2] here and [2, 1] there, "my most preferred common value" is 2 here and 1 there.
- * `orderedCapability` is such a merge by construction, and refuses a list that contradicts its
- * order. A hand-written merge that breaks the rule is caught when the link opens
- * (`negotiationMismatch`), and the link is refused.
- */
 import { CapabilityError } from "./capability-error.ts";
 
-/** A capability with its typed values. */
+/**
+ * Something that two nodes negotiate: a name, and the values that this node implements. registry.ts
+ * explains the negotiation, and what `merge` must guarantee.
+ */
 export interface Capability<V> {
-  /** ASCII, 1 … 256 characters; the same in every node. */
+  /** 1 to 256 ASCII characters, the same on every node. */
   readonly name: string;
-  /** Implemented values, lowest to highest preference; the first is the floor. At least one. */
+  /** At least one value, from least to most preferred. The first is the baseline. */
   readonly supportedValues: readonly V[];
-  /** @returns the highest own value that the peer supports too; undefined when there is none. */
+  /** @returns the best value that both sides support, or undefined if there is none. */
   merge(peerValues: readonly V[]): V | undefined;
-  /** Stable bytes of a value, at most 16 KiB. */
+  /** Returns a stable encoding of at most 16 KiB. */
   encode(value: V): Uint8Array;
-  /** @returns undefined for bytes of another version: that value is then dropped. Never throws. */
+  /** @returns undefined for an unknown encoding, whose value is then ignored. Never throws. */
   decode(bytes: Uint8Array): V | undefined;
 }
 
 /**
- * A capability whose values have one order everywhere: the greatest common value wins, on both
- * sides.
- * @param capability.compare negative when `a` is less preferred; 0 only for equal values.
- * @throws {CapabilityError} `UNORDERED_VALUES` when the list is not strictly ascending.
+ * Creates a feature whose values have the same order on all nodes. The greatest common value wins.
+ * @param feature.compare Negative if `a` is less preferred, and 0 only for equal values.
+ * @throws {FeatureError} `UNORDERED_VALUES` if the list is not strictly ascending.
  */
 export function orderedCapability<V>(
   capability: Omit<Capability<V>, "merge"> & { compare(a: V, b: V): number },
@@ -54,9 +45,9 @@ export function orderedCapability<V>(
 }
 
 /**
- * A capability of unsigned 32-bit numbers (versions, sizes), 4 bytes little-endian; the greatest
- * common number wins.
- * @throws {CapabilityError} `UNORDERED_VALUES` when the list does not ascend; `VALUE_NOT_DECODABLE`
+ * Creates a feature of unsigned 32-bit numbers, such as versions or sizes, encoded as 4 bytes
+ * little-endian. The greatest common number wins.
+ * @throws {FeatureError} `UNORDERED_VALUES` if the list is not ascending, or `VALUE_NOT_DECODABLE`
  *   for a number that is not an unsigned 32-bit integer.
  */
 export function u32Capability(

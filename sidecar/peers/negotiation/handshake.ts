@@ -1,18 +1,18 @@
 /**
- * The blob that opens every PeerSession, each way: "DHS1" | u16 LE flags = 0 | advertisement.
- * The u32 length in front of it on the lane is the transport's.
+ * The preface that each side of a connection sends first: "DHS1" | u16 LE flags = 0 |
+ * advertisement. The transport adds the u32 length in front of it.
  */
 import { type AdDecodeResult, adLimits, type CapabilityAd, decodeAd, encodeAd } from "./ad.ts";
 
 const magic = [0x44, 0x48, 0x53, 0x31] as const;
 const headerBytes = 6;
 
-/** Greatest size of a blob that `encodeHandshake` makes; a receiver may refuse what is longer. */
+/** The largest preface that `encodeHandshake` produces. A receiver may refuse a larger one. */
 export const maxHandshakeBytes = headerBytes + adLimits.maxAdBytes;
 
 /**
- * Encodes the opening blob.
- * @throws {CapabilityError} as `encodeAd`.
+ * Encodes the preface.
+ * @throws {FeatureError} like `encodeAd`.
  */
 export function encodeHandshake(ad: CapabilityAd): Uint8Array {
   const body = encodeAd(ad);
@@ -23,8 +23,8 @@ export function encodeHandshake(ad: CapabilityAd): Uint8Array {
 }
 
 /**
- * Decodes the opening blob. Fewer than 6 bytes are `TRUNCATED` before the magic is looked at; a
- * wrong magic or any flag is `BAD_MAGIC`; then as `decodeAd`. Never throws.
+ * Decodes the preface, and never throws. Fewer than 6 bytes are `TRUNCATED`, and a wrong magic or
+ * any flag is `BAD_MAGIC`. The rest is up to `decodeAd`.
  */
 export function decodeHandshake(bytes: Uint8Array): AdDecodeResult {
   if (bytes.length < headerBytes) return { ok: false, error: { code: "TRUNCATED" } };

@@ -1,6 +1,6 @@
 /**
- * Capability advertisement and negotiation. Entry: `CapabilityRegistry`.
- * Invariant: no IO, and no memory of earlier peers.
+ * Feature negotiation. The entry point is `FeatureRegistry`, and registry.ts explains the protocol.
+ * This module has no I/O and remembers nothing about earlier peers.
  */
 export {
   type AdDecodeError,

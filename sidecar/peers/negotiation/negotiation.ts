@@ -1,36 +1,36 @@
-/** The result of two advertisements: one value per capability of this node. */
+/** The result of a negotiation: one value for each feature of this node. */
 import { type Capability } from "./capability.ts";
 import { CapabilityError } from "./capability-error.ts";
 import { equalBytes } from "./equal-bytes.ts";
 
-/** One capability and the encoded value in force. */
+/** A feature and its negotiated value, encoded. */
 export interface NegotiatedEntry {
   readonly name: string;
   readonly value: Uint8Array;
 }
 
-/** A capability that both sides have, with no value that both support: the link is refused. */
+/** A feature that both sides have, but without a common value. The connection is refused. */
 export interface NoCommonValue {
   readonly code: "NO_COMMON_VALUE";
   readonly name: string;
-  /** Encoded values of this node. */
+  /** The encoded values of this node. */
   readonly localValues: readonly Uint8Array[];
-  /** Encoded values of the peer, those that this node cannot decode included. */
+  /** The encoded values of the peer, including those that this node cannot decode. */
   readonly peerValues: readonly Uint8Array[];
-  /** One sentence for a person, with both lists in hexadecimal. */
+  /** A human-readable sentence, with both lists in hexadecimal. */
   readonly reason: string;
 }
 
-/** What came of a negotiation: values, or every capability that stands in its way. */
+/** The negotiated values, or all features that have no common value. */
 export type NegotiationResult =
   | { readonly ok: true; readonly negotiated: Negotiated }
   | { readonly ok: false; readonly conflicts: readonly NoCommonValue[] };
 
-/** Values in force towards one peer. Immutable: another peer's advertisement never changes them. */
+/** The values that were negotiated with one peer. Immutable. */
 export class Negotiated {
   /**
-   * Capabilities that both sides advertise, sorted by name: the same on both sides, and what goes
-   * into SessionHello. A name that one side lacks is not in it, since the other cannot check it.
+   * The features that both sides advertise, sorted by name. The list is the same on both sides and
+   * is sent in HELLO. A feature that one side lacks is left out, because that side cannot check it.
    */
   readonly shared: readonly NegotiatedEntry[];
   readonly #values: ReadonlyMap<string, Uint8Array>;
@@ -41,8 +41,8 @@ export class Negotiated {
   }
 
   /**
-   * @returns the value in force; the floor when the peer lacks the capability.
-   * @throws {CapabilityError} `UNKNOWN_CAPABILITY` when this registry never had it.
+   * @returns the negotiated value, or the baseline if the peer lacks the feature.
+   * @throws {FeatureError} `UNKNOWN_CAPABILITY` if the feature was not registered.
    */
   get<V>(capability: Capability<V>): V {
     const bytes = this.#values.get(capability.name);
@@ -58,9 +58,9 @@ export class Negotiated {
 }
 
 /**
- * Compares what both sides computed.
+ * Compares the results of both sides.
  * @param claimed `SessionHello.negotiated` of the peer, in any order.
- * @returns undefined when they agree, else one sentence for the close with `NEGOTIATION_MISMATCH`.
+ * @returns the reason for closing with `NEGOTIATION_MISMATCH`, or undefined if they agree.
  */
 export function negotiationMismatch(
   negotiated: Negotiated,
@@ -82,7 +82,7 @@ export function negotiationMismatch(
   return undefined;
 }
 
-/** @returns the conflict with its sentence; at most 16 values of a list are printed. */
+/** Describes a conflict. The reason shows at most 16 values of each list. */
 export function noCommonValue(
   name: string,
   localValues: readonly Uint8Array[],
@@ -98,7 +98,7 @@ function list(values: readonly Uint8Array[]): string {
   return `[${shown.join(", ")}]`;
 }
 
-/** A peer's value may have 16 KiB: the first 32 bytes tell it apart well enough for a sentence. */
+/** A peer's value may have 16 KiB. The first 32 bytes are enough for a message. */
 function hex(bytes: Uint8Array): string {
   const digits = Array.from(bytes.subarray(0, 32), (byte) => byte.toString(16).padStart(2, "0"));
   return bytes.length > 32 ? `${digits.join("")}…(${bytes.length} bytes)` : digits.join("");

@@ -1,7 +1,25 @@
 /**
- * The capabilities that this node has, with their types erased so that they can be advertised and
- * negotiated alike. It keeps no result: the seed's registry remembered the last peer that spoke,
- * here each link holds its own `Negotiated`.
+ * Feature negotiation: how two nodes of different versions agree on the settings of a connection.
+ *
+ * **Steps.** A *feature* has a name and the values that a node implements. Both sides send all
+ * their features at the same time (ad.ts), and each computes the result by itself. For each of its
+ * features:
+ * - If the peer has it too, `merge` picks the best common value. Values that this node cannot
+ *   decode are ignored.
+ * - If the peer lacks it, the *baseline* applies, which is the least preferred value.
+ * - If there is no common value, the connection is refused with `NO_COMMON_VALUE`.
+ *
+ * Features that only the peer has are ignored. So a new version can add features and values.
+ *
+ * **Invariant.** Both sides reach the same result. This holds if `merge` depends only on the *set*
+ * of common values and on an order that is the same on all nodes. It must not depend on the order
+ * of the local list: with [1, 2] here and [2, 1] there, "my most preferred common value" is 2 here
+ * and 1 there. `orderedFeature` guarantees this. As a safeguard, each side sends its result in
+ * HELLO, and a difference closes the connection with `NEGOTIATION_MISMATCH`.
+ *
+ * Source: the capability registry of dynomite-engine 0.0.2. That one remembered only the last
+ * peer's result, and without a common value each side silently used its own baseline. Here each
+ * connection has its own `Negotiated`.
  */
 import { adLimits, adValues, type CapabilityAd, checkCapabilityName } from "./ad.ts";
 import { type Capability } from "./capability.ts";
@@ -15,7 +33,7 @@ import {
   noCommonValue,
 } from "./negotiation.ts";
 
-/** One capability without its type. */
+/** A feature with its value type erased, so that all features can be handled alike. */
 interface Slot {
   readonly name: string;
   readonly values: readonly Uint8Array[];
@@ -23,15 +41,15 @@ interface Slot {
   readonly merge: (peerValues: readonly Uint8Array[]) => Uint8Array | undefined;
 }
 
-/** Capabilities of this node, sorted by name. */
+/** The features of this node, sorted by name. */
 export class CapabilityRegistry {
   readonly #slots: Slot[] = [];
 
   /**
-   * Adds a capability. Only values that are implemented may be in it.
-   * @throws {CapabilityError} `NO_SUPPORTED_VALUES`, `DUPLICATE_NAME` (the seed replaced silently),
-   *   `VALUE_NOT_DECODABLE` when a value does not survive encode and decode, and those of
-   *   `checkCapabilityName` and of the limits.
+   * Adds a feature. It must list only values that are implemented.
+   * @throws {FeatureError} `NO_SUPPORTED_VALUES`, `DUPLICATE_NAME`, `VALUE_TOO_LONG`,
+   *   `VALUE_NOT_DECODABLE` if a value does not survive encoding and decoding, and the errors of
+   *   `checkFeatureName`.
    */
   register<V>(capability: Capability<V>): void {
     checkCapabilityName(capability.name);
@@ -45,21 +63,19 @@ export class CapabilityRegistry {
     this.#slots.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** @returns what to advertise: entries sorted by name, values lowest to highest preference. */
+  /** @returns the entries sorted by name, with their values from least to most preferred. */
   advertisement(): CapabilityAd {
     return { entries: this.#slots.map(({ name, values }) => ({ name, values })) };
   }
 
-  /** @returns the values in force before any negotiation: the floor of each capability. */
+  /** @returns the values that apply before any negotiation: the baseline of each feature. */
   floors(): Negotiated {
     return new Negotiated([], new Map(this.#slots.map((slot) => [slot.name, slot.floor])));
   }
 
   /**
-   * Negotiates with one peer. Values that do not decode here are dropped, names that only the peer
-   * has are ignored, a capability that the peer lacks stays at its floor.
-   * @returns the values, or each capability without a common value (the seed fell back to its
-   *   floor, silently a different one on each side). Never throws for what a peer sent.
+   * Negotiates with one peer. Invalid input never throws.
+   * @returns the values, or all features that have no common value.
    */
   negotiate(peer: CapabilityAd): NegotiationResult {
     const shared: NegotiatedEntry[] = [];
@@ -98,7 +114,7 @@ function eraseType<V>(capability: Capability<V>): Slot {
         .filter((value) => value !== undefined);
       const merged = capability.merge(peerValues);
       if (merged === undefined) return undefined;
-      // A merge that invents a value would put this side where the peer cannot follow.
+      // Refuse a result of `merge` that is not in both lists: the peer could not reach it.
       const bytes = capability.encode(merged);
       const known = [values, peerBytes].every((set) =>
         set.some((other) => equalBytes(other, bytes)),

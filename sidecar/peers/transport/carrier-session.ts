@@ -1,7 +1,3 @@
-/**
- * A PeerSession over any carrier: the pump between SessionProtocol and the carrier, and the owner
- * of the lanes. It decides nothing of the session's life.
- */
 import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type Logger, Scheduler, type Timers } from "../../../runtime/index.ts";
@@ -32,10 +28,10 @@ import type {
 import { TransportError } from "./transport-error.ts";
 import type { Turns } from "./turns.ts";
 
-/** Data lanes of a session at most. */
+/** The maximum number of data streams in a connection. */
 export const maxDataLanes = 8;
 
-/** Parts that all sessions of a node share. */
+/** What all connections of a node share. */
 export interface SessionComponents {
   readonly local: NodeName & { readonly incarnation: number };
   readonly offer: SessionOffer;
@@ -50,35 +46,37 @@ export interface SessionComponents {
   readonly logger: Logger;
 }
 
-/** What a session asks and tells its transport. */
+/** The callbacks from a connection to its `ConnectionManager`. */
 export interface SessionEvents {
-  /** @returns why this session is not wanted; undefined when it is. */
+  /** @returns why the connection is refused, or undefined to admit it. */
   admit(session: CarrierSession, hello: HelloContent): SessionRefusal | undefined;
   opened(session: CarrierSession): void;
-  /** This side dialled, and a new session is to take the place of this one. */
+  /** Asks for a new connection that replaces this one. Only the dialler calls it. */
   replace(session: CarrierSession, target: DialTarget): void;
   ended(session: CarrierSession, end: SessionEnd): void;
-  /** The connection is gone too. */
+  /** The raw connection has closed too. Follows `ended`. */
   gone(session: CarrierSession): void;
 }
 
-/** Why a session is not wanted. */
 export interface SessionRefusal {
   readonly code: SessionCloseCode;
   readonly reason: string;
 }
 
-/** What one session is made from. */
 export interface CarrierSessionOptions {
   readonly carrier: Carrier;
-  /** Whom we dialled, and where. */
+  /** The node that was dialled. Absent for an accepted connection. */
   readonly target?: DialTarget;
-  /** When the dial began, or the connection was accepted; the opening is timed from there. */
+  /** When the dial began or the connection was accepted. The handshake timeout starts there. */
   readonly sinceMs: number;
   readonly events: SessionEvents;
 }
 
-/** See the head of the file. */
+/**
+ * A `PeerConnection` on top of a `RawConnection`. It owns the streams, feeds their input to
+ * `ConnectionProtocol` and carries out its effects. frames/session-protocol.ts explains the
+ * protocol.
+ */
 export class CarrierSession implements PeerSession {
   readonly dialled: boolean;
   readonly #components: SessionComponents;
@@ -148,7 +146,7 @@ export class CarrierSession implements PeerSession {
     return { sentBytes, receivedBytes, laneCount: this.#lanes.length, channelCount };
   }
 
-  /** Begins the opening; the carrier's listeners are set when it returns. */
+  /** Starts the handshake. All listeners of the raw connection are set when it returns. */
   start(): void {
     this.#carrier.onClose(({ reason }) => {
       this.#onCarrierClosed(reason);
@@ -184,7 +182,7 @@ export class CarrierSession implements PeerSession {
     this.#handle({ type: "close", code, reason });
   }
 
-  /** Ends the connection at once, without a word to the peer. */
+  /** Closes the raw connection at once, without GOODBYE. */
   cut(reason: string): void {
     this.#carrier.close(reason);
   }
@@ -210,7 +208,7 @@ export class CarrierSession implements PeerSession {
         this.#control?.sendBlob(effect.blob);
         return;
       case "send-frame":
-        // What was sent before GOODBYE goes out before it.
+        // Messages that were sent before GOODBYE must be written before it.
         if (effect.frameType === frameType.goodbye) for (const lane of this.#lanes) lane.flush();
         this.#control?.sendFrame(effect.frameType, effect.body);
         return;
@@ -368,14 +366,17 @@ export class CarrierSession implements PeerSession {
     }
   }
 
-  /** A listener that throws has a bug; its session pays for it, not the process, nor the peer. */
+  /**
+   * A listener that throws has a bug. It closes this connection with `INTERNAL`, so the process
+   * survives and the peer is not blamed.
+   */
   #onFailure(error: unknown): void {
     const { logger, local } = this.#components;
     logger.error({ err: error, peer: this.#carrier.peer.nodeId }, "a listener of a session threw");
     this.close("INTERNAL", `this node failed to handle a message; see the log of ${local.nodeId}`);
   }
 
-  /** Lanes live as long as their session: one that ends takes it along. */
+  /** Streams live as long as their connection, so the end of a stream ends the connection. */
   #onLaneEnd(): void {
     if (this.#end !== undefined) return;
     this.#handle({ type: "lost", reason: "a lane ended before its connection" });
@@ -383,7 +384,7 @@ export class CarrierSession implements PeerSession {
   }
 }
 
-/** A lane without a reader keeps each piece that comes, for one who reads it later. */
+/** Discards the data of a stream. Without a reader, the stream would buffer all of it. */
 function dropBytes(byteLane: ByteLane): void {
   byteLane.onBytes(() => undefined);
 }

@@ -1,6 +1,3 @@
-/**
- * A PeerTransport over any carrier factory: dials, accepts, and keeps one session with each node.
- */
 import { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Logger, Timers } from "../../../runtime/index.ts";
@@ -28,63 +25,61 @@ import { TransportError } from "./transport-error.ts";
 import { realTurns, type Turns } from "./turns.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 
-/** What a transport works with. */
 export interface TransportComponents {
   readonly factory: CarrierFactory;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
-  /** @default Node's own */
+  /** @default realTickScheduler */
   readonly turns?: Turns;
 }
 
-/** How a transport behaves. */
 export interface TransportOptions {
   /** This node, as its certificate names it. */
   readonly local: NodeName & { readonly incarnation: number };
-  /** What is offered in negotiations. @default all that is implemented */
+  /** The values to offer in feature negotiation. @default all that are implemented */
   readonly offer?: OfferedValues;
   /** @default wireLimits */
   readonly limits?: Partial<WireLimits>;
-  /** @default sessionTiming */
+  /** @default connectionTiming */
   readonly timing?: Partial<SessionTiming>;
-  /** Memory for what peers sent and nobody has taken, over all sessions. @default 64 MiB */
+  /** Memory for received messages that are not delivered yet, for all peers. @default 64 MiB */
   readonly receiveBudgetBytes?: number;
-  /** Memory for messages that wait for credit, over all sessions. @default 256 MiB */
+  /** Memory for messages that wait for credit, for all peers. @default 256 MiB */
   readonly sendBudgetBytes?: number;
-  /** Connections at a time, those that are still opening included. @default 1,024 */
+  /** The maximum number of connections, including those in their handshake. @default 1,024 */
   readonly maxSessions?: number;
 }
 
-/** What `close` may take before connections are cut. */
+/** How long `close` waits for connections to end. */
 const closeTimeoutMs = 2_000;
 
-/** A dial that is under way. */
+/** A dial in flight. */
 interface Dial {
   readonly promise: Promise<PeerSession>;
   readonly abort: (reason: string) => void;
 }
 
-/** Settles a dial once its session is open or over. */
+/** Settles the promise of a dial when its connection has opened or failed. */
 interface Opening {
   readonly resolve: (session: PeerSession) => void;
   readonly reject: (error: TransportError) => void;
 }
 
-/** See the head of the file. */
+/** Dials and accepts peer connections, and keeps at most one for each node. */
 export class CarrierTransport implements PeerTransport, SessionEvents {
   readonly receiveBudget: ByteBudget;
   readonly #factory: CarrierFactory;
   readonly #session: SessionComponents;
   readonly #logger: Logger;
   readonly #maxSessions: number;
-  /** Open sessions, one per node. */
+  /** Admitted connections, one for each node. */
   readonly #open = new Map<NodeId, CarrierSession>();
-  /** Every session whose connection is still there. */
+  /** All connections whose raw connection still exists, including opening and closing ones. */
   readonly #alive = new Set<CarrierSession>();
   readonly #dials = new Map<NodeId, Dial>();
   readonly #openings = new Map<CarrierSession, Opening>();
-  /** Dials whose own session was refused because another one with the node stays. */
+  /** Dials whose connection lost against a duplicate. They resolve when the winner opens. */
   readonly #waitingForOther = new Map<NodeId, Opening>();
   readonly #listeners: CarrierListener[] = [];
   #sessionListener: ((session: PeerSession) => void) | undefined;
@@ -150,11 +145,10 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     for (const dial of [...this.#dials.values()]) dial.abort("the transport is closing");
     for (const session of [...this.#alive]) session.close("SHUTDOWN", reason);
     const listeners = this.#listeners.splice(0);
-    // One that fails to close has nothing left that anybody could still do.
+    // Errors are ignored: nothing more can be done about a listener that fails to close.
     await Promise.allSettled([...listeners.map((each) => each.close()), this.#allGone()]);
   }
 
-  /** For sessions only. */
   admit(session: CarrierSession, hello: HelloContent): SessionRefusal | undefined {
     if (this.#closed) return { code: "SHUTDOWN", reason: "the node is stopping" };
     const existing = this.#open.get(hello.nodeId);
@@ -169,13 +163,12 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     );
     const { code, reason } = verdict;
     if (verdict.goes === "candidate") return { code, reason };
-    // In its place first, so that whoever hears of the old one's end finds the new one.
+    // Register the new connection first, so that close listeners of the old one find it.
     this.#open.set(hello.nodeId, session);
     existing.close(code, reason);
     return undefined;
   }
 
-  /** For sessions only. */
   opened(session: CarrierSession): void {
     const { nodeId: peer, incarnation, address } = session.peer;
     const { dialled } = session;
@@ -187,7 +180,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     if (!dialled) this.#sessionListener?.(session);
   }
 
-  /** For sessions only. The old session goes once the new one is admitted. */
+  /** Dials the node again. The old connection is closed when the new one is admitted. */
   replace(session: CarrierSession, target: DialTarget): void {
     const { nodeId } = target;
     if (this.#open.get(nodeId) !== session || this.#dials.has(nodeId)) return;
@@ -196,7 +189,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     this.#dials.set(nodeId, dial);
     dial.promise.then(
       (fresh) => {
-        // One that the peer dialled meanwhile has been told.
+        // If the peer dialled in the meantime, `opened` has already reported that connection.
         if (fresh.dialled) this.#sessionListener?.(fresh);
       },
       (error: unknown) => {
@@ -209,7 +202,6 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     );
   }
 
-  /** For sessions only. */
   ended(session: CarrierSession, end: SessionEnd): void {
     const { nodeId: peer, address } = session.peer;
     const { code, reason, clean } = end;
@@ -223,7 +215,6 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     if (opening !== undefined) this.#onRefused(peer, opening, end);
   }
 
-  /** For sessions only. */
   gone(session: CarrierSession): void {
     this.#alive.delete(session);
     if (this.#alive.size === 0) this.#onAllGone?.();
@@ -250,7 +241,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     const abort = (reason: string): void => {
       reject(new TransportError("DIAL_FAILED", `${where}: ${reason}`));
       controller.abort();
-      // Nobody would know of a session that opens after its dial was given up.
+      // Otherwise it could open after its dial has failed, and nobody would own it.
       session?.close("OPEN_TIMEOUT", reason);
     };
     const { openTimeoutMs } = this.#session.timing;
@@ -302,7 +293,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     return session;
   }
 
-  /** A dial whose session was refused for another one takes that one. */
+  /** Settles a dial whose connection ended in the handshake. A duplicate resolves to the winner. */
   #onRefused(peer: NodeId, opening: Opening, end: SessionEnd): void {
     if (end.code === "DUPLICATE_SESSION" || end.code === "SUPERSEDED") {
       const other = this.#open.get(peer);
@@ -314,7 +305,7 @@ export class CarrierTransport implements PeerTransport, SessionEvents {
     opening.reject(new TransportError(code, `node ${peer}: ${end.reason}`));
   }
 
-  /** Resolves once no connection is left, or after two seconds. */
+  /** Resolves when no connection is left, or after `closeTimeoutMs`. */
   #allGone(): Promise<void> {
     if (this.#alive.size === 0) return Promise.resolve();
     const { promise, resolve } = Promise.withResolvers<undefined>();

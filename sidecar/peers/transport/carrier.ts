@@ -1,46 +1,48 @@
 /**
- * What carries a PeerSession: byte lanes and nothing else. WebTransport and the in-process pair
- * implement it; framing, credit, heartbeat and the handshake are above it, once, for both.
+ * The transport connection underneath a `PeerConnection`. It provides authenticated byte streams
+ * and nothing else. WebTransport implements it, and so does an in-memory network for tests. The
+ * handshake, framing, flow control and heartbeats are built on top, once for both.
  */
 
 import type { DialTarget } from "./ports.ts";
 
-/** One bidirectional byte stream of a carrier. */
+/** A bidirectional byte stream of a raw connection. */
 export interface ByteLane {
   /**
-   * Bytes that the caller leaves free in the same ArrayBuffer just before every view it writes.
-   * They belong to the lane, which puts its own header there instead of copying. 0: none needed.
+   * How many bytes the caller must leave free before each view that it writes, in the same
+   * ArrayBuffer. The stream puts its own header there, which saves a copy. May be 0.
    */
   readonly headerRoomBytes: number;
   /**
-   * Sends bytes in order. Never blocks and never throws: what is written after the end is dropped.
-   * @param bytes a view with `headerRoomBytes` free bytes before it; view and room are owned by the
-   *   lane until `written` is called: the caller neither reads nor changes them.
-   * @param written called once, perhaps during this call, when the lane reads the bytes no more;
-   *   with an error, or never, when the lane ended before: they are the lane's for ever then, as
-   *   they are when it is left out.
+   * Sends bytes in order. It never blocks or throws, and drops what is written after the end.
+   * @param bytes A view with `headroomBytes` free bytes before it. The stream owns the view and the
+   *   headroom until it calls `written`: the caller must not read or change them.
+   * @param written Called once when the stream no longer needs the bytes, possibly during this
+   *   call. If the stream ends first, it is called with an error or not at all. In that case, and
+   *   if it is omitted, the caller must never reuse the memory.
    */
   write(bytes: Uint8Array, written?: (error?: Error | null) => void): void;
   /**
-   * Sets the one receiver. Bytes that came earlier are delivered at once.
-   * @param sink gets each chunk as a view that is valid only during the call.
+   * Sets the only receiver. Bytes that arrived earlier are delivered at once.
+   * @param sink Gets each chunk as a view that is valid only during the call.
    */
   onBytes(sink: (chunk: Uint8Array) => void): void;
-  /** Sets the one listener of the lane's end (either side ended it, or the carrier closed). */
+  /**
+   * Sets the only end listener. A stream ends when either side ends it or the connection closes.
+   */
   onEnd(listener: () => void): void;
-  /** Bytes written that the carrier has not passed to the system yet. */
+  /** Bytes that were written but have not been passed to the operating system yet. */
   readonly bufferedBytes: number;
 }
 
-/** Why a carrier closed, as far as the carrier itself can tell. */
+/** Why a raw connection closed, as far as this layer can tell. */
 export interface CarrierClose {
-  /** A sentence for a person; empty when nothing is known. */
+  /** A human-readable sentence, or empty if the reason is unknown. */
   readonly reason: string;
-  /** The error beneath, if there was one. */
   readonly cause?: Error;
 }
 
-/** Who the other side proved to be, read once from its certificate. */
+/** The identity in a certificate. */
 export interface CertificateIdentity {
   readonly clusterId: string;
   readonly namespace: string;
@@ -49,63 +51,58 @@ export interface CertificateIdentity {
   readonly fingerprint: string;
 }
 
-/** An open connection to one peer. */
+/** An open transport connection to one peer. */
 export interface Carrier {
-  /** True on the side that dialled: only it opens lanes. */
+  /** True on the side that dialled. Only that side opens streams. */
   readonly dialled: boolean;
-  /** The peer's certificate. With `noCa` it is self-signed, and only its name is known. */
+  /** The identity in the peer's certificate. With `noCa` it is self-signed and proves nothing. */
   readonly peer: CertificateIdentity;
   /**
-   * How long the certificates of both sides were still good when the connection was made, ms;
-   * Infinity when nothing checks them.
+   * The time from connecting until the first of the two certificates expires. Infinity if
+   * certificates are not verified.
    */
   readonly certificatesLastMs: number;
   /** Address and port of the peer, for logs. */
   readonly remoteAddress: string;
-  /**
-   * Opens a lane.
-   * @throws {TransportError} `ACCEPTOR_OPENS_LANE` on the accepting side.
-   */
+  /** @throws {TransportError} `ACCEPTOR_OPENS_LANE` on the accepting side. */
   openLane(): ByteLane;
-  /** Sets the one receiver of lanes that the dialler opened, in the order of their opening. */
+  /** Sets the only receiver of streams that the dialler opens. They arrive in opening order. */
   onLane(listener: (lane: ByteLane) => void): void;
-  /** Ends the connection at once. Extra calls are harmless. */
+  /** Closes the connection at once. Idempotent. */
   close(reason: string): void;
-  /** Sets the one listener of the end; called exactly once, also when it has ended already. */
+  /** Sets the only close listener. It is called exactly once, even if the connection has closed. */
   onClose(listener: (close: CarrierClose) => void): void;
 }
 
-/** A listener that a factory opened. */
 export interface CarrierListener {
-  /** The bound address; its port is never 0. */
+  /** The bound address. Its port is never 0. */
   readonly address: { readonly host: string; readonly port: number };
-  /** Stops to accept; carriers that are open stay open. Extra calls are harmless. */
+  /** Stops accepting. Open connections stay open. Idempotent. */
   close(): Promise<void>;
 }
 
 /**
- * Makes carriers: what a PeerTransport is built from. It holds the node's credentials and proves
- * and checks certificates (chain, cluster and namespace of the SAN URI; on the dialling side also
- * the node id); all else is checked above.
+ * Creates raw connections. It holds the node's credentials and verifies the peer's certificate: the
+ * chain, the cluster and namespace in the SAN URI, and when dialling also the node id. The layers
+ * above check everything else.
  */
 export interface CarrierFactory {
   /**
-   * Starts to accept.
-   * @param accept called for each connection whose peer is proven, before it hands over any lane.
-   *   It sets the carrier's listeners before it returns, and never throws.
-   * @throws {TransportError} `LISTEN_FAILED` naming address and cause.
+   * Starts accepting connections.
+   * @param accept Called for each authenticated connection, before any of its streams is delivered.
+   *   It must set the connection's listeners before it returns, and must not throw.
+   * @throws {TransportError} `LISTEN_FAILED` with the address and the cause.
    */
   listen(
     address: { readonly host: string; readonly port: number },
     accept: (carrier: Carrier) => void,
   ): Promise<CarrierListener>;
   /**
-   * Opens a connection to `target` and proves that it is `target.nodeId`.
-   * @param signal aborted when the caller's time is over or the transport closes: everything that
-   *   was begun is then destroyed and the promise rejects with `DIAL_FAILED`. The caller always
-   *   bounds the time by it.
-   * @throws {TransportError} `DIAL_FAILED` naming address and cause; `IDENTITY_MISMATCH` when the
-   *   certificate names somebody else.
+   * Connects to `target` and verifies that the peer is `target.nodeId`.
+   * @param signal The caller aborts it on timeout or shutdown, and always sets a timeout. The
+   *   attempt is then destroyed, and the promise rejects with `DIAL_FAILED`.
+   * @throws {TransportError} `DIAL_FAILED` with the address and the cause, or `IDENTITY_MISMATCH`
+   *   if the certificate names another node.
    */
   dial(target: DialTarget, signal: AbortSignal): Promise<Carrier>;
 }

@@ -7,31 +7,31 @@ import { malformed, type WireBreach } from "./frames/wire-breach.ts";
 import { openingFrameBytes } from "./frames/wire-limits.ts";
 import type { ByteLane } from "./carrier.ts";
 
-/** Pings are not answered while this much waits: a flood of them is its sender's problem. */
+/** Pings are not answered while more than this is buffered, so a flood of them uses no memory. */
 const maxUnsentBytes = 64 * 1024;
 
-/** Whom a control lane tells. */
 export interface ControlLaneOwner {
   onHeard(): void;
-  /** The peer's opening blob. */
+  /** The peer's preface has arrived. */
   onBlob(blob: Uint8Array): void;
-  /** @returns false when nothing more is wanted. */
+  /** @returns false to stop reading. */
   onFrame(type: number, body: Uint8Array): boolean;
   onBreach(breach: WireBreach): void;
-  /** Something that was told threw. */
+  /** One of the other callbacks threw. */
   onFailure(error: unknown): void;
-  /** The byte lane ended. */
   onLaneEnd(): void;
 }
 
-/** What a control lane works with. */
 export interface ControlLaneComponents {
   readonly byteLane: ByteLane;
   readonly owner: ControlLaneOwner;
   readonly slabs: SlabPool;
 }
 
-/** The first lane of a session: the opening blob each way, then control frames on channel 0. */
+/**
+ * The first stream of a connection. Each side sends its preface, and then control frames (HELLO,
+ * PING, PONG, GOODBYE) on channel 0.
+ */
 export class ControlLane {
   readonly #byteLane: ByteLane;
   readonly #owner: ControlLaneOwner;
@@ -64,17 +64,14 @@ export class ControlLane {
     });
   }
 
-  /** Bytes written since the beginning. */
   get sentBytes(): number {
     return this.#writer.writtenBytes;
   }
 
-  /** Bytes that came since the beginning. */
   get receivedBytes(): number {
     return this.#receivedBytes;
   }
 
-  /** Begins to receive. */
   listen(): void {
     this.#byteLane.onBytes((chunk) => {
       this.#onBytes(chunk);
@@ -84,7 +81,7 @@ export class ControlLane {
     });
   }
 
-  /** Sends the opening blob with its length. */
+  /** Writes the preface, preceded by its length. */
   sendBlob(blob: Uint8Array): void {
     const length = new Uint8Array(lengthBytes);
     writeU32(length, 0, blob.length);
@@ -92,13 +89,12 @@ export class ControlLane {
     this.#writer.raw(blob);
   }
 
-  /** Sends a frame; all of it goes out with `flush`. */
+  /** Buffers a frame until `flush`. */
   sendFrame(type: number, body: Uint8Array): void {
     if (type === frameType.pong && this.#byteLane.bufferedBytes > maxUnsentBytes) return;
     this.#writer.frame(type, 0, body);
   }
 
-  /** Writes what waits. */
   flush(): void {
     this.#writer.flush();
   }
@@ -115,7 +111,7 @@ export class ControlLane {
     });
   }
 
-  /** What is told here tells listeners of the session; a throw must not reach the carrier. */
+  /** The callbacks run listeners of the connection. Their errors must not reach the transport. */
   #guarded(run: () => void): void {
     try {
       run();
@@ -125,7 +121,7 @@ export class ControlLane {
     }
   }
 
-  /** @returns the part of the chunk that holds frames; undefined when there is none yet. */
+  /** @returns the part of the chunk after the preface, or undefined if there is none. */
   #readOpening(chunk: Uint8Array): Uint8Array | undefined {
     if (this.#opening === undefined) return chunk;
     const progress = this.#opening.push(chunk);

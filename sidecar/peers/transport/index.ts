@@ -1,7 +1,7 @@
 /**
- * How the node reaches other nodes. Entry: `CarrierTransport`, built from a carrier factory
- * (WebTransport or in-process). Invariant: nothing here knows of work, demands or tables; nothing a
- * peer sends ends the process.
+ * Connections between nodes. The entry point is `ConnectionManager`, and frames/session-protocol.ts
+ * explains the protocol. Nothing here knows about work, demands or tables, and nothing that a peer
+ * sends can crash the process.
  */
 export type {
   ByteLane,

@@ -14,24 +14,23 @@ import type { Lane } from "./ports.ts";
 import { TransportError } from "./transport-error.ts";
 import type { Turns } from "./turns.ts";
 
-/** The session that a lane belongs to. */
+/** The callbacks from a stream to its connection. */
 export interface LaneOwner {
-  /** Bytes came: the peer lives. */
+  /** Bytes have arrived, so the peer is alive. */
   onHeard(): void;
-  /** The session is to be ended. */
+  /** The connection must be closed. */
   onBreach(breach: WireBreach): void;
-  /** A listener of messages threw. */
+  /** A message listener threw. */
   onFailure(error: unknown): void;
-  /** The byte lane ended while the session had not. */
+  /** The byte stream ended before the connection did. */
   onLaneEnd(): void;
 }
 
-/** What a lane works with. */
 export interface PeerLaneComponents {
   readonly byteLane: ByteLane;
   readonly dialled: boolean;
   readonly owner: LaneOwner;
-  /** With the frame size that was negotiated. */
+  /** The limits, with the negotiated frame size. */
   readonly limits: WireLimits;
   readonly slabs: SlabPool;
   readonly receiveBudget: ByteBudget;
@@ -40,7 +39,7 @@ export interface PeerLaneComponents {
   readonly turns: Turns;
 }
 
-/** A data lane: channels over a carrier's byte lane. Everything of a turn goes out in one write. */
+/** Multiplexes channels over a byte stream. All frames of a tick are sent in one write. */
 export class PeerLane implements Lane {
   readonly #byteLane: ByteLane;
   readonly #owner: LaneOwner;
@@ -92,17 +91,15 @@ export class PeerLane implements Lane {
     return this.#mux.queuedBytes + this.#byteLane.bufferedBytes;
   }
 
-  /** Bytes of frames written since the beginning. */
   get sentBytes(): number {
     return this.#writer.writtenBytes;
   }
 
-  /** Bytes that came since the beginning. */
   get receivedBytes(): number {
     return this.#receivedBytes;
   }
 
-  /** Channels that are open, channel 0 not counted. */
+  /** The number of open channels, without channel 0. */
   get channelCount(): number {
     return this.#mux.channelCount;
   }
@@ -164,7 +161,7 @@ export class PeerLane implements Lane {
     });
   }
 
-  /** Writes what waits and has credit; for the session, before it says GOODBYE. */
+  /** Writes all queued messages that have credit. */
   flush(): void {
     if (this.#stopped) return;
     this.#guarded(() => {
@@ -176,14 +173,14 @@ export class PeerLane implements Lane {
     this.#cancelSendTimeout = undefined;
   }
 
-  /** Ends the lane: nothing is sent or delivered any more. */
+  /** Stops sending and delivering, permanently. */
   stop(): void {
     this.#stopped = true;
     this.#cancelSendTimeout?.();
     this.#mux.stop();
   }
 
-  /** A peer that answers heartbeats and reads nothing must not hold the send budget forever. */
+  /** A peer that answers heartbeats but reads nothing must not hold the send budget forever. */
   #watchProgress(): void {
     if (this.#mux.queuedBytes === 0 || this.#cancelSendTimeout !== undefined) return;
     const { sendTimeoutMs } = this.#limits;
@@ -206,7 +203,7 @@ export class PeerLane implements Lane {
     });
   }
 
-  /** A listener that throws has a bug; the session pays for it, not the process. */
+  /** A listener that throws has a bug. That closes the connection, but must not end the process. */
   #guarded(run: () => void): void {
     try {
       run();

@@ -1,12 +1,12 @@
 /**
- * PeerTransport: how the node reaches other nodes. Two implementations, one conformance suite:
- * WebTransport over HTTP/2 (`webtransport/`) and in-process (`memory/`).
+ * The interfaces through which a node reaches other nodes. test/conformance/transport checks them
+ * over WebTransport and over an in-memory network.
  */
 import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { SessionCloseCode } from "./frames/close-code.ts";
 
-/** The other side of a PeerSession, proven by its certificate and its SessionHello. */
+/** The other side of a connection, according to its certificate and its HELLO. */
 export interface PeerIdentity {
   readonly clusterId: string;
   readonly namespace: string;
@@ -14,22 +14,21 @@ export interface PeerIdentity {
   readonly incarnation: Incarnation;
   /** SHA-256 of the leaf certificate, lower-case hex. */
   readonly fingerprint: string;
-  /** Address and port as seen here, for logs and status. */
+  /** The remote address and port, for logs and status. */
   readonly address: string;
 }
 
 export type { SessionCloseCode };
 
-/** The end of a PeerSession. */
+/** How a connection ended. */
 export interface SessionEnd {
   readonly code: SessionCloseCode;
-  /** One sentence for a person: what was refused, the value, the bound. */
+  /** A human-readable sentence. */
   readonly reason: string;
-  /** True when a GOODBYE was sent or received: what the peer held can be ended at once. */
+  /** True if a GOODBYE was sent or received. False after a timeout or a lost connection. */
   readonly clean: boolean;
 }
 
-/** Counters of a PeerSession. */
 export interface SessionStats {
   readonly sentBytes: number;
   readonly receivedBytes: number;
@@ -37,104 +36,107 @@ export interface SessionStats {
   readonly channelCount: number;
 }
 
-/** A long-lived bidirectional lane that carries messages on numbered channels. */
+/** A long-lived bidirectional stream that carries messages on numbered channels. */
 export interface Lane {
   /**
-   * Channel 0 is open at both sides from the beginning and is never closed.
-   * @param service whose messages it carries, a to z. @default work
-   * @returns a channel number that neither side has used: odd at the dialler, even at the acceptor.
-   * @throws {TransportError} `TOO_MANY_CHANNELS` above 1,024 of this side; `NO_SERVICE` when the
-   *   peer is too old; `CLOSED` after the end.
+   * Opens a channel. Channel 0 needs no opening: it is always open on both sides.
+   * @param service The service whose messages the channel carries, in the letters a to z. @default
+   *   work
+   * @returns an unused channel number: odd on the dialling side, even on the accepting side.
+   * @throws {TransportError} `TOO_MANY_CHANNELS` if this side has 1,024 open channels, or `CLOSED`
+   *   if the connection has ended.
    */
   openChannel(service?: string): number;
-  /** The service that a channel was opened for; undefined when it is not open. */
+  /** The service that a channel was opened for, or undefined if the channel is not open. */
   serviceOf(channel: number): string | undefined;
-  /** Tells the other side that the channel is over, after what waits on it, and forgets it. */
+  /** Closes a channel. Its queued messages are sent first. */
   closeChannel(channel: number): void;
   /**
-   * Sends one message, in order per channel. What the peer gave no credit for waits here, within
-   * the send budget. On a channel that the peer has closed it is dropped.
-   * @param message owned by the lane from now on. A function encodes the message when the lane is
-   *   about to send it, so that it takes no memory while it waits.
-   * @returns false when the message is dropped for one of these reasons. It did not fit into the
-   *   budget, or an earlier one did not: the channel ends after those that wait. It is greater than
-   *   16 MiB, or channel 0 would have to end: the session closes with `LIMIT_EXCEEDED`. Or the
-   *   session has ended.
+   * Sends a message. Messages of one channel arrive in order. Without credit from the peer, the
+   * message is queued within the send budget. If the peer has closed the channel, it is dropped.
+   * @param message The stream takes ownership of the bytes. A function is called just before the
+   *   message is sent, so that the encoded message takes no memory while it waits.
+   * @returns false if the message was dropped for one of these reasons:
+   * - This or an earlier message exceeded the send budget. The channel closes after its queued
+   *   messages. For channel 0, the connection closes with `LIMIT_EXCEEDED`.
+   * - The message is larger than 16 MiB. The connection closes with `LIMIT_EXCEEDED`.
+   * - The connection has ended.
    */
   send(channel: number, message: Uint8Array | (() => Uint8Array)): boolean;
-  /** Writes what was sent now instead of at the end of the turn: the peer works on it meanwhile. */
+  /** Writes now instead of at the end of the tick, so that the peer can start working earlier. */
   flush(): void;
   /** Bytes that wait for credit or for the network, over all channels. */
   readonly queuedBytes: number;
   /**
-   * Sets the one receiver.
-   * @param listener gets a whole message as a view that is valid only during the call; its bytes
-   *   count as consumed when it returns, unless the channel is held.
+   * Sets the only receiver of messages.
+   * @param listener Gets each complete message as a view that is valid only during the call. When
+   *   it returns, the bytes count as consumed for flow control.
    */
   onMessage(listener: (channel: number, message: Uint8Array) => void): void;
-  /** Sets the one listener of channels that the peer closed, or that `send` has ended. */
+  /** Sets the only listener for channels that the peer closed or that exceeded the send budget. */
   onChannelClosed(listener: (channel: number) => void): void;
-  /** Stops giving credit for a channel: messages wait, within the credit given, until `resume`. */
+  /** Stops delivering and granting credit on a channel. At most one window is buffered. */
   hold(channel: number): void;
-  /** Delivers what waits and gives credit again. */
+  /** Delivers the buffered messages of a paused channel, and grants credit again. */
   resume(channel: number): void;
-  /** The same for every channel, also for those that the peer opens meanwhile. */
+  /** Pauses all channels, including those that the peer opens later. */
   holdAll(): void;
-  /** Ends `holdAll`. Channels take turns when what is delivered leads to the next one. */
+  /**
+   * Undoes `pauseAll`. If a delivery pauses again, the next call continues with the next channel.
+   */
   resumeAll(): void;
 }
 
-/** A secured, heartbeaten session with one peer. */
+/** An authenticated connection to one peer, monitored by heartbeats. */
 export interface PeerSession {
   readonly peer: PeerIdentity;
-  /** True on the side that dialled: only it opens lanes. */
+  /** True on the side that dialled. Only that side opens streams. */
   readonly dialled: boolean;
-  /** Round trip of an application ping, EWMA, ms; undefined before the first answer. */
+  /** The smoothed round-trip time of pings. Undefined before the first pong. */
   readonly rttMs: number | undefined;
   readonly stats: SessionStats;
   /**
-   * Opens a data lane (the control lane is the session's own).
-   * @throws {TransportError} `ACCEPTOR_OPENS_LANE` on the accepting side; `TOO_MANY_LANES` above 8;
-   *   `CLOSED` after the end.
+   * Opens a data stream.
+   * @throws {TransportError} `ACCEPTOR_OPENS_LANE` on the accepting side, `TOO_MANY_LANES` above
+   *   the limit, or `CLOSED` if the connection has ended.
    */
   openLane(): Lane;
-  /** Sets the one receiver of lanes that the dialler opened. */
+  /** Sets the only receiver of data streams that the dialler opens. */
   onLane(listener: (lane: Lane) => void): void;
-  /** Says GOODBYE and closes. Extra calls are harmless. */
+  /** Sends GOODBYE and closes. Idempotent. */
   close(code: SessionCloseCode, reason: string): void;
-  /** Adds a listener of the end; called exactly once, also when it has ended already. */
+  /** Adds a close listener. It is called exactly once, even if the connection has already ended. */
   onClosed(listener: (end: SessionEnd) => void): void;
 }
 
-/** Whom to dial. */
 export interface DialTarget {
   readonly nodeId: NodeId;
   readonly host: string;
   readonly port: number;
 }
 
-/** Opens and accepts PeerSessions; keeps at most one with each node. */
+/** Dials and accepts peer connections, and keeps at most one for each node. */
 export interface PeerTransport {
-  /** The memory for what peers have sent and this node has not passed on yet. */
+  /** The memory for data that peers have sent and that this node has not passed on yet. */
   readonly receiveBudget: ByteBudget;
   /**
-   * Starts to accept.
+   * Starts accepting connections.
    * @returns the bound address.
-   * @throws {TransportError} `LISTEN_FAILED` naming address and cause.
+   * @throws {TransportError} `LISTEN_FAILED` with the address and the cause.
    */
   listen(address: { host: string; port: number }): Promise<{ host: string; port: number }>;
   /**
-   * Dials a node, or takes the session that there is; resolves once both have proven who they are.
-   * @throws {TransportError} `DIAL_FAILED`, or the close code of the refusal, within 5 s.
+   * Dials a node, or returns the existing connection to it. Resolves after the handshake.
+   * @throws {TransportError} within 5 s: `DIAL_FAILED`, or the close code of a refused handshake.
    */
   dial(target: DialTarget): Promise<PeerSession>;
   /**
-   * Sets the one receiver of sessions that nobody here asked for, once they are open: those that
-   * others dialled, and those that replace one before its certificates end.
+   * Sets the only receiver of open connections that no call of `dial` asked for: those that a peer
+   * dialled, and those that replace a connection before its certificates expire.
    */
   onSession(listener: (session: PeerSession) => void): void;
-  /** Open sessions. */
+  /** The open connections. */
   sessions(): readonly PeerSession[];
-  /** Says GOODBYE to every peer, stops listening, resolves when all is closed (at most 2 s). */
+  /** Sends GOODBYE to all peers and stops listening. Resolves when all is closed, within 2 s. */
   close(reason: string): Promise<void>;
 }

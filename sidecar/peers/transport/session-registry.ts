@@ -1,23 +1,14 @@
-/**
- * Which of two sessions with one node stays. Pure, and made so that both nodes come to the same
- * answer whatever arrives first:
- * 1. The newer incarnation of the peer wins: the older process is gone.
- * 2. Same dialler: the newer session wins (`SUPERSEDED`), since a node dials again only when it has
- *    lost the older one, even if the other side has not noticed yet.
- * 3. Both dialled: the connection dialled by the lower node id wins (`DUPLICATE_SESSION`).
- */
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { SessionCloseCode } from "./frames/close-code.ts";
 
-/** What is compared of a session. */
 export interface SessionFacts {
-  /** Incarnation of the peer. */
+  /** The incarnation of the peer. */
   readonly incarnation: Incarnation;
   /** True when this node dialled. */
   readonly dialled: boolean;
 }
 
-/** Which one goes, and the code and sentence it gets. */
+/** Which of two connections is closed, and with what code and reason. */
 export interface SessionVerdict {
   readonly goes: "candidate" | "existing";
   readonly code: SessionCloseCode;
@@ -25,8 +16,12 @@ export interface SessionVerdict {
 }
 
 /**
- * @param localId this node.
- * @param peerId the node that both sessions are with; never `localId`.
+ * Decides which of two connections to the same node survives. Both nodes reach the same result, in
+ * whichever order the connections arrive:
+ * 1. The newer incarnation of the peer wins, because the older process is gone.
+ * 2. If one side dialled both, the newer connection wins (`SUPERSEDED`). A node dials again only
+ *    when it has lost the older connection or wants to replace it.
+ * 3. If each side dialled one, the one dialled by the lower node id wins (`DUPLICATE_SESSION`).
  */
 export function judgeSessions(
   ids: { readonly localId: NodeId; readonly peerId: NodeId },

@@ -2,16 +2,16 @@ import { CodedError } from "../../../runtime/pure/coded-error.ts";
 import type { SessionCloseCode } from "./frames/close-code.ts";
 
 /**
- * What can fail in this room. A session's own close code stands for a dial that the other side (or
- * this one, looking at the other side) refused.
+ * The errors of the transport. A close code means that one of the two sides refused the handshake.
  * - `LISTEN_FAILED`: the address could not be bound.
- * - `DIAL_FAILED`: no connection came about.
- * - `ACCEPTOR_OPENS_LANE`: only the dialling side opens lanes.
+ * - `DIAL_FAILED`: no connection was established.
+ * - `ACCEPTOR_OPENS_LANE`: only the dialling side may open streams.
  * - `NO_SERVICE`: the peer is older than the service.
- * - `TOO_MANY_LANES`, `TOO_MANY_CHANNELS`: the bound of a session, of a lane.
- * - `CLOSED`: the session or the transport has ended.
- * - `BAD_CREDENTIALS`: certificate, key or authority cannot be used.
- * - `PACKAGE_CHANGED`: a part of the WebTransport package that we rely on is not there.
+ * - `TOO_MANY_LANES`: the connection has reached its limit of streams.
+ * - `TOO_MANY_CHANNELS`: the stream has reached its limit of channels.
+ * - `CLOSED`: the connection or the transport has ended.
+ * - `BAD_CREDENTIALS`: the certificate, key or CA cannot be used.
+ * - `PACKAGE_CHANGED`: an internal part of the WebTransport package that we rely on is missing.
  */
 export type TransportErrorCode =
   | "LISTEN_FAILED"
@@ -25,5 +25,4 @@ export type TransportErrorCode =
   | "PACKAGE_CHANGED"
   | SessionCloseCode;
 
-/** The one error class of `sidecar/peers/transport`. Match on `code`. */
 export class TransportError extends CodedError<TransportErrorCode> {}

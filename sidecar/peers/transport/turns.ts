@@ -1,26 +1,27 @@
 /**
- * What happens in one turn of the event loop is done together: inputs that came with one chunk go
- * to an engine at once, and what is written goes out in one piece.
+ * Batches the work of one tick, which is one event and the callbacks that follow from it. Inputs
+ * that arrive in one chunk reach an engine together, and the output is sent in one write.
  */
 export interface Turns {
-  /** Calls back once the running turn is over, before the next event. */
+  /** Calls back when the running code has returned, before the next event. */
   afterTurn(callback: () => void): void;
   /**
-   * Calls back when nothing of the turn is left: every `afterTurn` callback has run, and so have
-   * the promises that they settled and the callbacks that those asked for.
+   * Calls back when the tick has no work left: all `afterTick` callbacks have run, as have the
+   * promises that they settled and the callbacks that those scheduled.
    */
   atEnd(callback: () => void): void;
 }
 
 /**
- * Ticks before timers, signals and the network get their turn: work inside one node could go on in
- * ticks for ever.
+ * After this many passes, the scheduler yields to timers, signals and I/O. Work inside one node
+ * could otherwise starve the event loop.
  */
 const maxTicks = 64;
 
 /**
- * Node's own turns. A tick runs before the promises that it settled, so whatever those cause needs
- * another tick; callbacks of the end wait until a tick finds no work left.
+ * Runs callbacks in passes, each in one `process.nextTick`. A pass runs before the promises that it
+ * settles, so the work that those cause needs another pass. `atTickEnd` callbacks wait until a pass
+ * finds no other work.
  */
 class NodeTurns implements Turns {
   readonly #work: (() => void)[] = [];
@@ -45,7 +46,7 @@ class NodeTurns implements Turns {
     else setImmediate(this.#run);
   }
 
-  /** True while another tick starves nobody. */
+  /** Counts a pass. Returns false when it is time to yield to the event loop. */
   #mayTick(): boolean {
     this.#ticks += 1;
     if (this.#ticks < maxTicks) return true;
@@ -62,7 +63,7 @@ class NodeTurns implements Turns {
         callback();
       }
     } finally {
-      // What a callback that threw has left comes first.
+      // If a callback threw, the remaining ones run first in the next pass.
       if (done < callbacks.length) this.#work.unshift(...callbacks.slice(done));
       this.#scheduled = this.#work.length > 0 || this.#ends.length > 0;
       if (this.#scheduled) this.#goOn();
@@ -74,7 +75,7 @@ class NodeTurns implements Turns {
       queueMicrotask(this.#nextTick);
       return;
     }
-    // What was written goes out now, whatever work is left.
+    // Flush the output in the next pass, even if work is left.
     this.#work.push(...this.#ends.splice(0));
     setImmediate(this.#run);
   }
@@ -84,5 +85,4 @@ class NodeTurns implements Turns {
   };
 }
 
-/** Node's own turns. */
 export const realTurns: Turns = new NodeTurns();

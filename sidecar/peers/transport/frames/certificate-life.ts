@@ -1,30 +1,31 @@
-/**
- * A session lasts at most as long as the certificates that opened it. Certificates are renewed long
- * before they end, so the side that dialled replaces the session when half of its time is over: the
- * new one is opened with the new certificates. If that fails, or a certificate was not renewed yet,
- * it tries again at half of what is left.
- */
-
-/** With less time left than this, a session is not replaced: it ends and is dialled again. */
+/** With less time left than this, a connection is not replaced. It expires and is dialled again. */
 const shortestLifeMs = 2 * 60_000;
 
-/** The end of one session's certificates, and when to replace the session. */
+/**
+ * Decides when to replace a connection, which may not outlive the certificates that opened it.
+ *
+ * Certificates are renewed long before they expire. So the dialler opens a new connection, with the
+ * new certificates, after half of the remaining time. If that fails, or a certificate has not been
+ * renewed yet, it tries again after half of the rest.
+ */
 export class CertificateLife {
   readonly #endsAtMs: number;
   #replaceAtMs: number;
 
-  /** @param endsAtMs the earlier end of both; Infinity when nothing checks them. */
+  /**
+   * @param expiresAtMs When the first of the two certificates expires. Infinity if not verified.
+   */
   constructor(endsAtMs: number, nowMs: number) {
     this.#endsAtMs = endsAtMs;
     this.#replaceAtMs = this.#halfway(nowMs);
   }
 
-  /** When `due` has an answer; Infinity = never. */
+  /** When `due` next returns an action, or Infinity. */
   nextDeadlineMs(): number {
     return Math.min(this.#endsAtMs, this.#replaceAtMs);
   }
 
-  /** @returns what the session is to do now. */
+  /** @returns what the connection must do now, if anything. */
   due(nowMs: number): "end" | "replace" | undefined {
     if (nowMs >= this.#endsAtMs) return "end";
     if (nowMs < this.#replaceAtMs) return undefined;

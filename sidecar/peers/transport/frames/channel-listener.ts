@@ -1,13 +1,13 @@
 import type { WireBreach } from "./wire-breach.ts";
 
-/** Whom a mux tells. One object for its life, so that nothing is allocated per message. */
+/** The callbacks of a `ChannelMux`. It is one long-lived object, so messages allocate nothing. */
 export interface ChannelListener {
-  /** @param message a view that is valid only during the call. */
+  /** @param message A view that is valid only during the call. */
   onMessage(channel: number, message: Uint8Array): void;
   /** The peer closed the channel and all its messages have been delivered, or it overflowed. */
   onChannelClosed(channel: number): void;
-  /** Something waits to be sent: call `pump` and flush the writer at the end of the turn. */
+  /** There is output. Call `pump` and flush the writer at the end of the tick. */
   onPending(): void;
-  /** The session is to be ended. The mux has stopped. */
+  /** The connection must be closed. The mux has already stopped. */
   onBreach(breach: WireBreach): void;
 }

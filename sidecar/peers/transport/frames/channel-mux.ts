@@ -1,22 +1,3 @@
-/**
- * Channels of one lane: many ordered message streams in one byte stream, each with its own credit.
- * Idea: a sender spends credit with every frame and waits when it has none; a receiver gives credit
- * back only for what was consumed. So a reader that stands still stops its sender after one window
- * (256 KiB), whatever the transport beneath would buffer, and no other channel notices.
- * Channel 0 is open at both sides for the life of the lane.
- *
- * Messages that wait for credit are counted in the node's send budget, of which a lane gets a
- * quarter. A lane on which little waits always takes one more, so that slow peers never stop the
- * others. If a message does not fit, its channel overflows: it delivers the earlier messages and
- * then ends. Both sides learn that, and the protocols above repeat on a new channel what was not
- * confirmed.
- *
- * A sender that holds a payload anyway avoids that with a lazy message: a function that encodes it.
- * Lazy messages are encoded one after the other, as the peer reads them, so a burst of any size
- * takes the memory of about one.
- *
- * Sans-IO: frames come in by `onFrame`, go out through a FrameWriter; somebody else flushes.
- */
 import type { ByteBudget, ByteHolder } from "../../../../runtime/byte-budget.ts";
 import { Channel, type OutgoingMessage } from "./channel.ts";
 import { firstService, serviceName, serviceOf } from "./service-name.ts";
@@ -28,7 +9,6 @@ import type { FrameWriter } from "./frame-writer.ts";
 import { limitExceeded, malformed, type WireBreach } from "./wire-breach.ts";
 import type { WireLimits } from "./wire-limits.ts";
 
-/** What a mux works with. */
 export interface ChannelMuxOptions {
   /** The dialler opens odd channels, the acceptor even ones. */
   readonly dialled: boolean;
@@ -39,7 +19,13 @@ export interface ChannelMuxOptions {
   readonly listener: ChannelListener;
 }
 
-/** See the head of the file. */
+/**
+ * Multiplexes channels over one byte stream, each with its own order and its own credit.
+ * session-protocol.ts explains multiplexing, flow control and the memory limits.
+ *
+ * This class opens and closes channels and sends. `ChannelReceiver` is the receiving half. Neither
+ * does I/O: frames come in through `onFrame` and go to a `FrameWriter`, which the caller flushes.
+ */
 export class ChannelMux implements FrameSink {
   readonly #limits: WireLimits;
   readonly #writer: FrameWriter;
@@ -47,7 +33,7 @@ export class ChannelMux implements FrameSink {
   readonly #listener: ChannelListener;
   readonly #receiver: ChannelReceiver;
   readonly #channels = new Map<number, Channel>();
-  /** Channels that have both messages and credit, in turn. */
+  /** Channels that have both a message and credit, in round-robin order. */
   #ready: Channel[] = [];
   #spare: Channel[] = [];
   /** Channels whose next message has yet to be encoded, in the order of their arrival. */
@@ -83,22 +69,22 @@ export class ChannelMux implements FrameSink {
     });
   }
 
-  /** Bytes that wait for credit, with what each message costs. */
+  /** The bytes that wait for credit, including `queuedCostBytes` for each message. */
   get queuedBytes(): number {
     return this.#queuedBytes;
   }
 
-  /** How many frames have been written of messages that had to wait. */
+  /** The number of frames written for queued messages. It shows whether the peer makes progress. */
   get dequeuedFrames(): number {
     return this.#dequeuedFrames;
   }
 
-  /** Channels that are open, channel 0 not counted. */
+  /** The number of open channels, without channel 0. */
   get channelCount(): number {
     return this.#ownCount + this.#peerCount;
   }
 
-  /** @returns a new channel's number; undefined when this side has as many open as it may. */
+  /** @returns the number of the new channel, or undefined if this side has reached its limit. */
   openChannel(service = firstService): number | undefined {
     if (this.#stopped || this.#ownCount >= this.#limits.maxChannels) return undefined;
     const id = this.#nextOwn;
@@ -115,12 +101,12 @@ export class ChannelMux implements FrameSink {
     return id;
   }
 
-  /** Whose messages a channel carries; undefined when it is not open. */
+  /** The service of a channel, or undefined if the channel is not open. */
   serviceOf(id: number): string | undefined {
     return this.#channels.get(id)?.service;
   }
 
-  /** Ends a channel after what waits on it. One that is not there, and 0, are left alone. */
+  /** Closes a channel after its queued messages. Ignores unknown channels and channel 0. */
   closeChannel(id: number): void {
     const channel = this.#channels.get(id);
     if (channel === undefined || channel.closing || id === 0 || this.#stopped) return;
@@ -135,9 +121,9 @@ export class ChannelMux implements FrameSink {
   }
 
   /**
-   * Sends a message, or lets it wait for credit. On a channel that the peer has closed it is
-   * dropped: the listener was told, or is about to be.
-   * @returns false when the channel has overflowed, or the mux has stopped.
+   * Sends a message, or queues it until there is credit. If the peer has closed the channel, the
+   * message is dropped: the listener has been notified, or will be.
+   * @returns false if the channel has overflowed or the mux has stopped.
    */
   send(id: number, message: OutgoingMessage): boolean {
     const last = this.#last;
@@ -153,20 +139,20 @@ export class ChannelMux implements FrameSink {
       this.#listener.onPending();
       return true;
     }
-    // Short ones are parts of larger pieces of memory, which they would hold back.
+    // Copy a small view of a large buffer, so that the queue does not retain the whole buffer.
     const isPart = size < message.buffer.byteLength / 2;
     return (
       this.#allows(size) && this.#enqueue(channel, isPart ? new Uint8Array(message) : message, size)
     );
   }
 
-  /** See `Lane.hold`. */
+  /** See `DataStream.pause`. */
   hold(id: number): void {
     const channel = this.#channels.get(id);
     if (channel !== undefined) channel.held = true;
   }
 
-  /** See `Lane.resume`. */
+  /** See `DataStream.resume`. */
   resume(id: number): void {
     const channel = this.#channels.get(id);
     if (channel === undefined || !channel.held) return;
@@ -174,12 +160,12 @@ export class ChannelMux implements FrameSink {
     this.#receiver.drain(channel);
   }
 
-  /** See `Lane.holdAll`. */
+  /** See `DataStream.pauseAll`. */
   holdAll(): void {
     this.#receiver.paused = true;
   }
 
-  /** From now on messages are delivered; what came before has waited within its credit. */
+  /** Starts delivering, or resumes after `pauseAll`. Buffered messages are delivered first. */
   start(): void {
     this.#receiver.started = true;
     this.#receiver.paused = false;
@@ -189,7 +175,7 @@ export class ChannelMux implements FrameSink {
       channels.findIndex(({ id }) => id === this.#nextToDrain),
     );
     for (const channel of [...channels.slice(first), ...channels.slice(0, first)]) {
-      // What is delivered may be a reason to hold again: then those behind it are first next time.
+      // A delivery may pause the mux again. The next call then begins with the following channel.
       this.#nextToDrain = channel.id;
       if (this.#receiver.paused) return;
       this.#receiver.drain(channel);
@@ -197,8 +183,8 @@ export class ChannelMux implements FrameSink {
   }
 
   /**
-   * Writes what has credit: one segment of each channel in turn, so that a large message of one
-   * holds up no other.
+   * Writes the queued messages that have credit. Channels send one segment each in round-robin
+   * order, so that a large message does not block other channels.
    */
   pump(): void {
     const overflowed: number[] = [];
@@ -221,7 +207,7 @@ export class ChannelMux implements FrameSink {
     for (const id of overflowed) this.#listener.onChannelClosed(id);
   }
 
-  /** Forgets everything; later calls do nothing. */
+  /** Drops all state. Later calls do nothing. */
   stop(): void {
     this.#stopped = true;
     this.#receiver.close();
@@ -234,7 +220,7 @@ export class ChannelMux implements FrameSink {
     this.#ready = [];
   }
 
-  /** A frame of the lane. @returns false when nothing more is wanted. */
+  /** Handles a received frame. @returns false to stop reading. */
   onFrame(type: number, id: number, body: Uint8Array): boolean {
     if (this.#stopped) return false;
     const last = this.#last;
@@ -278,7 +264,7 @@ export class ChannelMux implements FrameSink {
     return channel;
   }
 
-  /** A frame of a channel that is not open: a new one, one that is over, or nonsense. */
+  /** Handles a frame for a channel that is not open: a new one, a closed one, or an invalid one. */
   #onUnknown(type: number, id: number, body: Uint8Array): WireBreach | undefined {
     const own = id % 2 === this.#nextOwn % 2;
     if (type === frameType.open) return this.#onOpen(id, own, body);
@@ -306,7 +292,7 @@ export class ChannelMux implements FrameSink {
   #onCredit(channel: Channel, body: Uint8Array): WireBreach | undefined {
     const bytes = readVarint(body, 0, body.length);
     const sizeRight = bytes > 0 && body.length === varintSize(bytes);
-    // Above the window means that credit was given back for what was never sent.
+    // More than a window means that the peer returned credit for bytes that were never sent.
     if (!sizeRight || channel.credit + bytes > this.#limits.windowBytes) {
       return malformed(`channel ${channel.id}: a credit of ${bytes} bytes is malformed or too big`);
     }
@@ -324,14 +310,14 @@ export class ChannelMux implements FrameSink {
       return undefined;
     }
     channel.peerClosed = true;
-    // The peer may open another one now, even if messages of this one still wait for their reader.
+    // The peer may open another channel now, even if messages of this one are still buffered.
     this.#uncount(channel);
     this.#dropQueue(channel);
     this.#receiver.drain(channel);
     return undefined;
   }
 
-  /** @returns false when a message is too large; the listener was told of the breach. */
+  /** @returns false, after reporting a violation, if the message is too large. */
   #allows(sizeBytes: number): boolean {
     const { maxMessageBytes } = this.#limits;
     if (sizeBytes <= maxMessageBytes) return true;
@@ -382,7 +368,7 @@ export class ChannelMux implements FrameSink {
       return;
     }
     channel.overflowed = true;
-    // The listener hears of it from `pump`, and not while it is sending.
+    // The listener is notified from `pump`, and not in the middle of its own `send`.
     if (this.#markReady(channel)) this.#listener.onPending();
   }
 
@@ -392,7 +378,7 @@ export class ChannelMux implements FrameSink {
     if (deltaBytes < 0) this.#memory.release(-deltaBytes);
   }
 
-  /** Puts a channel into the list when its next frame has credit. @returns true: pump. */
+  /** Schedules a channel if its next frame can be sent. @returns whether `pump` has work. */
   #markReady(channel: Channel): boolean {
     if (channel.ready) return true;
     if (channel.gone) return false;
@@ -406,7 +392,7 @@ export class ChannelMux implements FrameSink {
     return true;
   }
 
-  /** Charge of the next frame of a channel; Infinity when no encoded message is next. */
+  /** The credit that the next frame needs. Infinity if no encoded message is next. */
   #nextCharge(channel: Channel): number {
     const message = channel.queue.peek();
     if (typeof message !== "object") return Infinity;
@@ -414,7 +400,7 @@ export class ChannelMux implements FrameSink {
     return Math.min(rest, this.#limits.segmentBytes) + this.#limits.frameCostBytes;
   }
 
-  /** Writes one segment, or small messages of about that size together. */
+  /** Writes one segment, or several small messages that add up to about one segment. */
   #writeTurn(channel: Channel): void {
     let budget = this.#limits.segmentBytes;
     while (budget > 0) {

@@ -1,11 +1,3 @@
-/**
- * The receiving half of a lane's channels: it checks credit, assembles segments into messages,
- * buffers the messages of held channels, and returns credit.
- *
- * Credit limits the memory of a channel to one window. Only a message that is larger than a window
- * needs more, and reserves its size in the node's receive budget. Until that is granted, its
- * channel gets no credit, so the rest of the message waits at the sender.
- */
 import type { ByteBudget, ByteHolder } from "../../../../runtime/byte-budget.ts";
 import type { Assembly, Channel } from "./channel.ts";
 import type { ChannelListener } from "./channel-listener.ts";
@@ -14,21 +6,27 @@ import type { FrameWriter } from "./frame-writer.ts";
 import { limitExceeded, malformed, type WireBreach } from "./wire-breach.ts";
 import type { WireLimits } from "./wire-limits.ts";
 
-/** What the receiving half works with. */
 export interface ChannelReceiverOptions {
   readonly limits: WireLimits;
   readonly budget: ByteBudget;
   readonly writer: FrameWriter;
   readonly listener: ChannelListener;
-  /** The peer closed the channel and nothing of it waits any more. */
+  /** Called when the peer has closed a channel and all its messages have been delivered. */
   readonly onDrained: (channel: Channel) => void;
 }
 
-/** See the head of the file. */
+/**
+ * The receiving half of `ChannelMux`. It checks credit, reassembles segments into messages, buffers
+ * the messages of paused channels, and returns credit.
+ *
+ * Credit limits the memory of a channel to one window. Only a message that is larger than a window
+ * needs more, and reserves its size in the node's receive budget. Until that is granted, its
+ * channel gets no credit, so the rest of the message waits at the sender.
+ */
 export class ChannelReceiver {
-  /** False until somebody listens: every channel is held until then. */
+  /** False until there is a listener. Messages are buffered until then. */
   started = false;
-  /** Every channel is held for now. */
+  /** Whether all channels are paused. */
   paused = false;
   readonly #limits: WireLimits;
   readonly #memory: ByteHolder;
@@ -44,7 +42,7 @@ export class ChannelReceiver {
     this.#onDrained = options.onDrained;
   }
 
-  /** A whole message. */
+  /** Handles a frame with a complete message. */
   onMessage(channel: Channel, body: Uint8Array): WireBreach | undefined {
     if (channel.closing) return undefined;
     const charge = body.length + this.#limits.frameCostBytes;
@@ -60,12 +58,12 @@ export class ChannelReceiver {
       this.#grant(channel);
       return undefined;
     }
-    // The view ends with the call; what waits is a copy.
+    // The view is valid only during the call, so buffer a copy.
     channel.waiting.push({ message: body.slice(), charge, reservedBytes: 0 });
     return undefined;
   }
 
-  /** The first segment of a message. */
+  /** Handles the first segment of a message. */
   onFirst(channel: Channel, body: Uint8Array): WireBreach | undefined {
     if (channel.closing) return undefined;
     const total = readVarint(body, 0, body.length);
@@ -89,7 +87,7 @@ export class ChannelReceiver {
     return undefined;
   }
 
-  /** A later segment of a message. */
+  /** Handles a later segment of a message. */
   onNext(channel: Channel, body: Uint8Array): WireBreach | undefined {
     if (channel.closing) return undefined;
     const charge = body.length + this.#limits.frameCostBytes;
@@ -115,7 +113,7 @@ export class ChannelReceiver {
     return undefined;
   }
 
-  /** Delivers what waits, unless the channel is held; then gives credit, or tells its end. */
+  /** Delivers buffered messages unless paused. Then grants credit, or reports the channel's end. */
   drain(channel: Channel): void {
     if (channel.delivering) return;
     channel.delivering = true;
@@ -129,7 +127,7 @@ export class ChannelReceiver {
     if (channel.peerClosed && this.started && channel.waiting.empty) this.#onDrained(channel);
   }
 
-  /** Drops what waits and what is being put together. */
+  /** Drops the buffered messages and the partly received one. */
   discard(channel: Channel): void {
     for (let next = channel.waiting.shift(); next !== undefined; next = channel.waiting.shift()) {
       this.#memory.release(next.reservedBytes);
@@ -141,7 +139,7 @@ export class ChannelReceiver {
     this.#memory.release(this.#reservedBytes(assembly));
   }
 
-  /** Returns all memory to the budget, for good. */
+  /** Returns all memory to the budget, permanently. */
   close(): void {
     this.#memory.close();
   }
@@ -151,7 +149,7 @@ export class ChannelReceiver {
   }
 
   #deliverWaiting(channel: Channel): void {
-    // Looked at anew each time: the listener may hold or close the channel.
+    // Checked for each message, because the listener may pause or close the channel.
     while (this.#delivers(channel) && !channel.gone && !channel.closing) {
       const next = channel.waiting.shift();
       if (next === undefined) return;
@@ -161,7 +159,7 @@ export class ChannelReceiver {
     }
   }
 
-  /** Gives consumed bytes back once they are half a window: one small frame per 128 KiB. */
+  /** Returns credit when half a window has been consumed: one small frame for each 128 KiB. */
   #grant(channel: Channel): void {
     const due = 2 * channel.consumed >= this.#limits.windowBytes;
     if (!due || !this.#delivers(channel) || channel.gone) return;
@@ -203,7 +201,10 @@ function overCredit(channel: Channel): WireBreach {
   return limitExceeded(`channel ${channel.id}: the peer sent more than its credit allows`);
 }
 
-/** Not zeroed: every byte is written before it is read. Not a Buffer, whose `slice` is a view. */
+/**
+ * The memory is not zeroed, because every byte is written before it is read. It is not returned as
+ * a Buffer, whose `slice` does not copy.
+ */
 function allocate(sizeBytes: number): Uint8Array {
   return new Uint8Array(Buffer.allocUnsafeSlow(sizeBytes).buffer);
 }

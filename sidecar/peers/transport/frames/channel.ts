@@ -3,68 +3,66 @@ import { MessageQueue } from "./message-queue.ts";
 /** A message, or the function that encodes it when it is about to be sent. */
 export type OutgoingMessage = Uint8Array | (() => Uint8Array);
 
-/** A message that came while its channel was held. */
+/** A message that was received but not delivered yet. */
 export interface WaitingMessage {
   readonly message: Uint8Array;
-  /** Credit that its delivery gives back; 0 when its segments gave it back already. */
+  /** The credit that its delivery returns. 0 if its segments have already returned it. */
   readonly charge: number;
   /** What it has reserved in the receive budget. */
   readonly reservedBytes: number;
 }
 
-/** A message that is being put together. */
+/** A message that is being reassembled from segments. */
 export interface Assembly {
   readonly totalBytes: number;
-  /** Has the size of a window at most, until the memory for the whole message is reserved. */
+  /** At most one window, until the memory for the whole message has been reserved. */
   bytes: Uint8Array;
   filled: number;
-  /** Ends the wait for that memory; undefined: it does not wait. */
+  /** Cancels the wait for that memory. Undefined if the message is not waiting. */
   reservation: AbortController | undefined;
 }
 
 /**
- * Both directions of one channel. Data only: `ChannelMux` decides.
- * Invariant: 0 ≤ `credit` ≤ window and 0 ≤ `allowance` ≤ window.
+ * The state of both directions of a channel. `ChannelMux` and `ChannelReceiver` have the logic.
+ * `sendCredit` and `receiveCredit` are always between 0 and the window.
  */
 export class Channel {
   readonly id: number;
-  /** Opened by this side. */
+  /** Whether this side opened the channel. */
   readonly own: boolean;
-  /** Whose messages it carries. */
   readonly service: string;
-  /** What we may still send. */
+  /** The bytes that this side may still send. */
   credit: number;
   /** Messages that wait for credit. */
   readonly queue = new MessageQueue<OutgoingMessage>();
-  /** Bytes of the oldest waiting message that were sent already. */
+  /** How many bytes of the oldest queued message have been sent. */
   sentOfFirst = 0;
-  /** Charge of all that waits. */
+  /** What the queue counts for in the send budget. */
   queuedBytes = 0;
-  /** Stands in the list of channels that can send. */
+  /** Whether the channel is in the list of channels that can send. */
   ready = false;
-  /** Closed here, but messages still wait: CLOSE follows them. */
+  /** Closed on this side while messages are still queued. CLOSE follows them. */
   closing = false;
-  /** A message did not fit into the send budget: it takes no more, and ends after those it has. */
+  /** A message exceeded the send budget. The channel takes no more, and closes after its queue. */
   overflowed = false;
-  /** Size of the oldest waiting message if it was encoded lazily, else 0. */
+  /** The size of the oldest queued message if it was encoded lazily, otherwise 0. */
   lazyBytes = 0;
-  /** What the peer may still send. */
+  /** The bytes that the peer may still send. */
   allowance: number;
-  /** Consumed, but not granted again yet. */
+  /** Bytes that were consumed but not yet returned as credit. */
   consumed = 0;
-  /** The reader wants nothing for now. */
   held = false;
-  /** Messages that came while held. */
+  /** Messages that were received but not delivered yet. */
   readonly waiting = new MessageQueue<WaitingMessage>();
-  /** The loop that delivers what waits is running. */
+  /** Guards the delivery loop against reentry. */
   delivering = false;
-  /** Closed by the peer; known to the reader once nothing waits. */
+  /** Closed by the peer. The listener is notified when the inbox is empty. */
   peerClosed = false;
-  /** The message whose segments are coming in. */
+  /** The message whose segments are arriving. */
   assembly: Assembly | undefined;
-  /** Takes one of the places that its side has. Never true for channel 0. */
+  /** Whether the channel counts towards `maxChannels`. Channel 0 never does. */
   counted: boolean;
-  /** Forgotten: nothing is sent, delivered or granted any more. */
+  /** Removed from the mux: nothing is sent, delivered or granted any more. */
   gone = false;
 
   constructor(

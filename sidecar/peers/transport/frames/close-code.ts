@@ -1,6 +1,5 @@
 /**
- * Why a PeerSession ends: the closed list that GOODBYE frames carry. A peer that sends another word
- * has sent something malformed.
+ * Why a peer connection ends. GOODBYE frames carry one of these codes, and any other is malformed.
  */
 export const sessionCloseCodes = [
   /** The node is stopping. */
@@ -35,12 +34,10 @@ export const sessionCloseCodes = [
   "TRANSPORT_LOST",
 ] as const;
 
-/** One of the closed list. */
 export type SessionCloseCode = (typeof sessionCloseCodes)[number];
 
 const known: ReadonlySet<string> = new Set(sessionCloseCodes);
 
-/** @returns true when a word that a peer sent is one of the closed list. */
 export function isSessionCloseCode(word: string): word is SessionCloseCode {
   return known.has(word);
 }

@@ -1,41 +1,39 @@
 import { lengthBytes, readU32, readVarint, varintSize } from "./frame.ts";
 import { limitExceeded, malformed, type WireBreach } from "./wire-breach.ts";
 
-/** Receives frames. An object rather than a callback, so that nothing is allocated per chunk. */
+/** Receives frames. It is an object and not a closure, so that chunks allocate nothing. */
 export interface FrameSink {
   /**
-   * @param body a view that is valid only during the call.
-   * @returns false to stop: the rest of the chunk and all later ones are dropped.
+   * @param body A view that is valid only during the call.
+   * @returns false to stop. The rest of the chunk and all later chunks are then dropped.
    */
   onFrame(type: number, channel: number, body: Uint8Array): boolean;
 }
 
-/** What a decoder works with. */
 export interface FrameDecoderOptions {
   readonly sink: FrameSink;
-  /** Greatest frame without its length word; a greater one is a breach. */
+  /** The largest frame, without its length prefix. A larger one is a protocol violation. */
   readonly maxFrameBytes: number;
 }
 
-/** A lane keeps this much for frames that are cut; greater ones get memory of their own. */
+/** Frames that span chunks share a buffer up to this size. Larger ones get their own memory. */
 const maxScratchBytes = 16 * 1024;
 
 const noBytes = new Uint8Array(0);
 
 /**
- * Cuts a byte stream into frames, wherever its chunks begin and end. A frame inside one chunk is
- * handed on as a view of it; one that spans chunks is copied once.
- * Cost: one view per frame.
+ * Splits a byte stream into frames. A frame within one chunk is passed on as a view of the chunk,
+ * and a frame that spans chunks is copied once. It allocates one view for each frame.
  */
 export class FrameDecoder {
   readonly #sink: FrameSink;
   readonly #maxFrameBytes: number;
-  /** Bytes of a length word that was cut by the end of a chunk. */
+  /** The bytes of a length prefix that spans chunks. */
   readonly #length = new Uint8Array(lengthBytes);
   #lengthFilled = 0;
-  /** A frame (without its length word) that was cut by the end of a chunk. */
+  /** A frame that spans chunks, without its length prefix. */
   #partial: Uint8Array | undefined;
-  /** Memory for frames that chunks cut, of the greatest that came, at most `maxScratchBytes`. */
+  /** The reusable buffer for `#partial`. It grows as needed, up to `maxScratchBytes`. */
   #scratch = noBytes;
   #partialFilled = 0;
   #stopped = false;
@@ -46,8 +44,8 @@ export class FrameDecoder {
   }
 
   /**
-   * Takes the next bytes. Never throws for what is in them.
-   * @returns why the session ends; undefined while all is well.
+   * Decodes the next chunk. Invalid input never throws.
+   * @returns the violation that must close the connection, if there is one.
    */
   push(chunk: Uint8Array): WireBreach | undefined {
     let at = 0;
@@ -95,7 +93,7 @@ export class FrameDecoder {
     return at;
   }
 
-  /** Makes room for a frame of which not everything is here. */
+  /** Allocates the buffer for a frame that has not arrived completely. */
   #begin(size: number): WireBreach | undefined {
     const breach = this.#sizeBreach(size);
     if (breach !== undefined) return breach;
@@ -135,7 +133,7 @@ export class FrameDecoder {
     if (sizeBreach !== undefined) return sizeBreach;
     const end = start + size;
     const first = source[start + 1] ?? 0;
-    // Nearly every channel fits into one byte.
+    // Almost every channel number fits into one byte.
     const channel = first < 0x80 ? first : readVarint(source, start + 1, end);
     if (channel < 0) return malformed("the channel of a frame is not a number");
     const bodyStart = start + 1 + varintSize(channel);

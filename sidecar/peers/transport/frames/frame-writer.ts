@@ -1,24 +1,23 @@
 import { frameType, lengthBytes, writeU32, writeVarint } from "./frame.ts";
 import type { Slab, SlabPool } from "./slab-pool.ts";
 
-/** What a writer works with. */
 export interface FrameWriterOptions {
   readonly slabs: SlabPool;
-  /** Bytes left free before each batch for the carrier's own header. */
+  /** Bytes to leave free before each batch, for the transport's own header. */
   readonly headerRoomBytes: number;
   /**
-   * Gets each batch; it owns the view and the room before it until it calls `written`, as
-   * `ByteLane.write` says.
+   * Gets each batch. It owns the view and its headroom until it calls `written`, like
+   * `ByteStream.write`.
    */
   readonly out: (batch: Uint8Array, written: Slab["written"]) => void;
 }
 
-/** Type, channel and total size: what a frame needs at most besides length word and body. */
+/** The most that a frame needs besides its length and body: type, channel and total size. */
 const overheadBytes = 1 + 5 + 5;
 
 /**
- * Collects frames into batches. One batch goes out per `flush`, more only when a slab is full.
- * Cost: one copy of each body; one view per batch.
+ * Collects frames into batches. Each `flush` writes one batch, and a full slab causes an extra one.
+ * It copies each body once and allocates one view for each batch.
  */
 export class FrameWriter {
   readonly #slabs: SlabPool;
@@ -34,17 +33,17 @@ export class FrameWriter {
     this.#out = options.out;
   }
 
-  /** True when frames wait for `flush`. */
+  /** Whether frames are waiting for `flush`. */
   get pending(): boolean {
     return this.#slab !== undefined;
   }
 
-  /** Bytes of all frames since the beginning. */
+  /** The total size of all frames so far. */
   get writtenBytes(): number {
     return this.#writtenBytes;
   }
 
-  /** Writes a frame; `body` is copied. */
+  /** Writes a frame. `body` is copied. */
   frame(type: number, channel: number, body: Uint8Array): void {
     const slab = this.#room(lengthBytes + overheadBytes + body.length);
     const start = slab.used;
@@ -66,7 +65,7 @@ export class FrameWriter {
     this.#finish(slab, start, writeVarint(slab.bytes, at, value));
   }
 
-  /** Writes the first part of a message of `totalBytes`; `part` is copied. */
+  /** Writes the first segment of a message of `totalBytes`. `part` is copied. */
   first(channel: number, totalBytes: number, part: Uint8Array): void {
     const slab = this.#room(lengthBytes + overheadBytes + part.length);
     const start = slab.used;
@@ -77,7 +76,7 @@ export class FrameWriter {
     this.#finish(slab, start, at + part.length);
   }
 
-  /** Writes bytes that are no frame: the opening of the control lane. */
+  /** Writes bytes without framing, for the preface. */
   raw(bytes: Uint8Array): void {
     const slab = this.#room(bytes.length);
     slab.bytes.set(bytes, slab.used);
@@ -85,7 +84,7 @@ export class FrameWriter {
     this.#writtenBytes += bytes.length;
   }
 
-  /** Sends what was collected; nothing when there is nothing. */
+  /** Sends the collected frames, if there are any. */
   flush(): void {
     const slab = this.#slab;
     if (slab === undefined) return;
@@ -93,13 +92,14 @@ export class FrameWriter {
     const { bytes } = slab;
     const start = this.#batchStart;
     const batch = new Uint8Array(bytes.buffer, bytes.byteOffset + start, slab.used - start);
-    // Released first: the carrier may call back into a writer, and `used` is already behind it.
+    // Release the slab first, because `out` may reenter a writer. `used` already protects the
+    // batch.
     slab.sent();
     this.#slabs.release(slab);
     this.#out(batch, slab.written);
   }
 
-  /** @returns a slab with that much room left; a batch that is too long goes out before. */
+  /** @returns a slab with enough free space. Flushes the current batch if its slab is too full. */
   #room(sizeBytes: number): Slab {
     const open = this.#slab;
     if (open !== undefined) {

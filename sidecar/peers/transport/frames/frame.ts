@@ -1,39 +1,40 @@
 /**
- * A frame is u32 LE length | u8 type | varint channel | body, where the length counts what follows
- * it. Frames of the control lane have channel 0; those of data lanes have a channel from 1.
+ * A frame is: u32 LE length | u8 type | varint channel | body. The length counts the bytes after
+ * it. Control frames travel on the signalling stream and have channel 0. Data frames travel on the
+ * data stream.
  */
 
-/** First byte of a frame. */
+/** The type byte of a frame. */
 export const frameType = {
-  /** Control: SessionHello. */
+  /** Control: a SessionHello message. */
   hello: 1,
-  /** Control: Goodbye, the last frame. */
+  /** Control: a Goodbye message. It is the last frame. */
   goodbye: 2,
-  /** Control: u32 LE number, to be answered with `pong`. */
+  /** Control: a u32 LE sequence number, to be answered with `pong`. */
   ping: 3,
-  /** Control: the number of the ping. */
+  /** Control: the sequence number of the ping. */
   pong: 4,
-  /** Data: the channel begins. Its number is greater than every earlier one of that side. */
+  /** Data: opens a channel for the named service. Each side uses ascending channel numbers. */
   open: 16,
-  /** Data: the channel is over; what comes for it later is dropped. */
+  /** Data: closes a channel. Frames that arrive for it later are dropped. */
   close: 17,
-  /** Data: a whole message. */
+  /** Data: a complete message. */
   message: 18,
-  /** Data: varint total size | first part of a message. */
+  /** Data: varint total size | the first segment of a message. */
   first: 19,
-  /** Data: next part of the message that `first` began. */
+  /** Data: the next segment of the message that `first` began. */
   next: 20,
-  /** Data: varint bytes that may be sent in addition. */
+  /** Data: a varint with the additional bytes that the receiver of this frame may send. */
   credit: 21,
 } as const;
 
-/** Bytes of the length word. */
+/** The size of the length prefix. */
 export const lengthBytes = 4;
 
-/** Greatest varint that we write or read: 32 bits in 5 bytes. */
+/** Varints hold at most 32 bits, which take 5 bytes. */
 export const maxVarintBytes = 5;
 
-/** @returns bytes that an unsigned 32-bit integer takes as a varint, 1 … 5. */
+/** @returns the size of an unsigned 32-bit integer as a varint, from 1 to 5 bytes. */
 export function varintSize(value: number): number {
   if (value < 0x80) return 1;
   if (value < 0x4000) return 2;
@@ -55,8 +56,8 @@ export function writeVarint(target: Uint8Array, position: number, value: number)
 
 /**
  * Reads a varint that must end before `end`.
- * @returns the value; −1 when it is cut off, longer than needed or above 32 bits. Its size is
- *   `varintSize(value)`, since a longer spelling is refused.
+ * @returns the value, or −1 if the varint is truncated, not minimal or above 32 bits. Because it
+ *   must be minimal, its size is `varintSize(value)`.
  */
 export function readVarint(source: Uint8Array, position: number, end: number): number {
   let value = 0;
@@ -83,7 +84,7 @@ export function writeU32(target: Uint8Array, position: number, value: number): v
   target[position + 3] = value >>> 24;
 }
 
-/** Reads an unsigned 32-bit integer, little-endian; the caller has checked that it is there. */
+/** Reads an unsigned 32-bit integer, little-endian. The caller checks the bounds. */
 export function readU32(source: Uint8Array, position: number): number {
   const low = (source[position] ?? 0) | ((source[position + 1] ?? 0) << 8);
   const high = (source[position + 2] ?? 0) | ((source[position + 3] ?? 0) << 8);

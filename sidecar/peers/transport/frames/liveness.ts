@@ -1,24 +1,16 @@
-/**
- * Is the peer alive, and how far away is it? A ping goes out every heartbeat; any frame of the peer
- * shows that it lives; silence for three heartbeats ends the session. Pings have numbers, so that
- * only the answer to a ping of ours counts as a round trip.
- */
-
-/** Times of a session. */
 export interface SessionTiming {
-  /** From the connection to the end of the opening. @default 5,000 */
+  /** The time from connecting to the end of the handshake. @default 5,000 */
   readonly openTimeoutMs: number;
-  /** Between pings. @default 1,000 */
+  /** The interval between pings. @default 1,000 */
   readonly heartbeatMs: number;
-  /** Silence after which the peer is dead. Three heartbeats: one lost one is no reason. */
+  /** How long a peer may be silent. Three heartbeats, so that one late ping does no harm. */
   readonly deadAfterMs: number;
-  /** A timer that is this late shows that this process stood still, not the peer. @default 500 */
+  /** A timer that fires this late shows that this process was stalled. @default 500 */
   readonly stallMs: number;
-  /** What a GOODBYE gets to arrive before the connection is cut. @default 500 */
+  /** How long a GOODBYE has to arrive before the raw connection is closed. @default 500 */
   readonly lingerMs: number;
 }
 
-/** The times of every node. */
 export const sessionTiming: SessionTiming = {
   openTimeoutMs: 5_000,
   heartbeatMs: 1_000,
@@ -27,12 +19,16 @@ export const sessionTiming: SessionTiming = {
   lingerMs: 500,
 };
 
-/** Weight of a new round trip, as TCP has it (RFC 6298, section 2). */
+/** The weight of a new round-trip sample, as in TCP (RFC 6298, section 2). */
 const rttWeight = 1 / 8;
-/** Pings that may be under way: with one a second, none is waited for longer than 8 s. */
+/** How many unanswered pings are remembered. At one a second, pongs count for up to 8 s. */
 const pingsKept = 8;
 
-/** Silence and round trip of one open session. */
+/**
+ * The failure detector and round-trip estimator of an open connection. Any data from the peer shows
+ * that it is alive. Pings are numbered, so only the answer to a ping that was really sent counts as
+ * a round trip.
+ */
 export class Liveness {
   readonly #timing: SessionTiming;
   readonly #sentAtMs: (number | undefined)[] = [];
@@ -48,30 +44,30 @@ export class Liveness {
     this.#nextPingMs = nowMs;
   }
 
-  /** Round trip, EWMA, ms; undefined before the first answer. */
+  /** The smoothed round-trip time. Undefined before the first pong. */
   get rttMs(): number | undefined {
     return this.#rttMs;
   }
 
-  /** A whole frame came. */
+  /** Records that data has arrived. */
   heard(nowMs: number): void {
     this.#lastHeardMs = nowMs;
   }
 
-  /** When `dead` or `duePing` may change. */
+  /** When `isDead` or `duePing` may change. */
   nextDeadlineMs(): number {
     return Math.min(this.#nextPingMs, this.#deadAtMs());
   }
 
-  /** @returns true when the peer has been silent for too long. */
+  /** Whether the peer has been silent for too long. */
   dead(nowMs: number): boolean {
-    // What the peer sent may still lie unread when this process was stopped: give it a heartbeat.
+    // After a stall of this process, the peer's data may be unread. Allow one more heartbeat.
     const stalled = nowMs - this.nextDeadlineMs() > this.#timing.stallMs;
     if (stalled) this.#graceUntilMs = nowMs + this.#timing.heartbeatMs;
     return nowMs >= this.#deadAtMs();
   }
 
-  /** @returns the number of the ping that is due; undefined when none is. */
+  /** @returns the sequence number of the ping to send now, or undefined if none is due. */
   duePing(nowMs: number): number | undefined {
     if (nowMs < this.#nextPingMs) return undefined;
     this.#nextPingMs = nowMs + this.#timing.heartbeatMs;
@@ -80,7 +76,7 @@ export class Liveness {
     return this.#pingNumber;
   }
 
-  /** An answer; one to a ping that was never sent, or was answered, changes nothing. */
+  /** Records a pong. It is ignored if its ping was never sent or has already been answered. */
   answered(pingNumber: number, nowMs: number): void {
     const age = (this.#pingNumber - pingNumber + 2 ** 32) % 2 ** 32;
     const slot = pingNumber % pingsKept;

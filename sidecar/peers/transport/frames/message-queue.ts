@@ -1,33 +1,29 @@
-/** First in, first out; the array is cut only now and then, so that both ends cost O(1). */
+/** A FIFO queue. The array is compacted only occasionally, so that both ends are O(1). */
 export class MessageQueue<T> {
   #items: (T | undefined)[] = [];
   #head = 0;
 
-  /** True when nothing waits. */
   get empty(): boolean {
     return this.#head === this.#items.length;
   }
 
-  /** The oldest item; undefined when there is none. */
   peek(): T | undefined {
     return this.#items[this.#head];
   }
 
-  /** Replaces the oldest item. The queue is not empty. */
+  /** Replaces the oldest item. The queue must not be empty. */
   replaceFirst(item: T): void {
     this.#items[this.#head] = item;
   }
 
-  /** Adds an item. */
   push(item: T): void {
     this.#items.push(item);
   }
 
-  /** Takes the oldest item away. */
   shift(): T | undefined {
     const item = this.#items[this.#head];
     if (item === undefined) return undefined;
-    // A large message is not kept in memory until the array is cut.
+    // Clear the slot, so that a large message is not retained until the next compaction.
     this.#items[this.#head] = undefined;
     this.#head += 1;
     if (this.#head === this.#items.length) {
@@ -40,7 +36,6 @@ export class MessageQueue<T> {
     return item;
   }
 
-  /** Drops everything. */
   clear(): void {
     this.#items = [];
     this.#head = 0;

@@ -3,22 +3,21 @@ import { maxOpeningBytes } from "./session-offer.ts";
 import { limitExceeded, type WireBreach } from "./wire-breach.ts";
 
 /**
- * What the beginning of a control lane holds so far. `rest` is where the frames begin in the chunk
- * that completed the blob.
+ * The result of `PrefaceReader.push`. `rest` is the offset in the last chunk where frames begin.
  */
 export type OpeningProgress =
   | { readonly type: "more" }
   | { readonly type: "breach"; readonly breach: WireBreach }
   | { readonly type: "done"; readonly blob: Uint8Array; readonly rest: number };
 
-/** Reads u32 LE length | blob from the beginning of a control lane, whatever its chunks. */
+/** Reads the preface (u32 LE length | bytes) from the start of the signalling stream. */
 export class OpeningReader {
   readonly #length = new Uint8Array(lengthBytes);
   #lengthFilled = 0;
   #blob: Uint8Array | undefined;
   #blobFilled = 0;
 
-  /** Takes the next bytes; not to be called again after `done` or `breach`. */
+  /** Reads the next chunk. Must not be called again after `done` or `violation`. */
   push(chunk: Uint8Array): OpeningProgress {
     let at = 0;
     while (this.#lengthFilled < lengthBytes) {

@@ -1,4 +1,4 @@
-/** SessionHello and Goodbye ↔ frame bodies, with bounds on all that a peer says. */
+/** Encodes and decodes the bodies of HELLO and GOODBYE frames, with limits on all input. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
   GoodbyeSchema,
@@ -8,26 +8,24 @@ import {
 import { readMessage } from "../../../../runtime/pure/read-message.ts";
 import { isSessionCloseCode, type SessionCloseCode } from "./close-code.ts";
 
-/** Who a node is. */
 export interface NodeName {
   readonly clusterId: string;
   readonly namespace: string;
   readonly nodeId: string;
 }
 
-/** What a side says of itself in SessionHello. */
+/** What a node says about itself in HELLO. */
 export interface HelloContent extends NodeName {
   readonly incarnation: number;
   readonly negotiated: readonly { readonly name: string; readonly value: Uint8Array }[];
 }
 
-/** Sentences of a GOODBYE are cut to this many characters. */
+/** The reason in a GOODBYE is truncated to this many characters. */
 const maxReasonLength = 500;
-/** Capability names that both sides may have in common. */
+/** The maximum number of negotiated features in a HELLO. */
 const maxNegotiated = 1_024;
 const namePattern = /^[-A-Za-z0-9.]{1,63}$/;
 
-/** @returns the body of a HELLO frame. */
 export function encodeHello(hello: HelloContent): Uint8Array {
   return toBinary(
     SessionHelloSchema,
@@ -41,7 +39,7 @@ export function encodeHello(hello: HelloContent): Uint8Array {
   );
 }
 
-/** @returns the content, which keeps no view of `body`; undefined when it is no HELLO. */
+/** @returns the content, which does not refer to `body`, or undefined if it is invalid. */
 export function decodeHello(body: Uint8Array): HelloContent | undefined {
   let hello: SessionHello;
   try {
@@ -56,12 +54,11 @@ export function decodeHello(body: Uint8Array): HelloContent | undefined {
   return { clusterId, namespace, nodeId, incarnation: Number(hello.incarnation), negotiated };
 }
 
-/** @returns the body of a GOODBYE frame; a long reason is cut. */
 export function encodeGoodbye(code: SessionCloseCode, reason: string): Uint8Array {
   return toBinary(GoodbyeSchema, create(GoodbyeSchema, { code, reason: cut(reason) }));
 }
 
-/** @returns code and reason, fit for a log line; undefined when it is no GOODBYE. */
+/** @returns the code and a reason that is safe to log, or undefined if the body is invalid. */
 export function decodeGoodbye(
   body: Uint8Array,
 ): { readonly code: SessionCloseCode; readonly reason: string } | undefined {
@@ -74,7 +71,7 @@ export function decodeGoodbye(
   }
 }
 
-/** Lone surrogates make the encoder throw; control characters would break a log line. */
+/** Lone surrogates would make the encoder throw, and control characters would break a log line. */
 function cut(reason: string): string {
   return reason
     .slice(0, maxReasonLength)

@@ -1,4 +1,4 @@
-/** What a node offers to a peer before anything else is said, and what the two agree on. */
+/** The features that a node offers in its preface, and what two nodes agree on. */
 import {
   CapabilityRegistry,
   decodeHandshake,
@@ -11,47 +11,47 @@ import {
 import { malformed, type WireBreach } from "./wire-breach.ts";
 import { wireLimits } from "./wire-limits.ts";
 
-/** Greatest opening blob that is read; a longer one is refused by its length word. */
+/** The largest preface. A larger one is refused as soon as its length has been read. */
 export const maxOpeningBytes = maxHandshakeBytes;
 
-/** The versions that are implemented. */
+/** The framing versions that are implemented. */
 const framings = [2, 3];
 
-/** Values that the wire itself negotiates. Only what is implemented stands here. */
+/** The values to offer for each feature. */
 export interface OfferedValues {
   /**
-   * Versions of what goes over a session, ascending: frame layout, credit rules, messages of links.
-   * 2: Started and Settled name lists. 3: channels name their service. @default [2, 3]
+   * Wire versions, ascending. A version covers the frame layout, the credit rules and the messages
+   * on channels. @default all that are implemented
    */
   readonly framing?: readonly number[];
-  /** Greatest frames in bytes, ascending, each at least 256 KiB. @default [256 KiB, 1 MiB] */
+  /** Maximum frame sizes in bytes, ascending, each at least 256 KiB. @default [256 KiB, 1 MiB] */
   readonly maxFrame?: readonly number[];
 }
 
-/** What two sides agreed on. */
 export interface AgreedValues {
   readonly framing: number;
   readonly maxFrameBytes: number;
-  /** What goes into SessionHello, sorted by name. */
+  /** The negotiated features for HELLO, sorted by name. */
   readonly shared: readonly NegotiatedEntry[];
-  /** @returns why the other side's result differs, one sentence; undefined when it does not. */
+  /**
+   * @returns a sentence that says how the peer's result differs, or undefined if it is the same.
+   */
   mismatch(claimed: readonly NegotiatedEntry[]): string | undefined;
 }
 
-/** The agreed values, or why there are none. */
 export type AgreedResult =
   | { readonly ok: true; readonly agreed: AgreedValues }
   | { readonly ok: false; readonly breach: WireBreach };
 
-/** The offer of a node: made once, the same towards every peer. */
+/** The offer of a node. It is built once and is the same for every peer. */
 export class SessionOffer {
-  /** "DHS1" and the capability advertisement. */
+  /** "DHS1" and the feature advertisement. */
   readonly blob: Uint8Array;
   readonly #registry = new CapabilityRegistry();
   readonly #framing;
   readonly #maxFrame;
 
-  /** @throws {CapabilityError} when the values cannot be advertised: a programmer's error. */
+  /** @throws {FeatureError} if the values cannot be advertised, which is a bug. */
   constructor(values: OfferedValues = {}) {
     this.#framing = u32Capability("framing", values.framing ?? framings);
     this.#maxFrame = u32Capability(
@@ -63,7 +63,7 @@ export class SessionOffer {
     this.blob = encodeHandshake(this.#registry.advertisement());
   }
 
-  /** Negotiates with what a peer sent. Never throws for what is in it. */
+  /** Negotiates with the peer's preface. Invalid input never throws. */
   agree(peerBlob: Uint8Array): AgreedResult {
     const decoded = decodeHandshake(peerBlob);
     if (!decoded.ok) {

@@ -1,16 +1,67 @@
 /**
- * The life of a PeerSession, as far as it is decided on the control lane. Sans-IO: the driver owns
- * the connection, feeds what comes in and carries out what is asked.
+ * The protocol of a peer connection. This file has its state machine, which does no I/O:
+ * `ConnectionDriver` feeds it input and carries out its effects.
  *
- * States:
- * - `handshake`: our advertisement is out, the peer's is awaited. Leaves with it or by time-out.
- * - `hello`: both know what was agreed. The dialler has said HELLO; both await the other's.
- * - `admission`: the peer is proven. The driver is asked whether it wants this session (another one
- *   with the same node may be there), and answers at once with `admitted` or `close`.
- * - `open`: pings, and everything on the data lanes. Leaves by GOODBYE, silence or loss, and when a
- *   certificate ends.
- * - `closing`: GOODBYE was sent; the peer cuts the connection when it has read it, else we do.
+ * **The problem.** Two nodes exchange the messages of many independent conversations. A slow reader
+ * must not block the others or fill its node's memory. A dead peer must be noticed within seconds,
+ * and nothing that a peer sends may crash the process.
+ *
+ * **Streams and frames.** The raw connection (carrier.ts) provides byte streams with mutual TLS.
+ * The dialler opens a *signalling stream* for the handshake, heartbeats and GOODBYE, and then a
+ * *data stream* for messages. So queued messages do not hold up a ping. Both streams carry
+ * length-prefixed frames (frame.ts).
+ *
+ * **Handshake.** Each side sends a *preface* that advertises its features, and computes the common
+ * values (../../negotiation). The dialler then sends HELLO with its identity, its incarnation and
+ * its result. The acceptor compares these with the certificate and with its own result, admits the
+ * connection, and answers with its own HELLO, which the dialler checks in the same way.
+ *
+ * **States.**
+ * - `handshake`: waits for the peer's preface, then goes to `hello`.
+ * - `hello`: waits for the peer's HELLO, then goes to `admission`.
+ * - `admission`: the driver answers at once with `admitted` (to `open`) or `close`.
+ * - `open`: sends pings, and the data stream is in use.
+ * - `closing`: GOODBYE was sent. The peer closes the raw connection when it has read it, and
+ *   otherwise this side does after 500 ms.
  * - `closed`: nothing more happens.
+ *
+ * The first three states share a timeout of 5 s. Sending GOODBYE leads to `closing`. Receiving it,
+ * a heartbeat timeout and the loss of the raw connection lead to `closed`.
+ *
+ * **Channels.** The data stream carries numbered *channels* (channel-mux.ts), each for one service
+ * and with its messages in order. Either side may open one, and channel 0 is always open. Messages
+ * are split into segments of 64 KiB and channels send in round-robin order, so a large message does
+ * not block small ones on other channels.
+ *
+ * **Flow control.** Each direction of a channel starts with 256 KiB of *credit*. Each frame spends
+ * credit, and the receiver returns it only for bytes that it has consumed. So a stalled reader
+ * stops its sender after one window, however much the transport would buffer. Messages without
+ * credit are queued within the node's send budget, of which one stream may use a quarter. A stream
+ * with less than 1 MiB queued always accepts one more message, so slow peers cannot starve the
+ * others. If a message does not fit, its channel *overflows*: it sends the earlier messages and
+ * closes, and the protocol above resends unconfirmed messages on a new channel. A sender that holds
+ * a payload anyway avoids this with a *lazy* message, a function that encodes it when the peer is
+ * ready.
+ *
+ * **Duplicates.** Two nodes may dial each other at the same time, or a node may dial again before
+ * its peer has noticed the loss. At admission, both sides keep the same one of the two connections
+ * (`resolveDuplicate`).
+ *
+ * **Invariants.** `ended` is emitted exactly once. No message is delivered before both identities
+ * and the negotiated values have been checked. A node has at most one admitted connection for each
+ * peer. A channel delivers a prefix of what was sent on it, and nothing is resent at this layer.
+ *
+ * **Failures.**
+ * - The peer dies or is cut off: each side pings once a second, and 3 s without any data end the
+ *   connection (liveness.ts). A process that was stalled itself waits one more second.
+ * - The peer breaks the protocol or a limit: GOODBYE with `MALFORMED` or `LIMIT_EXCEEDED`.
+ * - The peer answers pings but grants no credit for 30 s: GOODBYE with `LIMIT_EXCEEDED`.
+ * - A local listener throws: GOODBYE with `INTERNAL`.
+ * - A certificate expires: GOODBYE with `CERTIFICATE_ENDED`. The dialler normally replaces the
+ *   connection long before (`CertificateRotation`).
+ *
+ * Sources: H. T. Kung, R. Morris, "Credit-Based Flow Control for ATM Networks", 1995; RFC 9113
+ * §5.2.
  */
 import { assertNever } from "../../../../runtime/pure/ports.ts";
 import { CertificateLife } from "./certificate-life.ts";
@@ -27,51 +78,52 @@ import {
 } from "./session-messages.ts";
 import type { AgreedValues, SessionOffer } from "./session-offer.ts";
 
-/** All that a session may be told. `heard` is apart, since it comes with every chunk. */
+/**
+ * The inputs of the state machine. `markAlive` is a separate method, as it runs for every chunk.
+ */
 export type SessionInput =
-  /** The control lane is there. */
+  /** The signalling stream is open. */
   | { readonly type: "start" }
-  /** The peer's opening blob. */
+  /** The peer's preface has arrived. */
   | { readonly type: "blob"; readonly blob: Uint8Array }
-  /** A frame of the control lane. */
+  /** A frame has arrived on the signalling stream. */
   | { readonly type: "frame"; readonly frameType: number; readonly body: Uint8Array }
-  /** The peer that `identified` named is wanted. */
+  /** The peer that `identified` reported is accepted. */
   | { readonly type: "admitted" }
-  /** This side ends the session: by will, or because of what the peer sent. */
+  /** This side closes the connection, by its own choice or because of what the peer sent. */
   | { readonly type: "close"; readonly code: SessionCloseCode; readonly reason: string }
-  /** The connection ended. */
+  /** The raw connection has ended. */
   | { readonly type: "lost"; readonly reason: string };
 
-/** All that a session asks for, to be carried out in order. */
+/** The effects of the state machine. They must be carried out in order. */
 export type SessionEffect =
-  /** Length word and blob, unframed. */
+  /** Send the preface with its length, outside of any frame. */
   | { readonly type: "send-blob"; readonly blob: Uint8Array }
   | { readonly type: "send-frame"; readonly frameType: number; readonly body: Uint8Array }
   /** Answer with `admitted` or `close`, at once. */
   | { readonly type: "identified"; readonly hello: HelloContent }
   | { readonly type: "opened"; readonly hello: HelloContent; readonly agreed: AgreedValues }
-  /** The certificates end one day: the side that dialled opens a new session now. */
+  /** Open a new connection, before the certificates of this one expire. Only for the dialler. */
   | { readonly type: "replace" }
-  /** The session is over for everybody above; comes exactly once. */
+  /** The connection has ended for its users. Emitted exactly once. */
   | {
       readonly type: "ended";
       readonly code: SessionCloseCode;
       readonly reason: string;
       readonly clean: boolean;
     }
-  /** Cut the connection. */
+  /** Close the raw connection. */
   | { readonly type: "disconnect"; readonly reason: string };
 
-/** What a session is made from. */
 export interface SessionProtocolOptions {
-  /** True on the side that dialled: it says HELLO first. */
+  /** True on the side that dialled, which sends HELLO first. */
   readonly dialled: boolean;
   readonly local: NodeName & { readonly incarnation: number };
-  /** What the peer's certificate says. */
+  /** The identity in the peer's certificate. */
   readonly certificate: NodeName;
-  /** How long the certificates of both sides are good, from `nowMs` on; Infinity = for ever. */
+  /** The time from `nowMs` until the first of the two certificates expires. May be Infinity. */
   readonly certificatesLastMs: number;
-  /** Whom we dialled. */
+  /** The node that was dialled. */
   readonly expectedNodeId?: string;
   readonly offer: SessionOffer;
   readonly timing: SessionTiming;
@@ -87,7 +139,7 @@ type State =
   | { readonly type: "closing"; readonly deadlineMs: number }
   | { readonly type: "closed" };
 
-/** See the head of the file. */
+/** The state machine of one connection, from the handshake to the close. */
 export class SessionProtocol {
   readonly #options: SessionProtocolOptions;
   readonly #openDeadlineMs: number;
@@ -102,7 +154,7 @@ export class SessionProtocol {
     this.#life = new CertificateLife(nowMs + certificatesLastMs, nowMs);
   }
 
-  /** Round trip, EWMA, ms; undefined before the first answer. */
+  /** The smoothed round-trip time. Undefined before the first pong. */
   get rttMs(): number | undefined {
     return this.#liveness?.rttMs;
   }
@@ -112,12 +164,12 @@ export class SessionProtocol {
     return this.#state.type === "open";
   }
 
-  /** A whole frame came, on any lane. Cost: one assignment. */
+  /** Records that data has arrived on any stream. It is cheap enough to call for every chunk. */
   heard(nowMs: number): void {
     this.#liveness?.heard(nowMs);
   }
 
-  /** When `advance` has something to do; Infinity = never. Later than said does no harm. */
+  /** When `advance` has work to do, or Infinity. A late call does no harm. */
   nextDeadlineMs(): number {
     const state = this.#state;
     switch (state.type) {
@@ -136,7 +188,7 @@ export class SessionProtocol {
     }
   }
 
-  /** Time has passed. Extra calls are harmless. */
+  /** Handles timeouts and sends pings. Extra calls are harmless. */
   advance(nowMs: number): SessionEffect[] {
     const state = this.#state;
     switch (state.type) {
@@ -156,7 +208,7 @@ export class SessionProtocol {
     }
   }
 
-  /** The only way in, besides `heard`. Never throws for what a peer sent. */
+  /** Handles one input. Invalid data from the peer never throws. */
   handle(input: SessionInput, nowMs: number): SessionEffect[] {
     const over = this.#state.type === "closing" || this.#state.type === "closed";
     switch (input.type) {
@@ -165,7 +217,7 @@ export class SessionProtocol {
       case "blob":
         return over ? [] : this.#onBlob(input.blob, nowMs);
       case "frame":
-        // Both said GOODBYE at the same time: nothing is waited for any more.
+        // Both sides sent GOODBYE at the same time, so there is nothing left to wait for.
         if (this.#state.type === "closing" && input.frameType === frameType.goodbye) {
           return this.#closed("both said GOODBYE");
         }
@@ -216,7 +268,7 @@ export class SessionProtocol {
     return [{ type: "identified", hello }];
   }
 
-  /** HELLO, certificate, what was dialled, and our own cluster and namespace must fit together. */
+  /** HELLO must match the certificate, the node that was dialled, and our cluster and namespace. */
   #identityMismatch(hello: HelloContent): string | undefined {
     const { certificate, local, expectedNodeId } = this.#options;
     for (const field of ["clusterId", "namespace", "nodeId"] as const) {
@@ -277,7 +329,7 @@ export class SessionProtocol {
 
   #beat(liveness: Liveness, nowMs: number): SessionEffect[] {
     if (liveness.dead(nowMs)) {
-      // No GOODBYE: a peer that only stood still keeps what it holds when it comes back in time.
+      // No GOODBYE: a peer that was only stalled keeps its leases if it reconnects in time.
       this.#state = { type: "closed" };
       const reason = `the peer sent nothing for ${this.#options.timing.deadAfterMs} ms`;
       return [
@@ -295,7 +347,7 @@ export class SessionProtocol {
   #onLost(reason: string): SessionEffect[] {
     const before = this.#state.type;
     this.#state = { type: "closed" };
-    // The connection is gone: nothing is left to cut.
+    // The raw connection is already gone, so no `disconnect` is needed.
     if (before === "closing" || before === "closed") return [];
     return [{ type: "ended", code: "TRANSPORT_LOST", reason, clean: false }];
   }

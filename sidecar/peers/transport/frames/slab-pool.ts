@@ -1,16 +1,16 @@
 /**
- * Where frames are written before they go out. A writer borrows a slab for one batch and gives the
- * rest back, so that an idle lane holds no memory. The bytes of a batch belong to the carrier until
- * it says that they are written (`Slab.written`); a slab none of whose batches is under way begins
- * anew. So a busy session goes round in a slab or two, warm in the cache, and makes no garbage.
+ * Reusable buffers for outgoing frames. A writer borrows a slab for one batch and then returns it,
+ * so an idle stream holds no memory. The bytes of a batch belong to the transport until it calls
+ * `Slab.written`. A slab with no batch in flight is reused from its start. So a busy connection
+ * cycles through one or two slabs, which stay in the CPU cache, and creates no garbage.
  */
 
-/** A piece of memory, used from its beginning to its end, then again once that is written. */
+/** A buffer that is filled from start to end, and reused when all its batches are written. */
 export class Slab {
   readonly bytes: Uint8Array;
-  /** First byte that is free. */
+  /** The offset of the first free byte. */
   used = 0;
-  /** With a writer, in the pool, or with neither until its batches are written. */
+  /** `lent` to a writer, `pooled`, or `full` and waiting until its batches are written. */
   place: "lent" | "open" | "full" = "lent";
   readonly #onIdle: (slab: Slab) => void;
   #underWay = 0;
@@ -24,19 +24,19 @@ export class Slab {
     return this.bytes.length - this.used;
   }
 
-  /** True when no batch of it is with the carrier. */
+  /** Whether none of its batches is in flight. */
   get idle(): boolean {
     return this.#underWay === 0;
   }
 
-  /** A batch goes to the carrier. */
+  /** Records that a batch was passed to the transport. */
   sent(): void {
     this.#underWay += 1;
   }
 
   /**
-   * The carrier reads one batch no more. After an error nobody knows what it still reads:
-   * the slab is left to the garbage collector.
+   * Records that the transport has finished with a batch. After an error the transport may still
+   * read the bytes, so the slab is never reused and is left to the garbage collector.
    */
   readonly written = (error?: Error | null): void => {
     if (error !== undefined && error !== null) return;
@@ -45,20 +45,20 @@ export class Slab {
   };
 }
 
-/** Slabs that wait for a writer, at most. */
+/** The maximum number of slabs in the pool. */
 const maxOpen = 16;
 
-/** Slabs that have room left. */
+/** The slabs that have free space. */
 export class SlabPool {
   readonly #slabBytes: number;
   readonly #open: Slab[] = [];
 
-  /** @param slabBytes size of a slab; greater ones are made for greater frames, and not kept. */
+  /** @param slabBytes The size of a slab. Larger frames get larger slabs, which are not pooled. */
   constructor(slabBytes = 64 * 1024) {
     this.#slabBytes = slabBytes;
   }
 
-  /** @returns a slab with at least `minBytes` free, the caller's until it is released. */
+  /** @returns a slab with at least `minBytes` free. The caller owns it until `release`. */
   acquire(minBytes: number): Slab {
     const slab = this.#open.pop();
     if (slab === undefined) return this.#make(minBytes);
@@ -66,7 +66,7 @@ export class SlabPool {
     return slab.place === "lent" ? slab : this.#make(minBytes);
   }
 
-  /** Gives a slab back. One with less than an eighth free waits until its batches are written. */
+  /** Returns a slab. One with less than an eighth free waits until its batches are written. */
   release(slab: Slab): void {
     if (slab.idle) slab.used = 0;
     slab.place = "full";
@@ -83,7 +83,7 @@ export class SlabPool {
     return new Slab(Math.max(this.#slabBytes, minBytes), this.#onIdle);
   }
 
-  /** At most 16 slabs of the usual size are kept; others go to the garbage collector. */
+  /** Pools a slab of the usual size if there is space. Others are left to the garbage collector. */
   #keep(slab: Slab): void {
     if (slab.bytes.length !== this.#slabBytes || this.#open.length >= maxOpen) return;
     slab.place = "open";

@@ -1,18 +1,17 @@
 import type { SessionCloseCode } from "./close-code.ts";
 
-/** Why what a peer sent ends the session: expected, so it is returned and never thrown. */
+/** Why the peer's data closes the connection. It is expected, so it is returned and not thrown. */
 export interface WireBreach {
   readonly code: SessionCloseCode;
-  /** One sentence for a person: what was refused, the value, the bound. */
+  /** A human-readable sentence: what was refused, the value and the limit. */
   readonly reason: string;
 }
 
-/** @returns bytes that no peer of this version sends. */
+/** The peer sent bytes that no correct node of this version sends. */
 export function malformed(reason: string): WireBreach {
   return { code: "MALFORMED", reason };
 }
 
-/** @returns a stated bound that was exceeded. */
 export function limitExceeded(reason: string): WireBreach {
   return { code: "LIMIT_EXCEEDED", reason };
 }

@@ -1,33 +1,32 @@
 /**
- * Every bound of a lane and the relations between them. `windowBytes` and `frameCostBytes` are part
- * of the framing version: both sides must have the same, so only a new version may change them.
+ * The limits of a data stream, listed in docs/limits.md. Both sides must have the same
+ * `windowBytes` and `frameCostBytes`, so only a new framing version may change those.
  */
-
-/** Bounds of framing; docs/limits.md lists them. */
 export interface WireLimits {
-  /** Its version. Negotiated (`framing`), this is the newest. */
+  /** The framing version. It is negotiated, and the default is the newest. */
   readonly framing: number;
-  /** Greatest frame without its length word. Negotiated (`maxFrame`), this is what we offer. */
+  /** The largest frame, without its length prefix. The negotiated `maxFrame` replaces it. */
   readonly maxFrameBytes: number;
-  /** Payload of one segment of a larger message, 64 … 256 KiB; smaller ones interleave finer. */
+  /** The payload of one segment of a large message. Smaller segments interleave more finely. */
   readonly segmentBytes: number;
-  /** Greatest message, either way. */
+  /** The largest message in either direction. */
   readonly maxMessageBytes: number;
-  /** Credit of a channel: what a peer may send before anything is consumed. Granted at half. */
+  /** The initial credit of a channel. Credit is returned when half of it has been consumed. */
   readonly windowBytes: number;
-  /** Added to a frame's payload when it is charged, so that empty messages are not free. */
+  /** The credit that a frame spends beyond its payload, so that empty messages are not free. */
   readonly frameCostBytes: number;
-  /** Memory that a message takes while it waits to be sent, beside its own bytes. */
+  /** The memory overhead of a queued message. */
   readonly queuedCostBytes: number;
-  /** Channels of a lane that each side may have opened at a time. */
+  /** How many channels each side may have open on a stream. */
   readonly maxChannels: number;
-  /** A lane on which less than this waits for credit takes a message without asking the budget. */
+  /** A stream with less than this queued accepts a message without reserving send budget. */
   readonly unreservedBytes: number;
-  /** A peer that gives no credit for so long, although messages wait, loses its connection. */
+  /**
+   * The connection is closed if messages are queued and the peer grants no credit for this long.
+   */
   readonly sendTimeoutMs: number;
 }
 
-/** The bounds of every node. */
 export const wireLimits: WireLimits = checkWireLimits({
   framing: 3,
   maxFrameBytes: 1024 * 1024,
@@ -41,25 +40,25 @@ export const wireLimits: WireLimits = checkWireLimits({
   sendTimeoutMs: 30_000,
 });
 
-/** Memory for what peers sent and nobody has taken yet, over all peers of a node. */
+/** Memory for received messages that are not delivered yet, for all peers of a node. */
 export const receiveBudgetBytes = 64 * 1024 * 1024;
 
-/** Memory for messages that wait for credit, over all peers of a node. */
+/** Memory for messages that wait for credit, for all peers of a node. */
 export const sendBudgetBytes = 256 * 1024 * 1024;
 
-/** Frames before the negotiation is done: HELLO and GOODBYE need no more. */
+/** The largest frame on the signalling stream. It is enough for HELLO and GOODBYE. */
 export const openingFrameBytes = 64 * 1024;
 
 /**
- * Asserts the relations between the bounds.
- * @throws {RangeError} naming the relation that does not hold: a programmer's error.
+ * Checks that the limits are consistent with each other.
+ * @throws {RangeError} with the relation that does not hold, which is a bug.
  */
 export function checkWireLimits(limits: WireLimits): WireLimits {
   const { maxFrameBytes, segmentBytes, windowBytes, frameCostBytes } = limits;
   const relations: readonly [boolean, string][] = [
-    // Type byte, channel (5) and the total of a first segment (5) share the frame with the payload.
+    // The type (1), the channel (5) and the total size (5) share the frame with the payload.
     [segmentBytes + 16 <= maxFrameBytes, "a segment fits into a frame"],
-    // Else a sender could wait for credit that the receiver grants only after more has arrived.
+    // Otherwise a sender could wait for credit that is granted only after more data has arrived.
     [2 * (segmentBytes + frameCostBytes) <= windowBytes, "two segments fit into the window"],
     [segmentBytes <= limits.maxMessageBytes, "a segment fits into a message"],
     [limits.maxMessageBytes < 2 ** 31, "a message's size is a 32-bit number"],

@@ -1,2 +1,2 @@
-/** The in-process network: carriers without sockets. Invariant: no time, no chance, no I/O. */
+/** An in-memory network: raw connections without sockets, real time or randomness. */
 export { MemoryNetwork, type MemoryNetworkOptions, type MemoryNode } from "./memory-network.ts";

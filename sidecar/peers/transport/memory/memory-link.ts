@@ -2,36 +2,35 @@ import type { Timers } from "../../../../runtime/index.ts";
 import type { ByteLane, Carrier, CarrierClose, CertificateIdentity } from "../carrier.ts";
 import { TransportError } from "../transport-error.ts";
 
-/** One end of a link. */
+/** One end of a connection. */
 export interface MemoryEnd extends CertificateIdentity {
   readonly address: string;
 }
 
-/** What a link is made from. */
 export interface MemoryLinkOptions {
   readonly timers: Timers;
-  /** Greatest piece that is delivered at once. */
+  /** The largest chunk that is delivered at once. */
   readonly chunkBytes: number;
-  /** Bytes that every written view leaves free before it. */
+  /** See `ByteStream.headroomBytes`. */
   readonly headerRoomBytes: number;
   readonly dialler: MemoryEnd;
   readonly acceptor: MemoryEnd;
-  /** As `Carrier` has it. */
+  /** See `RawConnection.certificateTtlMs`. */
   readonly certificatesLastMs: number;
   readonly delayMs: (from: string, to: string) => number;
   readonly passes: (from: string, to: string) => boolean;
   readonly onGone: (link: MemoryLink) => void;
 }
 
-/** What is under way from one side to the other. */
+/** The events in flight from one side to the other. */
 interface Direction {
   /** Oldest first. */
   readonly waiting: (() => void)[];
-  /** How many of them have travelled long enough. */
+  /** How many of them have passed their delay. */
   due: number;
 }
 
-/** A connection of two nodes: two carriers back to back. */
+/** A connection between two nodes: two raw connections back to back. */
 export class MemoryLink {
   readonly dialler: MemoryCarrier;
   readonly acceptor: MemoryCarrier;
@@ -46,22 +45,19 @@ export class MemoryLink {
     this.acceptor = new MemoryCarrier(this, { own: acceptor, peer: dialler, dialled: false });
   }
 
-  /** Bytes left free before each written view. */
   get headerRoomBytes(): number {
     return this.#options.headerRoomBytes;
   }
 
-  /** As `Carrier` has it. */
   get certificatesLastMs(): number {
     return this.#options.certificatesLastMs;
   }
 
-  /** Greatest piece that is delivered at once. */
   get chunkBytes(): number {
     return this.#options.chunkBytes;
   }
 
-  /** True when the link is between these two, in either direction. */
+  /** Whether this connects the two nodes, in either direction. */
   joins(nodeId: string, otherId: string): boolean {
     const ends = [this.#options.dialler.nodeId, this.#options.acceptor.nodeId];
     return ends.includes(nodeId) && ends.includes(otherId);
@@ -76,8 +72,8 @@ export class MemoryLink {
   }
 
   /**
-   * Does something at the other side after the travelling time. In order, whatever the delays; what
-   * comes while the way is cut off waits for `heal`, as TCP's retransmissions do.
+   * Runs `arrive` at the other side after the network delay. Events keep their order whatever the
+   * delays are. During a partition they wait for `heal`, like retransmissions in TCP.
    */
   travel(from: MemoryCarrier, arrive: (other: MemoryCarrier) => void): void {
     const direction = from === this.dialler ? this.#fromDialler : this.#fromAcceptor;
@@ -91,7 +87,7 @@ export class MemoryLink {
     });
   }
 
-  /** Delivers what waited for the way to be open again. */
+  /** Delivers the events that were held back by a partition. */
   healed(): void {
     this.#deliver(this.dialler, this.acceptor, this.#fromDialler);
     this.#deliver(this.acceptor, this.dialler, this.#fromAcceptor);
@@ -104,7 +100,7 @@ export class MemoryLink {
     }
   }
 
-  /** One side ended: the other hears of it, if the way is open. */
+  /** One side has closed. The other side learns it unless there is a partition. */
   ended(side: MemoryCarrier, reason: string): void {
     this.travel(side, (other) => {
       other.end(reason);
@@ -113,7 +109,7 @@ export class MemoryLink {
   }
 }
 
-/** One side of a link. */
+/** One side of a connection. */
 export class MemoryCarrier implements Carrier {
   readonly dialled: boolean;
   readonly peer: CertificateIdentity;
@@ -141,7 +137,6 @@ export class MemoryCarrier implements Carrier {
     this.remoteAddress = address;
   }
 
-  /** True once this side has ended. */
   get closed(): boolean {
     return this.#close !== undefined;
   }
@@ -173,7 +168,7 @@ export class MemoryCarrier implements Carrier {
     if (this.#close !== undefined) listener(this.#close);
   }
 
-  /** The other side opened a lane. */
+  /** The other side opened a stream. */
   laneOpened(id: number): void {
     if (this.closed) return;
     const lane = new MemoryLane(this.#link, this, id);
@@ -182,12 +177,12 @@ export class MemoryCarrier implements Carrier {
     else this.#laneListener(lane);
   }
 
-  /** Bytes came for a lane; one whose beginning was lost has no receiver. */
+  /** Delivers bytes to a stream. They are dropped if the stream is unknown. */
   arrived(id: number, bytes: Uint8Array): void {
     if (!this.closed) this.#lanes.get(id)?.arrived(bytes);
   }
 
-  /** Ends this side and tells its listeners, once. */
+  /** Closes this side and notifies its listeners, once. */
   end(reason: string): void {
     if (this.#close !== undefined) return;
     this.#close = { reason };
@@ -198,7 +193,7 @@ export class MemoryCarrier implements Carrier {
   }
 }
 
-/** One side of a lane. */
+/** One side of a stream. */
 class MemoryLane implements ByteLane {
   readonly bufferedBytes = 0;
   readonly #link: MemoryLink;
@@ -221,12 +216,12 @@ class MemoryLane implements ByteLane {
 
   write(bytes: Uint8Array, written?: () => void): void {
     if (this.#ended) return;
-    // Overwritten as a real carrier would: a caller that breaks the contract is found here.
+    // Overwrite the headroom as a real transport would, to catch callers that keep data there.
     const roomStart = bytes.byteOffset - this.headerRoomBytes;
     new Uint8Array(bytes.buffer, roomStart, this.headerRoomBytes).fill(0xee);
     this.#link.travel(this.#carrier, (other) => {
       other.arrived(this.#id, bytes.slice());
-      // Spoiled as reused memory is: a lane that still reads it is found here.
+      // Corrupt the bytes as reuse would, to catch code that still reads them.
       if (written === undefined) return;
       bytes.fill(0xee);
       written();
@@ -243,20 +238,18 @@ class MemoryLane implements ByteLane {
     if (this.#ended) listener();
   }
 
-  /** Bytes came from the other side. */
   arrived(bytes: Uint8Array): void {
     if (this.#sink === undefined) this.#before.push(bytes);
     else this.#deliver(bytes, this.#sink);
   }
 
-  /** The carrier ended. */
   end(): void {
     if (this.#ended) return;
     this.#ended = true;
     this.#endListener?.();
   }
 
-  /** Each piece is a copy that is spoiled after the call: views of it must not outlive it. */
+  /** Each chunk is a copy that is corrupted after the call, to catch receivers that keep a view. */
   #deliver(bytes: Uint8Array, sink: (chunk: Uint8Array) => void): void {
     for (let at = 0; at < bytes.length && !this.#ended; at += this.#link.chunkBytes) {
       const piece = bytes.slice(at, at + this.#link.chunkBytes);

@@ -1,28 +1,22 @@
-/**
- * An in-process network for simulations and tests: nodes that reach each other by made-up
- * addresses, over links that can be slow, cut, or half open. It has no time and no chance of its
- * own: the same calls on the same timers give the same run.
- */
 import type { Timers } from "../../../../runtime/index.ts";
 import type { CarrierFactory, CarrierListener, Carrier, CertificateIdentity } from "../carrier.ts";
 import type { DialTarget } from "../ports.ts";
 import { TransportError } from "../transport-error.ts";
 import { MemoryLink } from "./memory-link.ts";
 
-/** How a network behaves. */
 export interface MemoryNetworkOptions {
   readonly timers: Timers;
-  /** @returns how long bytes travel from one node to another, ms. @default 0 */
+  /** The one-way delay between two nodes. @default 0 */
   readonly delayMs?: (from: string, to: string) => number;
-  /** Bytes are delivered in pieces of at most this size. @default 64 KiB */
+  /** The largest chunk that is delivered at once. @default 64 KiB */
   readonly chunkBytes?: number;
-  /** Bytes that every written view must leave free before it. @default 0 */
+  /** See `ByteStream.headroomBytes`. @default 0 */
   readonly headerRoomBytes?: number;
-  /** @returns how long a node's certificate is still good, ms. @default Infinity */
+  /** The time until a node's certificate expires. @default Infinity */
   readonly certificateLastsMs?: (nodeId: string) => number;
 }
 
-/** A node as the network sees it: what its certificate would say. */
+/** The identity that a node's certificate would contain. */
 export type MemoryNode = Omit<CertificateIdentity, "fingerprint">;
 
 interface Listening {
@@ -30,7 +24,11 @@ interface Listening {
   readonly accept: (carrier: Carrier) => void;
 }
 
-/** See the head of the file. */
+/**
+ * An in-memory network for simulations and tests. Nodes reach each other at made-up addresses, and
+ * connections can be slow, cut or half open. It is deterministic: the same calls with the same
+ * timers give the same run.
+ */
 export class MemoryNetwork {
   readonly #options: Required<MemoryNetworkOptions>;
   readonly #listening = new Map<string, Listening>();
@@ -48,7 +46,6 @@ export class MemoryNetwork {
     };
   }
 
-  /** @returns what the transport of `node` is built from. */
   factoryOf(node: MemoryNode): CarrierFactory {
     return {
       listen: (address, accept) => this.#listen(node, address, accept),
@@ -62,23 +59,22 @@ export class MemoryNetwork {
   }
 
   /**
-   * Nothing passes between two nodes any more, in existing and in new connections, and nobody is
-   * told: a pulled cable, or a node that stands still. With `oneWay` only what the first one sends
-   * is held back.
+   * Silently stops all traffic between two nodes, on existing and new connections, like a pulled
+   * cable or a frozen node. With `oneWay`, only what the first node sends is held back.
    */
   halfOpen(nodeId: string, otherId: string, options: { readonly oneWay?: boolean } = {}): void {
     this.#unreachable.add(pathOf(nodeId, otherId));
     if (options.oneWay !== true) this.#unreachable.add(pathOf(otherId, nodeId));
   }
 
-  /** Bytes pass again in both directions, those that were held back first. */
+  /** Ends a partition in both directions. Bytes that were held back are delivered first. */
   heal(nodeId: string, otherId: string): void {
     this.#unreachable.delete(pathOf(nodeId, otherId));
     this.#unreachable.delete(pathOf(otherId, nodeId));
     for (const link of this.#between(nodeId, otherId)) link.healed();
   }
 
-  /** Connections that are open. */
+  /** The number of open connections. */
   get linkCount(): number {
     return this.#links.size;
   }
@@ -111,7 +107,7 @@ export class MemoryNetwork {
     const listening = this.#listening.get(`${target.host}:${target.port}`);
     const to = listening?.node.nodeId ?? target.nodeId;
     const roundTripMs = this.#delayMs(node.nodeId, to) + this.#delayMs(to, node.nodeId);
-    // Nobody answers on a path that is cut off: only the caller's own time ends the dial.
+    // During a partition nobody answers, so only the caller's timeout ends the dial.
     if (!this.#passes(node.nodeId, to) || !this.#passes(to, node.nodeId)) return promise;
     this.#options.timers.after(roundTripMs, () => {
       if (signal.aborted) return;
@@ -169,7 +165,7 @@ function pathOf(from: string, to: string): string {
   return `${from} → ${to}`;
 }
 
-/** Nobody signs anything here; the fingerprint only has the shape of one. */
+/** Nothing is signed here. The fingerprint only has the right format. */
 function certificateOf(node: MemoryNode): CertificateIdentity {
   const name = `${node.clusterId}/${node.namespace}/${node.nodeId}`;
   const hex = Array.from(new TextEncoder().encode(name), (byte) => byte.toString(16)).join("");

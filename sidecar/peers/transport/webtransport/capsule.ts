@@ -1,10 +1,10 @@
 /**
- * Capsules of WebTransport over HTTP/2 as the package writes them: type, length and fields are QUIC
- * variable-length integers (RFC 9000 §16; draft-ietf-webtrans-http2). Everything here is Numbers
- * over plain bytes: the package's own codec makes BigInts and log strings for each capsule.
+ * The capsules of WebTransport over HTTP/2, as the package writes them. Type, length and fields are
+ * QUIC variable-length integers (RFC 9000 §16; draft-ietf-webtrans-http2). This codec uses plain
+ * numbers, because the package's own allocates BigInts and log strings for each capsule.
  */
 
-/** Capsule types that we read or write; others are skipped. */
+/** The capsule types that we read or write. Others are skipped. */
 export const capsuleType = {
   resetStream: 0x190b4d39,
   stopSending: 0x190b4d3a,
@@ -15,35 +15,33 @@ export const capsuleType = {
   closeSession: 0x2843,
 } as const;
 
-/** Longest header of a stream-data capsule: type (4), length (8), stream id below 16,384 (2). */
+/** The longest header of a stream-data capsule: type (4), length (8), stream id < 16,384 (2). */
 export const maxDataHeaderBytes = 14;
 
-/** Longest header of any capsule we read: type, length and stream id of 8 bytes each. */
+/** The longest header that is read: type, length and stream id of 8 bytes each. */
 const maxHeaderBytes = 24;
-/**
- * Longest body we keep: a close has a code (4) and at most 1,024 bytes of reason (the draft §6.12).
- */
+/** The longest body that is buffered: a close has a code (4) and a reason (1,024; draft §6.12). */
 const maxBodyBytes = 4 + 1024;
 
-/** What a peer's bytes said. A method may call `stop`; nothing more is told after it. */
+/** Receives the peer's capsules. A callback may call `stop`, and no further ones follow. */
 export interface CapsuleHandler {
   /** Bytes of a stream, in order. The view is valid only during the call and may be empty. */
   streamData(id: number, bytes: Uint8Array): void;
-  /** The peer ended the stream, by its last capsule or by a reset. */
+  /** The peer ended the stream, with its last capsule or with a reset. */
   streamEnd(id: number): void;
   /** The peer wants no more bytes of the stream. */
   stopSending(id: number): void;
-  /** Bytes that may be sent in the session, counted from its begin. */
+  /** The new flow-control limit of the session, counted from its start. */
   maxData(limitBytes: number): void;
-  /** Bytes that may be sent on the stream, counted from its begin. */
+  /** The new flow-control limit of a stream, counted from its start. */
   maxStreamData(id: number, limitBytes: number): void;
   /** The peer closes the session. */
   closeSession(code: number, reason: string): void;
-  /** The bytes are no capsules; nothing after them can be read. */
+  /** The bytes are not valid capsules. Nothing after them can be read. */
   malformed(reason: string): void;
 }
 
-/** @returns bytes of `value` as a variable-length integer: 1, 2, 4 or 8. */
+/** @returns the size of `value` as a variable-length integer: 1, 2, 4 or 8 bytes. */
 export function varintBytes(value: number): number {
   if (value < 0x40) return 1;
   if (value < 0x4000) return 2;
@@ -52,8 +50,8 @@ export function varintBytes(value: number): number {
 
 /**
  * Writes a variable-length integer.
- * @param value 0 … 2^53 − 1.
- * @returns the offset behind it.
+ * @param value From 0 to 2^53 − 1.
+ * @returns the offset after it.
  */
 export function writeVarint(target: Uint8Array, offset: number, value: number): number {
   const bytes = varintBytes(value);
@@ -61,23 +59,20 @@ export function writeVarint(target: Uint8Array, offset: number, value: number): 
   let rest = value;
   for (let at = offset + bytes - 1; at >= offset; at -= 1) {
     target[at] = rest & 0xff;
-    // Not a shift: above 2^31 that would cut bits off.
+    // A shift would truncate values above 2^31.
     rest = Math.floor(rest / 256);
   }
   target[offset] = (target[offset] ?? 0) | mark;
   return offset + bytes;
 }
 
-/** @returns bytes of the header that goes before `payloadBytes` of stream `id`. */
+/** @returns the size of the header for `payloadBytes` of stream `id`. */
 export function dataHeaderBytes(id: number, payloadBytes: number): number {
   const idBytes = varintBytes(id);
   return 4 + varintBytes(idBytes + payloadBytes) + idBytes;
 }
 
-/**
- * Writes the header that goes before `payloadBytes` of stream `id`;
- * @returns the offset behind it.
- */
+/** Writes the header of a stream-data capsule. @returns the offset after it. */
 export function writeDataHeader(
   target: Uint8Array,
   offset: number,
@@ -88,7 +83,7 @@ export function writeDataHeader(
   return writeVarint(target, writeVarint(target, afterType, length), data.id);
 }
 
-/** @returns a capsule whose body is integers only. */
+/** Encodes a capsule whose body consists of integers. */
 export function encodeCapsule(type: number, fields: readonly number[]): Uint8Array {
   const length = fields.reduce((sum, field) => sum + varintBytes(field), 0);
   const capsule = new Uint8Array(varintBytes(type) + varintBytes(length) + length);
@@ -98,14 +93,17 @@ export function encodeCapsule(type: number, fields: readonly number[]): Uint8Arr
 }
 
 /**
- * Where the reader stands. `header`: between capsules. `data`: inside a stream's bytes. `body`:
- * collecting a small capsule. `skip`: inside a capsule that means nothing to us. `stopped`: over.
+ * - `header`: between two capsules.
+ * - `data`: inside the payload of a stream.
+ * - `body`: collecting the body of a small control capsule.
+ * - `skip`: inside a capsule of an unknown type.
+ * - `stopped`: nothing more is read.
  */
 type ReaderState = "header" | "data" | "body" | "skip" | "stopped";
 
 /**
- * Cuts a peer's bytes into capsules. Keeps at most one header or one small body, whatever the peer
- * sends; stream bytes are handed on as views into the chunk.
+ * Splits the peer's bytes into capsules. Whatever the peer sends, it buffers at most one header or
+ * one small body. Stream data is passed on as views of the chunk.
  */
 export class CapsuleReader {
   readonly #handler: CapsuleHandler;
@@ -113,24 +111,23 @@ export class CapsuleReader {
   #type = 0;
   #streamId = 0;
   #remaining = 0;
-  /** First bytes of a header that a chunk's end cut. */
+  /** The start of a header that spans chunks. */
   readonly #partial = new Uint8Array(maxHeaderBytes);
   #partialBytes = 0;
   #body = new Uint8Array(0);
   #bodyBytes = 0;
-  /** Offset behind what `#readVarint` and `#readHeader` read last. */
+  /** The offset after what `#readVarint` or `#readHeader` read last. */
   #cursor = 0;
 
   constructor(handler: CapsuleHandler) {
     this.#handler = handler;
   }
 
-  /** Reads no further: the session is over. */
   stop(): void {
     this.#state = "stopped";
   }
 
-  /** Reads what came, whatever its boundaries. Never throws on account of the bytes. */
+  /** Reads the next chunk. Invalid input never throws. */
   push(chunk: Uint8Array): void {
     let offset = 0;
     const end = chunk.length;
@@ -152,7 +149,9 @@ export class CapsuleReader {
     }
   }
 
-  /** Reads a header at `offset`, or keeps its begin; @returns the offset behind what was used. */
+  /**
+   * Reads the header at `offset`, or buffers its start. @returns the offset after the used bytes.
+   */
   #pushHeader(chunk: Uint8Array, offset: number): number {
     if (this.#partialBytes === 0) {
       if (this.#readHeader(chunk, offset, chunk.length)) return this.#beginCapsule(this.#cursor);
@@ -191,8 +190,8 @@ export class CapsuleReader {
   }
 
   /**
-   * Reads type, length and, of stream data, the id; sets the state for what follows.
-   * @returns false when bytes are missing (or the header is malformed, which stops the reader).
+   * Reads the type, the length and, for stream data, the stream id. Sets the state for the body.
+   * @returns false if bytes are missing, or if the header is malformed, which stops the reader.
    */
   #readHeader(source: Uint8Array, offset: number, end: number): boolean {
     const type = this.#readVarint(source, offset, end);
@@ -208,7 +207,7 @@ export class CapsuleReader {
       if (this.#remaining < 0) return this.#refuse("a stream capsule is shorter than its id");
       this.#streamId = id;
       this.#state = "data";
-      // An empty capsule is how a stream is opened: its id must be told.
+      // An empty capsule opens a stream, so the handler must learn its id.
       if (this.#remaining === 0) this.#handler.streamData(id, source.subarray(0, 0));
       return true;
     }
@@ -242,7 +241,7 @@ export class CapsuleReader {
     else this.#handler.stopSending(first);
   }
 
-  /** @returns the integer at `offset`, and its end in `#cursor`; −1 when bytes are missing. */
+  /** @returns the integer at `offset`, or −1 if bytes are missing. Sets `#cursor` to its end. */
   #readVarint(source: Uint8Array, offset: number, end: number): number {
     if (offset >= end) return -1;
     const first = source[offset] ?? 0;

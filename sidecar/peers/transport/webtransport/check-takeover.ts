@@ -3,7 +3,7 @@ import { TransportError } from "../transport-error.ts";
 import { DirectSession } from "./direct-session.ts";
 import { assertShape } from "./package-shape.ts";
 
-/** Modules of the package that its door does not show. */
+/** Internal modules of the package, which its entry point does not export. */
 export interface InsideModules {
   /** lib/client.js */
   readonly client: unknown;
@@ -20,8 +20,9 @@ interface Maker {
 }
 
 /**
- * Builds a session of the package on a stream that leads nowhere, takes it over and opens a lane.
- * @throws {TransportError} `PACKAGE_CHANGED` naming version and part.
+ * Checks at start-up that the package's internals are as expected. It builds a session on a dummy
+ * HTTP/2 stream, takes the session over, and opens a stream.
+ * @throws {TransportError} `PACKAGE_CHANGED` with the version and the missing part.
  */
 export function checkTakeover(modules: InsideModules): void {
   const client = classOf(modules.client, "HttpClient");
@@ -71,7 +72,7 @@ export function checkTakeover(modules: InsideModules): void {
   const { id } = direct.openLane();
   direct.end();
   stream.removeAllListeners();
-  // Type 0x190b4d3b of a capsule without FIN, length 1, stream 1: as the package opens a stream.
+  // The package opens a stream with a capsule of type 0x190b4d3b (no FIN), length 1, stream id 1.
   const opened = Buffer.concat(written).toString("hex");
   if (id !== 1 || opened !== "990b4d3b0101") {
     throw new TransportError(

@@ -11,43 +11,43 @@ import type { CertificateIdentity } from "../carrier.ts";
 import { TransportError } from "../transport-error.ts";
 import { errorMessage } from "../../../../runtime/error-message.ts";
 
-/** A PEM text, or the file that holds it. */
+/** A PEM string, or the file that contains it. */
 export type PemSource = { readonly pem: string } | { readonly file: string };
 
-/** With what this node proves itself, and what it trusts. */
+/** The certificate of this node, and the CAs that it trusts. */
 export interface CredentialOptions {
-  /** The leaf, SAN URI `spiffe://CLUSTER/ns/NAMESPACE/node/NODEID`. */
+  /** The leaf certificate, with the SAN URI `spiffe://CLUSTER/ns/NAMESPACE/node/NODEID`. */
   readonly certificate: PemSource;
-  /** The leaf's private key, PEM. */
+  /** The private key of the leaf certificate. */
   readonly privateKey: PemSource;
-  /** Authorities that peers are checked against, one or more; not read with `noCa`. */
+  /** One or more CAs that peers are verified against. Ignored with `noCa`. */
   readonly authorities: readonly PemSource[];
   /**
-   * Development: no authority is asked. The session is still encrypted and names are still
-   * compared, but nothing proves them. @default false
+   * For development: certificates are not verified. The connection is still encrypted and names are
+   * still compared, but nothing proves them. @default false
    */
   readonly noCa?: boolean;
 }
 
-/** Credentials that have been read and found to fit together. */
+/** Credentials that have been read and validated. */
 export interface Credentials {
   readonly identity: CertificateIdentity;
   readonly noCa: boolean;
-  /** Wall clock, ms since 1970, at which the leaf ends. */
+  /** When the leaf certificate expires, in Unix time. */
   readonly notAfterMs: number;
-  /** Key, leaf, authorities and TLS 1.3, for both sides of a handshake. */
+  /** The TLS 1.3 options for both dialling and listening. */
   readonly secureContext: Readonly<
     Pick<SecureContextOptions, "ca" | "cert" | "key" | "minVersion" | "ciphers" | "secureOptions">
   >;
 }
 
-/** The suites of TLS 1.3, AES-128 first: 5 % less CPU time at 4 KiB messages than AES-256 first. */
+/** The TLS 1.3 suites. AES-128 comes first: it takes 5 % less CPU time with messages of 4 KiB. */
 const ciphers = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
 /**
- * Reads credentials and checks that key and leaf fit, that the leaf names a node, and that there is
- * an authority.
- * @throws {TransportError} `BAD_CREDENTIALS` naming the part.
+ * Reads credentials. Checks that the key matches the certificate, that the certificate names a
+ * node, and that there is a CA.
+ * @throws {TransportError} `BAD_CREDENTIALS` with the part that is wrong.
  */
 export async function readCredentials(options: CredentialOptions): Promise<Credentials> {
   const noCa = options.noCa === true;
@@ -74,7 +74,7 @@ export async function readCredentials(options: CredentialOptions): Promise<Crede
     ...(noCa ? {} : { ca: authorities }),
     minVersion: "TLSv1.3",
     ciphers,
-    // A resumed connection would be taken without a look at the end of the peer's certificate.
+    // A resumed TLS session would skip the expiry check of the peer's certificate.
     secureOptions: constants.SSL_OP_NO_TICKET,
   } as const;
   try {
@@ -95,9 +95,9 @@ export async function readCredentials(options: CredentialOptions): Promise<Crede
 }
 
 /**
- * Credentials for development: a leaf made here that nothing vouches for.
- * @param nowMs wall clock, ms since 1970; the leaf is good for 30 days from then.
- * @throws {RuntimeError} `CERTIFICATE_NAME_INVALID`. Cost: loads the issuing library.
+ * Creates self-signed credentials for development. This loads the certificate library.
+ * @param nowMs Unix time. The certificate is valid for 30 days from then.
+ * @throws {RuntimeError} `CERTIFICATE_NAME_INVALID`.
  */
 export async function selfSignedCredentials(
   name: CertificateName,
@@ -112,7 +112,7 @@ export async function selfSignedCredentials(
   };
 }
 
-/** @returns `AB:CD…` as lower-case hex without colons. */
+/** Converts `AB:CD…` to lower-case hex without colons. */
 export function plainFingerprint(fingerprint256: string): string {
   return fingerprint256.replaceAll(":", "").toLowerCase();
 }

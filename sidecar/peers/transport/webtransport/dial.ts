@@ -19,18 +19,17 @@ import { WebTransportCarrier } from "./webtransport-carrier.ts";
 import { errorMessage } from "../../../../runtime/error-message.ts";
 import { destroyOnError } from "../../../../runtime/destroy-on-error.ts";
 
-/** What a dial needs. */
 export interface DialComponents {
   readonly library: WebTransportPackage;
   readonly credentials: Credentials;
-  /** Told when the peer breaks the protocol after the opening. */
+  /** Called when the peer violates the protocol on an open connection. */
   readonly onFault: (reason: string, address: string) => void;
 }
 
 /**
- * Opens a connection to `target` and proves who answers.
- * @param signal as in `CarrierFactory.dial`; without an abort the dial fails after `openTimeoutMs`.
- * @throws {TransportError} `DIAL_FAILED`, `IDENTITY_MISMATCH`, `PACKAGE_CHANGED`.
+ * Connects to `target` and verifies the peer's identity.
+ * @param signal See `RawConnectionFactory.dial`. Without it, the dial fails after `openTimeoutMs`.
+ * @throws {TransportError} `DIAL_FAILED`, `IDENTITY_MISMATCH` or `PACKAGE_CHANGED`.
  */
 export async function dialPeer(
   components: DialComponents,
@@ -41,7 +40,7 @@ export async function dialPeer(
   return attempt.run(signal);
 }
 
-/** One dial, until it gives a carrier or has failed and left nothing behind. */
+/** One dial. It either yields a connection, or fails and releases all its resources. */
 class DialAttempt {
   readonly #components: DialComponents;
   readonly #target: DialTarget;
@@ -90,7 +89,7 @@ class DialAttempt {
         (connect, options) => this.#connectSocket(connect, options),
         () => new WebTransport(url, { ...packageOptions, forceReliable: true }),
       );
-      // Each is rejected at some end; nobody else listens.
+      // Each of these can reject when the session ends, and would be an unhandled rejection.
       made.ready.catch(() => undefined);
       made.closed.catch(() => undefined);
       made.draining.catch(() => undefined);
@@ -103,7 +102,7 @@ class DialAttempt {
     }
   }
 
-  /** Called once by the package, synchronously: the one place to give TLS what it needs. */
+  /** The package calls this once, synchronously. It is the only chance to set TLS options. */
   #connectSocket(
     connect: (options: ConnectionOptions) => TLSSocket,
     options: ConnectionOptions,
@@ -128,14 +127,14 @@ class DialAttempt {
       );
     });
     if (noCa) {
-      // Before the package's own listener, which refuses what no authority vouches for.
+      // This runs before the package's own listener, which refuses unauthorized certificates.
       socket.on("secureConnect", () => {
         const difference = this.#nameDifference(socket.getPeerCertificate());
         if (difference === undefined) {
           socket.authorized = true;
           return;
         }
-        // Not at once: the package's listener comes next and throws when its session is destroyed.
+        // Deferred, because the package's listener runs next and throws on a destroyed session.
         process.nextTick(() => {
           this.#fail("IDENTITY_MISMATCH", `${this.#where()}: ${difference}`);
         });
@@ -144,7 +143,7 @@ class DialAttempt {
     return socket;
   }
 
-  /** @returns an error inside the handshake when the certificate is not the dialled node's. */
+  /** @returns an error that fails the TLS handshake if the certificate names another node. */
   #checkPeer(certificate: PeerCertificate): Error | undefined {
     const difference = this.#nameDifference(certificate);
     if (difference === undefined) return undefined;
@@ -152,7 +151,7 @@ class DialAttempt {
     return new Error(difference);
   }
 
-  /** Reads the certificate, once; @returns what differs from the node that was dialled. */
+  /** Stores the peer's identity. @returns how it differs from the node that was dialled. */
   #nameDifference(certificate: PeerCertificate): string | undefined {
     const peer = hasCertificate(certificate) ? identityOf(certificate) : undefined;
     this.#peer = peer;
@@ -171,7 +170,7 @@ class DialAttempt {
     assertShape<ClientInner>(client.transportInt, "a client transport", { clientInt: "object" });
     const http2Session = client.transportInt.clientInt;
     this.#http2Session = http2Session;
-    // The package pings each second, also a session that is destroyed, which throws in a timer.
+    // The package pings every second, even on a destroyed session, which throws in a timer.
     http2Session.ping = () => false;
     http2Session.on("error", () => undefined);
     http2Session.settings({ initialWindowSize: http2WindowBytes, enablePush: false });
@@ -194,7 +193,7 @@ class DialAttempt {
     );
   }
 
-  /** The CONNECT is being sent: from here on every byte of the session is ours to read. */
+  /** Takes the session over while the CONNECT is being sent, before any of its data is read. */
   #adopt(native: unknown, http2Session: ClientHttp2Session): void {
     const [socket, peer] = [this.#socket, this.#peer];
     if (socket === undefined || peer === undefined || this.#settled) {
@@ -227,13 +226,13 @@ class DialAttempt {
     this.#resolve(carrier);
   }
 
-  /** Ends what was begun, so that no timer or socket of it stays; only the first call counts. */
+  /** Fails the dial and releases its timers and sockets. Only the first call has an effect. */
   #fail(code: TransportError["code"], message: string, cause?: unknown): void {
     if (this.#settled) return;
     this.#settled = true;
     this.#http2Session?.destroy(new Error(message));
     this.#socket?.destroy();
-    // Ends the package's wait for settings, whose timer would keep the process alive.
+    // Ends the package's wait for SETTINGS, whose timer would keep the process alive.
     this.#client?.onClientWebTransportSupport({});
     this.#reject(new TransportError(code, message, cause === undefined ? undefined : { cause }));
   }

@@ -2,34 +2,35 @@ import type { ByteLane } from "../carrier.ts";
 import { maxDataHeaderBytes } from "./capsule.ts";
 import type { FlowWindow } from "./flow-window.ts";
 
-/** What has to wait is copied into blocks of this size. */
+/** Data that has to be queued is copied into blocks of this size. */
 const blockBytes = 64 * 1024;
 
-/** What was written and not sent yet. */
+/** Bytes that were written but not sent yet. */
 export interface Waiting {
   bytes: Uint8Array;
-  /** True while the bytes before `bytes` in its ArrayBuffer are free for a header. */
+  /** Whether the bytes before `bytes` in its ArrayBuffer are free for a header. */
   hasRoom: boolean;
-  /** See `ByteLane.write`. */
+  /** See `ByteStream.write`. */
   readonly written: ((error?: Error | null) => void) | undefined;
 }
 
-/** What a lane needs of its session. */
+/** What a stream needs from its WebTransport session. */
 export interface LaneSession {
   /**
-   * Sends as much of `waiting.bytes` as the session's window and the stream beneath take now.
-   * @returns bytes taken, 0 … all.
+   * Sends as much of `pending.bytes` as the flow-control windows and the HTTP/2 stream allow.
+   * @returns the number of bytes sent, possibly 0.
    */
   sendNow(lane: DirectLane, waiting: Waiting): number;
-  /** Tells the peer that bytes were read, when it is time to. */
+  /** Records that bytes were read, and raises the peer's limits when that is due. */
   consumed(lane: DirectLane, bytes: number): void;
-  /** Bytes that wait in the stream beneath. */
+  /** The bytes that are buffered in the HTTP/2 stream. */
   readonly streamBufferedBytes: number;
 }
 
 /**
- * A lane below the package's web streams. Sends at once when nothing waits; receives without a
- * promise or a copy. What is not read is not consumed, so an unread lane stops at its window.
+ * A WebTransport stream that bypasses the package's web streams. It sends at once if nothing is
+ * queued, and receives without a promise or a copy. Unread bytes do not count as consumed, so the
+ * peer stops sending on an unread stream after one window.
  */
 export class DirectLane implements ByteLane {
   readonly headerRoomBytes = maxDataHeaderBytes;
@@ -38,12 +39,12 @@ export class DirectLane implements ByteLane {
   readonly #session: LaneSession;
   #sink: ((chunk: Uint8Array) => void) | undefined;
   #endListener: (() => void) | undefined;
-  /** Copies of what came before there was a sink: at most the window. */
+  /** Copies of the chunks that arrived before there was a sink. The window limits them. */
   #inbox: Uint8Array[] = [];
-  /** What the window or the stream did not take; the credit above bounds it. */
+  /** What the windows or the HTTP/2 stream did not accept. The credit of the channels limits it. */
   #queue: Waiting[] = [];
   #queuedBytes = 0;
-  /** Free bytes behind the last of the queue, in its block. */
+  /** The free bytes in the last block of the queue. */
   #freeBytes = 0;
   #ended = false;
 
@@ -57,7 +58,7 @@ export class DirectLane implements ByteLane {
     return this.#queuedBytes + this.#session.streamBufferedBytes;
   }
 
-  /** Whether the lane has bytes that wait for a window or for the stream. */
+  /** Whether bytes are waiting for a window or for the HTTP/2 stream. */
   get hasQueued(): boolean {
     return this.#queue.length > 0;
   }
@@ -67,7 +68,7 @@ export class DirectLane implements ByteLane {
     this.#queuedBytes += bytes.length;
     const waiting = { bytes, hasRoom: true, written };
     if (this.#queue.length === 0 && this.#send(waiting)) return;
-    // A view that was sent in part is still being read. Only the first of the queue can be one.
+    // A partly sent view is still in use, so it is queued as it is. It is always the first.
     if (waiting.hasRoom) {
       this.#queueCopy(bytes);
       written?.();
@@ -88,14 +89,14 @@ export class DirectLane implements ByteLane {
     if (this.#ended) listener();
   }
 
-  /** Hands on what came; the view may be reused after the call. */
+  /** Delivers received bytes. The view may be reused after the call. */
   receive(bytes: Uint8Array): void {
     if (this.#ended) return;
     if (this.#sink === undefined) this.#inbox.push(Uint8Array.from(bytes));
     else this.#deliver(this.#sink, bytes);
   }
 
-  /** Sends what waits, as far as windows and stream allow. */
+  /** Sends queued bytes, as far as the windows and the HTTP/2 stream allow. */
   flush(): void {
     for (let first = this.#queue[0]; first !== undefined; first = this.#queue[0]) {
       if (!this.#send(first)) return;
@@ -104,7 +105,7 @@ export class DirectLane implements ByteLane {
     this.#freeBytes = 0;
   }
 
-  /** Ends the lane: what waits is dropped, what came stays readable until a sink takes it. */
+  /** Ends the stream. Queued bytes are dropped, and received ones stay until a sink takes them. */
   end(): void {
     if (this.#ended) return;
     this.#ended = true;
@@ -113,7 +114,7 @@ export class DirectLane implements ByteLane {
     this.#endListener?.();
   }
 
-  /** A view of ten bytes would keep its whole slab for as long as the peer likes. */
+  /** Queues a copy, because even a tiny view would pin its whole slab while the peer stalls. */
   #queueCopy(bytes: Uint8Array): void {
     for (let at = 0; at < bytes.length; ) {
       let last = this.#queue.at(-1);
@@ -132,14 +133,14 @@ export class DirectLane implements ByteLane {
     }
   }
 
-  /** @returns true when all of it is sent; else the rest is left in it. */
+  /** @returns true if everything was sent. Otherwise the rest is left in `pending`. */
   #send(waiting: Waiting): boolean {
     const taken = this.#session.sendNow(this, waiting);
     this.#queuedBytes -= taken;
     if (taken === waiting.bytes.length) return true;
     if (taken > 0) {
       waiting.bytes = waiting.bytes.subarray(taken);
-      // What is before it is still being sent.
+      // The bytes before the rest are still being sent.
       waiting.hasRoom = false;
     }
     return false;

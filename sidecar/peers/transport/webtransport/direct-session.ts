@@ -1,13 +1,15 @@
 /**
- * Takes a session over from the package below its web streams, by changes to the live objects:
+ * Takes a WebTransport session over from the package, below its web streams, by patching the live
+ * objects:
  *
- * - the HTTP/2 stream's bytes go to our capsule reader (`parseData`; `data` instead of `readable`);
- * - lanes are made where the package would make web streams (`onStream`);
- * - stream data is written by us, header and payload in one write, and queued by us when a window
- *   or the HTTP/2 stream is full (`drainWrites`).
+ * - The bytes of the HTTP/2 stream go to our capsule reader (`parseData`, and `data` instead of
+ *   `readable`).
+ * - We create a `DirectStream` where the package would create web streams (`onStream`).
+ * - We write stream data ourselves, with header and payload in one write, and queue it when a
+ *   window or the HTTP/2 stream is full (`drainWrites`).
  *
- * Kept of the package: TLS and HTTP/2 set-up, settings, the CONNECT, stream ids and their
- * allowance, the close capsule and the session's states.
+ * The package still handles the setup of TLS and HTTP/2, the settings, the CONNECT, stream ids and
+ * their limit, the close capsule and the session's states.
  */
 import { TransportError } from "../transport-error.ts";
 import {
@@ -29,26 +31,25 @@ import {
   type SessionFace,
 } from "./package-shape.ts";
 
-/** Lanes of one session at most: a peer that opens more is closed. */
+/** The maximum number of streams in a session. A peer that opens more is disconnected. */
 export const maxLanes = 64;
 
-/** Bytes that may wait in the HTTP/2 stream before lanes queue instead: one fair turn for each. */
+/** With more than this buffered in the HTTP/2 stream, each stream queues its own data. */
 const maxStreamBufferedBytes = 1024 * 1024;
 
-/** … and writes: each keeps a slab of 64 KiB, however short it is. */
+/** The same for unfinished writes. Each one pins a slab of 64 KiB, however short it is. */
 export const maxStreamWrites = 256;
 
-/** What the carrier hears of its session. */
 export interface DirectSessionEvents {
-  /** The peer opened a lane. */
+  /** The peer opened a stream. */
   lane(lane: DirectLane): void;
-  /** The peer broke the protocol: the session must be ended. */
+  /** The peer violated the protocol. The session must be closed. */
   fault(reason: string): void;
-  /** The peer closed the session; the stream's end follows. */
+  /** The peer closed the session. The end of the HTTP/2 stream follows. */
   peerClosed(reason: string): void;
 }
 
-/** The lanes of one session. */
+/** The streams of one WebTransport session. */
 export class DirectSession implements LaneSession {
   readonly #native: NativeSession;
   readonly #parser: CapsuleParser;
@@ -58,19 +59,19 @@ export class DirectSession implements LaneSession {
   readonly #window: FlowWindow;
   readonly #dialled: boolean;
   readonly #lanes = new Map<number, DirectLane>();
-  /** The lane of the last chunk: most chunks are of the same. */
+  /** Caches the last lookup, because consecutive chunks mostly belong to the same stream. */
   #lastLane: DirectLane | undefined;
-  /** Set by `onStream` while the package makes a stream for us. */
+  /** Set by `onStream` while the package creates a stream for us. */
   #madeId: number | undefined;
-  /** Id of the next lane, whoever of the two opens it. */
+  /** The id of the next stream. */
   #nextId = 1;
-  /** Of lanes, which the HTTP/2 stream has not finished. */
+  /** Writes of stream data that the HTTP/2 stream has not finished. */
   #writeCount = 0;
   #ended = false;
 
   /**
    * Takes the session over.
-   * @throws {TransportError} `PACKAGE_CHANGED` when a part is not there.
+   * @throws {TransportError} `PACKAGE_CHANGED` if an internal part is missing.
    */
   constructor(native: unknown, dialled: boolean, events: DirectSessionEvents) {
     assertNativeSession(native);
@@ -115,8 +116,8 @@ export class DirectSession implements LaneSession {
   }
 
   /**
-   * Opens a lane; the dialling side only.
-   * @throws {TransportError} `CLOSED`, `TOO_MANY_LANES`, `PACKAGE_CHANGED`.
+   * Opens a stream. Only for the dialling side.
+   * @throws {TransportError} `CLOSED`, `TOO_MANY_LANES` or `PACKAGE_CHANGED`.
    */
   openLane(): DirectLane {
     if (this.#ended) throw new TransportError("CLOSED", "the connection has ended");
@@ -144,7 +145,7 @@ export class DirectSession implements LaneSession {
     const sent = all ? bytes : bytes.subarray(0, taken);
     this.#writeCount += 1;
     const onWritten = (error?: Error | null): void => {
-      // Writes end in their order, so the last part of a view stands for all of it.
+      // Writes finish in order, so the whole view is written when its last part is.
       if (all) written?.(error);
       this.#writeCount -= 1;
       if (this.#writeCount === maxStreamWrites - 1) this.#flush();
@@ -166,13 +167,13 @@ export class DirectSession implements LaneSession {
     }
   }
 
-  /** Sets the one listener of the end of the HTTP/2 stream that carries the session. */
+  /** Sets the only listener for the end of the HTTP/2 stream that carries the session. */
   onStreamClose(listener: (cause: Error | undefined) => void): void {
     let cause: Error | undefined;
     this.#stream.on("error", (error: Error) => {
       cause = error;
     });
-    // A peer that has ended its half will say nothing more; the package would wait for ever.
+    // A peer that has ended its half sends nothing more, but the package would wait forever.
     this.#stream.on("end", () => {
       listener(cause);
       this.#stream.destroy();
@@ -182,14 +183,14 @@ export class DirectSession implements LaneSession {
     });
   }
 
-  /** Tells the peer that the session is over and ends the stream once that is sent. */
+  /** Sends the close capsule, and then ends the HTTP/2 stream. */
   close(reason: string): void {
     if (this.#ended) return;
     this.end();
     if (!this.#stream.destroyed) this.#native.jsobj.close({ closeCode: 0, reason });
   }
 
-  /** Ends all lanes and reads nothing more. Extra calls are harmless. */
+  /** Ends all streams and stops reading. Idempotent. */
   end(): void {
     if (this.#ended) return;
     this.#ended = true;
@@ -210,7 +211,7 @@ export class DirectSession implements LaneSession {
     this.#parser.drainWrites = () => {
       this.#flush();
     };
-    // The package reads in `readable`: a tick later and joined by a copy. `data` comes at once.
+    // The package reads on `readable`, which is a tick later and copies. `data` is immediate.
     this.#stream.removeAllListeners("readable");
     this.#stream.on("data", (chunk: Uint8Array) => {
       this.#reader.push(chunk);
@@ -218,7 +219,7 @@ export class DirectSession implements LaneSession {
     this.#stream.resume();
   }
 
-  /** One write: the header goes into the free bytes before the payload. */
+  /** Sends a capsule in one write, with the header in the headroom before the payload. */
   #writeInRoom(id: number, bytes: Uint8Array, onWritten: Waiting["written"]): void {
     const headerBytes = dataHeaderBytes(id, bytes.length);
     const begin = bytes.byteOffset - headerBytes;
@@ -227,7 +228,7 @@ export class DirectSession implements LaneSession {
     this.#stream.write(capsule, onWritten);
   }
 
-  /** The rest of a view that a window cut: what is before it is still being sent. */
+  /** Sends a capsule whose payload has no headroom: a queued copy, or the rest of a split view. */
   #writeBeside(id: number, bytes: Uint8Array, onWritten: Waiting["written"]): void {
     const header = Buffer.allocUnsafe(dataHeaderBytes(id, bytes.length));
     writeDataHeader(header, 0, { id, payloadBytes: bytes.length });
@@ -263,9 +264,9 @@ export class DirectSession implements LaneSession {
     lane.receive(bytes);
   }
 
-  /** Only the dialler opens lanes, in the order of their ids: 1, 5, 9 … */
+  /** Only the dialler opens streams, in the order of their ids: 1, 5, 9 and so on. */
   #acceptLane(id: number): DirectLane | undefined {
-    // Late bytes of a lane that has ended here.
+    // Late data for a stream that has already ended here.
     if (id < this.#nextId && id % 4 === 1) return undefined;
     if (this.#dialled || id !== this.#nextId || this.#lanes.size >= maxLanes) {
       this.#events.fault(
@@ -287,7 +288,7 @@ export class DirectSession implements LaneSession {
     return lane;
   }
 
-  /** Bytes of no lane use the session's window all the same. */
+  /** Bytes for an unknown stream still count towards the session's window. */
   #skip(bytes: number): void {
     this.#window.addReceived(bytes);
     const limit = this.#window.addConsumed(bytes);
@@ -295,7 +296,9 @@ export class DirectSession implements LaneSession {
     this.#stream.write(encodeCapsule(capsuleType.maxData, [limit]));
   }
 
-  /** What `onStream` set during the call before; a method, since the compiler cannot see that. */
+  /**
+   * The id that `onStream` has just set. A method, so that the compiler does not narrow the field.
+   */
   #takeMadeId(): number | undefined {
     return this.#madeId;
   }
@@ -310,7 +313,7 @@ export class DirectSession implements LaneSession {
     return lane;
   }
 
-  /** The package would keep an ended stream in two maps for as long as the session lives. */
+  /** Also removes the stream from two maps of the package, which would keep it until the end. */
   #endLane(id: number): void {
     const lane = this.#lanes.get(id);
     if (lane === undefined) return;

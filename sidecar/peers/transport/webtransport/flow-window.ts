@@ -1,10 +1,10 @@
 /**
- * One side's windows in bytes, in Numbers: what may still be sent, and what was received and not
- * yet consumed. One pair for the session and one for each lane (RFC 9000 §4.1, as the package does
- * it in BigInts). Offsets count from the begin and never wrap: 2^53 bytes are 285 years at 1 MB/s.
+ * The send and receive windows of a session or a stream (RFC 9000 §4.1). The package uses BigInts
+ * for them, and this class plain numbers. Offsets count from the start and never wrap: 2^53 bytes
+ * take 285 years at 1 MB/s.
  */
 export class FlowWindow {
-  /** Receive window: the peer may be this far ahead of what was consumed. */
+  /** The receive window: how far the peer may be ahead of what was consumed. */
   readonly #sizeBytes: number;
   #sendLimit: number;
   #sent = 0;
@@ -13,8 +13,8 @@ export class FlowWindow {
   #receiveLimit: number;
 
   /**
-   * @param sendLimitBytes what the peer allowed at the begin.
-   * @param receiveBytes what we allowed at the begin, and keep allowing.
+   * @param sendLimitBytes The initial limit that the peer granted.
+   * @param receiveBytes The size of the receive window.
    */
   constructor(sendLimitBytes: number, receiveBytes: number) {
     this.#sendLimit = sendLimitBytes;
@@ -27,27 +27,27 @@ export class FlowWindow {
     return this.#sendLimit - this.#sent;
   }
 
-  /** Counts bytes that are sent; never more than `sendableBytes`. */
+  /** Counts sent bytes. They must not exceed `sendableBytes`. */
   addSent(bytes: number): void {
     this.#sent += bytes;
   }
 
-  /** @returns whether the peer's new limit allows more than before; smaller ones are ignored. */
+  /** @returns whether the new limit is higher than the old one. Lower ones are ignored. */
   raiseSendLimit(limitBytes: number): boolean {
     if (limitBytes <= this.#sendLimit) return false;
     this.#sendLimit = limitBytes;
     return true;
   }
 
-  /** Counts bytes that came. @returns false when the peer sent more than it was allowed. */
+  /** Counts received bytes. @returns false if the peer has exceeded its limit. */
   addReceived(bytes: number): boolean {
     this.#received += bytes;
     return this.#received <= this.#receiveLimit;
   }
 
   /**
-   * Counts bytes that were read.
-   * @returns the new limit to tell the peer, once half of the window is used; else undefined.
+   * Counts consumed bytes.
+   * @returns the new limit to send to the peer once half of the window is used, or else undefined.
    */
   addConsumed(bytes: number): number | undefined {
     this.#consumed += bytes;

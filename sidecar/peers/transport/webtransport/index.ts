@@ -1,6 +1,6 @@
 /**
- * The carrier over WebTransport (HTTP/2, `@fails-components/webtransport` 1.6.8) with mutual TLS
- * 1.3. Invariant: this folder alone imports the package; nothing a peer sends ends the process.
+ * Raw connections over WebTransport (HTTP/2, `@fails-components/webtransport` 1.6.8) with mutual
+ * TLS 1.3. Only this folder imports the package. Nothing that a peer sends can crash the process.
  */
 export { createWebTransportFactory, WebTransportFactory } from "./webtransport-factory.ts";
 export type { WebTransportFactoryOptions } from "./webtransport-factory.ts";

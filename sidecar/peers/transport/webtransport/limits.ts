@@ -1,42 +1,43 @@
-/** The bounds and settings of a connection, stated once for both sides. */
+/** The limits and settings of a WebTransport connection, for both sides. */
 
-/** Path of the CONNECT. */
+/** The path of the CONNECT request. */
 export const sessionPath = "/spillway/v1";
 
-/** An opening that takes longer, from the first packet to the accepted CONNECT, is cut. */
+/** The time allowed from the first packet to the accepted CONNECT. */
 export const openTimeoutMs = 5_000;
 
-/** Connections that are being opened at a time, at most: one more ends another one. */
+/** How many connections may be opening at once. One more evicts another. */
 export const maxOpening = 256;
 
 /**
- * Accepted connections of one node, which needs one, and one that replaces it. Node reads 2 MiB of
- * each in one turn of the event loop, and records of TLS can make that take a second.
+ * The maximum number of accepted connections from one node, which needs one and its replacement.
+ * Node reads up to 2 MiB from each in one iteration of the event loop, and small TLS records can
+ * make that take a second.
  */
 export const maxOfNode = 4;
 
 const mebibyte = 1024 * 1024;
 
-/** Receive window of a lane: powers of two, since the package halves and doubles. */
+/** The receive window of a stream. A power of two, because the package halves and doubles it. */
 export const laneWindowBytes = 4 * mebibyte;
 
-/** Receive window of a session over all its lanes. */
+/** The receive window of a session, for all its streams. */
 export const sessionWindowBytes = 16 * mebibyte;
 
-/** Receive window of HTTP/2, for the stream and for the connection. */
+/** The HTTP/2 receive window, for both the stream and the connection. */
 export const http2WindowBytes = mebibyte;
 
 /**
- * Options that both constructors of the package take. Windows begin at their limit: the package
- * stalls for ever with smaller ones. The package's own time-outs lie behind ours, since a handshake
- * that ends after the first of them ends the process.
+ * Options for the package's client and server. Windows start at their maximum, because the package
+ * stalls forever with smaller ones. Its timeouts are longer than ours, because a handshake that
+ * finishes after the first of them crashes the process.
  */
 export const packageOptions = {
   initialStreamFlowControlWindow: laneWindowBytes,
   streamFlowControlWindowSizeLimit: laneWindowBytes,
   initialSessionFlowControlWindow: sessionWindowBytes,
   sessionFlowControlWindowSizeLimit: sessionWindowBytes,
-  // The allowance of streams is not given back by the package: high, and bounded by `maxLanes`.
+  // The package never returns stream credit, so this is high. `maxStreams` is the real limit.
   initialBidirectionalStreams: 65_536,
   initialBidirectionalSendStreams: 65_536,
   quicConnectTimeout: 2 * openTimeoutMs,

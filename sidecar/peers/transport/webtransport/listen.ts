@@ -32,7 +32,6 @@ import type { RefusalCode, Refusals } from "./refusal.ts";
 import { WebTransportCarrier } from "./webtransport-carrier.ts";
 import { errorMessage } from "../../../../runtime/error-message.ts";
 
-/** What a listener needs. */
 export interface ListenComponents {
   readonly library: WebTransportPackage;
   readonly credentials: Credentials;
@@ -41,19 +40,19 @@ export interface ListenComponents {
   readonly mayBegin?: ListenerOptions["mayBegin"];
 }
 
-/** A peer whose certificate was found good. */
+/** A peer whose certificate has been verified. */
 interface ProvenPeer {
   readonly socket: TLSSocket;
   readonly identity: CertificateIdentity;
   readonly certificatesLastMs: number;
   readonly address: string;
-  /** Whether its one session exists. */
+  /** Whether it has opened its WebTransport session. Only one is allowed. */
   open: boolean;
 }
 
 /**
- * Starts to accept peers.
- * @throws {TransportError} `LISTEN_FAILED`, `PACKAGE_CHANGED`.
+ * Starts accepting peers.
+ * @throws {TransportError} `LISTEN_FAILED` or `PACKAGE_CHANGED`.
  */
 export async function listenForPeers(
   components: ListenComponents,
@@ -65,21 +64,21 @@ export async function listenForPeers(
   return listener;
 }
 
-/** The accepting side: one HTTP/2 server of the package, changed at run time. */
+/** The accepting side: an HTTP/2 server of the package, patched at run time. */
 export class WebTransportListener implements CarrierListener {
   readonly #refusals: Refusals;
   readonly #accept: (carrier: Carrier) => void;
   readonly #wanted: { readonly host: string; readonly port: number };
   readonly #server: HttpServer;
   readonly #inner: Http2SecureServer;
-  /** From the first packet to the CONNECT. */
+  /** Limits the connections between their first packet and their CONNECT. */
   readonly #openings: ConnectionAdmission;
   readonly #addresses = new WeakMap<Socket, string>();
   readonly #peers = new WeakMap<Http2Session, ProvenPeer>();
-  /** By node, the newest last. */
+  /** The sockets of each node, oldest first. */
   readonly #ofNodes = new Map<string, Set<TLSSocket>>();
   #credentials: Credentials;
-  /** The peer whose `secureConnection` is being told; HTTP/2 makes its session meanwhile. */
+  /** The peer whose `secureConnection` event is being emitted. HTTP/2 creates its session then. */
   #arriving: ProvenPeer | undefined;
   #closed = false;
 
@@ -136,7 +135,7 @@ export class WebTransportListener implements CarrierListener {
     }
   }
 
-  /** Proves and checks by these from the next handshake on; sessions stay. */
+  /** Uses these credentials from the next handshake on. Open connections stay. */
   updateCredentials(credentials: Credentials): void {
     this.#credentials = credentials;
     Reflect.set(this.#inner, "requestCert", true);
@@ -150,7 +149,7 @@ export class WebTransportListener implements CarrierListener {
     this.#server.stopServer();
   }
 
-  /** Below HTTP/2: who may connect. */
+  /** Handles the TCP and TLS events, which decide who may connect. */
   #watchConnections(): void {
     const inner = this.#inner;
     inner.prependListener("connection", (socket: Socket) => {
@@ -165,7 +164,7 @@ export class WebTransportListener implements CarrierListener {
       socket.on("error", () => undefined);
       this.#arriving = this.#provePeer(socket);
     });
-    // After HTTP/2's own listener, which needs a living socket.
+    // This runs after HTTP/2's own listener, which needs a live socket.
     inner.on("secureConnection", (socket: TLSSocket) => {
       if (this.#arriving === undefined) socket.destroy();
       else this.#countOfNode(this.#arriving);
@@ -173,7 +172,7 @@ export class WebTransportListener implements CarrierListener {
     });
   }
 
-  /** If the node has too many connections, its oldest ends. */
+  /** Registers the socket. If its node has too many connections, closes the oldest. */
   #countOfNode({ socket, identity: { nodeId }, address }: ProvenPeer): void {
     const sockets = this.#ofNodes.get(nodeId) ?? new Set();
     this.#ofNodes.set(nodeId, sockets.add(socket));
@@ -187,14 +186,14 @@ export class WebTransportListener implements CarrierListener {
     oldest.destroy();
   }
 
-  /** HTTP/2 and above. */
+  /** Handles the HTTP/2 and WebTransport events. */
   #watchSessions(): void {
     const inner = this.#inner;
-    // Only CONNECT over HTTP/2 is for us; the package would also serve WebSocket upgrades.
+    // We serve only CONNECT over HTTP/2. The package would also accept WebSocket upgrades.
     inner.removeAllListeners("upgrade");
     inner.updateSettings({ initialWindowSize: http2WindowBytes });
     inner.prependListener("session", (session: Http2Session) => {
-      // The package pings each second, also a session that is destroyed, which throws in a timer.
+      // The package pings every second, even on a destroyed session, which throws in a timer.
       session.ping = () => false;
       session.on("error", () => undefined);
       session.setLocalWindowSize(http2WindowBytes);
@@ -211,7 +210,7 @@ export class WebTransportListener implements CarrierListener {
     };
   }
 
-  /** @returns undefined after a refusal. */
+  /** @returns undefined if the peer was refused. */
   #provePeer(socket: TLSSocket): ProvenPeer | undefined {
     const address = addressOf(socket);
     if (socket.alpnProtocol !== "h2") {
@@ -251,7 +250,7 @@ export class WebTransportListener implements CarrierListener {
       return;
     }
     peer.open = true;
-    // The transport above bounds how many sessions there are.
+    // From here on, `ConnectionManager` limits the number of connections.
     this.#openings.exempt(peer.socket);
     const carrier = new WebTransportCarrier({
       native,
@@ -269,7 +268,7 @@ export class WebTransportListener implements CarrierListener {
   }
 
   #refuseHandshake(error: Error & { code?: string }, socket: TLSSocket): void {
-    // Set when the certificate was looked at and found wanting; typed as an Error, in truth a code.
+    // Set if the certificate failed verification. It is typed as an Error, but is really a code.
     const found: unknown = socket.authorizationError;
     const address = this.#addressOfEnded(socket);
     if (typeof found === "string" || found instanceof Error) {
@@ -282,7 +281,7 @@ export class WebTransportListener implements CarrierListener {
     }
   }
 
-  /** A destroyed TLS socket has forgotten its peer; the TCP socket beneath was asked in time. */
+  /** A destroyed TLS socket has no remote address, so use the one saved for its TCP socket. */
   #addressOfEnded(socket: TLSSocket): string {
     const beneath: unknown = Reflect.get(socket, "_parent");
     const known = beneath instanceof Socket ? this.#addresses.get(beneath) : undefined;

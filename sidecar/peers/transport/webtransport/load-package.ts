@@ -1,6 +1,6 @@
 /**
- * Loads `@fails-components/webtransport` without the 28 lines it prints when its HTTP/3 part is not
- * installed, and says in one sentence when something we rely on is missing from it.
+ * Loads `@fails-components/webtransport` without the 28 lines that it prints when its HTTP/3 part
+ * is not installed. Fails with one clear sentence if an internal part that we rely on is missing.
  */
 import { readFile } from "node:fs/promises";
 import { findPackageJSON, registerHooks } from "node:module";
@@ -10,13 +10,13 @@ import { TransportError } from "../transport-error.ts";
 import { checkTakeover } from "./check-takeover.ts";
 import { assertShape, type ClientTransport, type HttpServer } from "./package-shape.ts";
 
-/** The version that the changes at run time were written and tested against. */
+/** The version that our run-time patches were written for and tested with. */
 export const supportedVersion = "1.6.8";
 
 const packageName = "@fails-components/webtransport";
 const http3Name = "@fails-components/webtransport-transport-http3-quiche";
 
-/** The parts of the package's door that we use. */
+/** The exports of the package that we use. */
 export interface WebTransportPackage {
   readonly Http2Server: new (options: object) => HttpServer;
   readonly WebTransport: new (url: string, options: object) => ClientTransport;
@@ -26,8 +26,8 @@ export interface WebTransportPackage {
 let loading: Promise<WebTransportPackage> | undefined;
 
 /**
- * @returns the package, loaded once.
- * @throws {TransportError} `PACKAGE_CHANGED` naming version and part.
+ * Loads the package, once.
+ * @throws {TransportError} `PACKAGE_CHANGED` with the version and the missing part.
  */
 export async function loadPackage(): Promise<WebTransportPackage> {
   loading ??= loadQuietly();
@@ -36,7 +36,7 @@ export async function loadPackage(): Promise<WebTransportPackage> {
 
 async function loadQuietly(): Promise<WebTransportPackage> {
   await checkVersion();
-  // The hook is taken away again: whoever embeds us may use the package's HTTP/3 part elsewhere.
+  // The hook is removed afterwards: a program that embeds us may use the HTTP/3 part elsewhere.
   const hooks = registerHooks({
     resolve: (specifier, context, nextResolve) =>
       specifier === http3Name
@@ -50,7 +50,7 @@ async function loadQuietly(): Promise<WebTransportPackage> {
       WebTransport: "function",
       quicheLoaded: "object",
     });
-    // Both of its modules ask for the HTTP/3 part on their own; the second has begun before this.
+    // Two of its modules import the HTTP/3 part independently. The second has started by now.
     await loaded.quicheLoaded;
     await checkInside();
     return loaded;
@@ -60,8 +60,8 @@ async function loadQuietly(): Promise<WebTransportPackage> {
 }
 
 /**
- * Takes a session of the package over, on a stream that is none, so that a part that is missing is
- * found here and not at the first peer. The package's door does not show its inside: by file.
+ * Takes over a dummy session, so that a missing part is found at start-up and not with the first
+ * peer. The package does not export these modules, so they are imported by path.
  */
 async function checkInside(): Promise<void> {
   const manifest = findPackageJSON(packageName, import.meta.url) ?? "";

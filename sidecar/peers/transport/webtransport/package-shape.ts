@@ -1,7 +1,7 @@
 /**
- * The inside of `@fails-components/webtransport` 1.6.8 that this folder reaches into, as types,
- * each with a check that it is there. A missing part is one error that names it, never a silent
- * fall-back: see the tests under test/integration/transport, one for each change at run time.
+ * Types for the internals of `@fails-components/webtransport` 1.6.8 that this folder uses, and a
+ * run-time check that they exist. A missing part causes an error that names it, and never a silent
+ * fallback. test/integration/transport has a test for each run-time patch.
  */
 import type { EventEmitter } from "node:events";
 import type { ClientHttp2Session, Http2SecureServer, ServerHttp2Stream } from "node:http2";
@@ -16,18 +16,18 @@ export interface HttpServer {
   stopServer(): void;
   address(): { readonly host: string; readonly port: number } | null;
   setRequestCallback(callback: RequestCallback): void;
-  /** Ours replaces it on the instance: it gets each session before any byte of it is read. */
+  /** Patched on the instance, to get each session before any of its data is read. */
   onHttpWTSessionVisitor(args: SessionVisit): void;
-  /** Ours replaces it on the instance, to know which HTTP/2 stream asks. */
+  /** Called by the package for each CONNECT, with its HTTP/2 stream. */
   onSessionRequest(args: { readonly session: ServerHttp2Stream }): void;
 }
 
-/** Decides on a CONNECT; must answer always and never throw. */
+/** Accepts or refuses a CONNECT. It must always answer and never throw. */
 export type RequestCallback = (request: {
   readonly header: Readonly<Record<string, unknown>>;
 }) => Promise<{ readonly status: number; readonly path: string }>;
 
-/** What `onHttpWTSessionVisitor` is told. */
+/** The argument of `onHttpWTSessionVisitor`. */
 export interface SessionVisit {
   readonly session: unknown;
 }
@@ -45,20 +45,20 @@ export interface ClientTransport {
   readonly sessionint: unknown;
 }
 
-/** `HttpWTSession` (lib/session.js): the package's public face of a session. */
+/** `HttpWTSession` (lib/session.js), the package's public session object. */
 export interface SessionFace {
   readonly ready: Promise<unknown>;
   readonly closed: Promise<unknown>;
   readonly draining: Promise<unknown>;
   close(info: { readonly closeCode: number; readonly reason: string }): void;
-  /** Ours replaces it on the instance: no web streams are made. */
+  /** Patched on the instance, so that no web streams are created. */
   onStream(args: { readonly stream: unknown; readonly incoming: boolean }): void;
 }
 
 /** `HttpWTSession` at the dialling side, before its native session exists. */
 export interface ClientSessionFace extends SessionFace {
   readonly parentobj: unknown;
-  /** Ours wraps it on the instance: it gets the native session before any byte of it is read. */
+  /** Wrapped on the instance, to get the native session before any of its data is read. */
   setSessionObj(session: unknown, reliable: boolean): void;
 }
 
@@ -98,9 +98,9 @@ export interface CapsuleParser {
   readonly initialStreamReceiveWindowOffset: number;
   readonly wtstreams: { delete(id: bigint): boolean };
   readonly scheduler: { Unregister(id: bigint): void };
-  /** Ours replaces it on the instance. */
+  /** Patched on the instance. */
   parseData(chunk: Uint8Array): void;
-  /** Ours replaces it on the instance; the package calls it at `drain`. */
+  /** Patched on the instance. The package calls it on `drain`. */
   drainWrites(): void;
   newStream(
     id: bigint,
@@ -121,13 +121,13 @@ export interface NativeStream {
   readonly streamid: bigint;
 }
 
-/** What `typeof` must answer for a member. */
+/** The expected `typeof` of a member. */
 type Kind = "function" | "object" | "number" | "bigint";
 
 /**
- * Checks that a part of the package has the members we use, and gives it their type.
- * @param what name of the part, for the error.
- * @throws {TransportError} `PACKAGE_CHANGED` naming version, part and member.
+ * Checks that a part of the package has the members that we use, and narrows its type.
+ * @param what The name of the part, for the error message.
+ * @throws {TransportError} `PACKAGE_CHANGED` with the version, the part and the member.
  */
 export function assertShape<T>(
   value: unknown,

@@ -5,33 +5,33 @@ import type { CertificateIdentity } from "../carrier.ts";
 import { type Credentials, plainFingerprint } from "./credentials.ts";
 
 /**
- * Who a certificate says its holder is.
- * @param certificate as `getPeerCertificate()` gives it; asked once, since Node answers differently
- *   the second time at the dialling side.
- * @returns undefined when there is no certificate or it names no node.
+ * Reads the identity from a certificate.
+ * @param certificate The result of `getPeerCertificate()`. Call that only once: on the dialling
+ *   side, Node returns something else the second time.
+ * @returns undefined if there is no certificate, or if it names no node.
  */
 export function identityOf(certificate: PeerCertificate): CertificateIdentity | undefined {
-  // Without a certificate Node gives an empty object, whatever its type says.
+  // Without a certificate Node returns an empty object, despite its type.
   const { subjectaltname, fingerprint256 }: Partial<PeerCertificate> = certificate;
   if (subjectaltname === undefined || fingerprint256 === undefined) return undefined;
   const name = nameInSubjectAltName(subjectaltname);
   return name && { ...name, fingerprint: plainFingerprint(fingerprint256) };
 }
 
-/** @returns `Carrier.certificatesLastMs` of a connection that was made just now. */
+/** @returns `RawConnection.certificateTtlMs` for a connection that was made just now. */
 export function commonLifeMs(own: Credentials, peer: PeerCertificate): number {
   if (own.noCa) return Infinity;
   return Math.min(own.notAfterMs, Date.parse(peer.valid_to)) - realWallClock.nowEpochMs();
 }
 
-/** @returns whether Node gave a certificate at all. */
+/** Whether the peer presented a certificate. */
 export function hasCertificate(certificate: PeerCertificate): boolean {
   return Object.keys(certificate).length > 0;
 }
 
 /**
- * Compares the peer's name with ours and, at the dialling side, with the node that was dialled.
- * @returns a sentence that says what differs; undefined when nothing does.
+ * Compares the peer's cluster and namespace with ours, and its id with the node that was dialled.
+ * @returns a sentence that says what differs, or undefined if nothing does.
  */
 export function nameDifference(
   peer: CertificateIdentity | undefined,

@@ -1,41 +1,39 @@
 import type { Logger } from "../../../../runtime/logger.ts";
 
 /**
- * Why a connection was refused or ended by this side before or below the session's own handshake.
- * A refused dialler often sees only a close, so the accepting side counts and logs each.
+ * Why this side refused or closed a connection at the level of TLS or WebTransport. The dialler
+ * often sees only a close, so the accepting side counts and logs each refusal.
  */
 export const refusalCodes = [
-  /** The peer showed no certificate. */
+  /** The peer presented no certificate. */
   "CERTIFICATE_MISSING",
-  /** The certificate is not of our authority, or not good now. */
+  /** The certificate was not issued by our CA, or is not valid now. */
   "CERTIFICATE_REFUSED",
   /** The certificate names no node, or one of another cluster or namespace. */
   "IDENTITY_MISMATCH",
-  /** The bytes were no TLS 1.3 handshake, or it was broken off. */
+  /** The bytes were not a TLS 1.3 handshake, or the handshake was aborted. */
   "TLS_FAILED",
-  /** The peer spoke something else than HTTP/2 with a CONNECT for our path. */
+  /** The peer did not send an HTTP/2 CONNECT for our path. */
   "REQUEST_REFUSED",
-  /** The opening took longer than its bound. */
+  /** Opening the connection took too long. */
   "OPEN_TIMEOUT",
-  /** More connections at a time than the bound. */
+  /** There are too many connections. */
   "LIMIT_EXCEEDED",
   /** The other side sent invalid data. */
   "MALFORMED",
 ] as const;
 
-/** One of the closed list. */
 export type RefusalCode = (typeof refusalCodes)[number];
 
-/** One refusal. */
 export interface Refusal {
   readonly code: RefusalCode;
-  /** One sentence for a person. */
+  /** A human-readable sentence. */
   readonly reason: string;
   /** Address and port of the peer. */
   readonly address: string;
 }
 
-/** Counts refusals and logs each, at most `logPerMinute` lines a minute. */
+/** Counts refusals, and logs up to `maxLogLinesPerMinute` of them. */
 export class Refusals {
   readonly #logger: Logger;
   readonly #onRefusal: ((refusal: Refusal) => void) | undefined;
@@ -43,18 +41,17 @@ export class Refusals {
   #minute = 0;
   #logged = 0;
 
-  /** @param onRefusal told of each, for metrics. */
+  /** @param onRefusal Called for each refusal, for metrics. */
   constructor(logger: Logger, onRefusal?: (refusal: Refusal) => void) {
     this.#logger = logger;
     this.#onRefusal = onRefusal;
   }
 
-  /** @returns how often each code was refused since the begin. */
+  /** The total number of refusals for each code. */
   counts(): Readonly<Record<string, number>> {
     return Object.fromEntries(this.#counts);
   }
 
-  /** Counts and logs one. */
   add(refusal: Refusal): void {
     this.#counts.set(refusal.code, (this.#counts.get(refusal.code) ?? 0) + 1);
     this.#onRefusal?.(refusal);
@@ -62,7 +59,7 @@ export class Refusals {
     this.#logger.warn({ ...refusal }, "refused a connection of another sidecar");
   }
 
-  /** A peer that fails on and on must not fill the disk; the counters stay exact. */
+  /** A peer that keeps failing must not fill the disk. The counters stay exact. */
   #mayLog(): boolean {
     const minute = Math.floor(performance.now() / 60_000);
     if (minute !== this.#minute) {

@@ -2,13 +2,12 @@ import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { TransportError } from "../transport-error.ts";
 
 /**
- * Calls `make` and lets `open` stand in for `tls.connect` while it runs. The package has no option
- * for certificates, but calls the CommonJS `tls.connect` synchronously in its constructor, through
- * `http2.connect`. The stand-in serves one call and is gone when `make` returns: no other code of
- * the process ever meets it.
- * @param open gets the real function, bound to the package's port and host, and its options.
- * @returns what `make` returned, and the socket.
- * @throws {TransportError} `PACKAGE_CHANGED` when `tls.connect` was not called once.
+ * Calls `make` with `tls.connect` replaced by `open`. The package has no option for certificates,
+ * but its constructor calls the CommonJS `tls.connect` synchronously, through `http2.connect`. The
+ * replacement serves one call and is removed before this returns, so no other code ever sees it.
+ * @param open Gets the real function, bound to the package's port and host, and its options.
+ * @returns the result of `make`, and the socket.
+ * @throws {TransportError} `PACKAGE_CHANGED` if `tls.connect` was not called.
  */
 export function withTlsConnect<T>(
   open: (

@@ -5,27 +5,26 @@ import { TransportError } from "../transport-error.ts";
 import type { DirectLane } from "./direct-lane.ts";
 import { DirectSession } from "./direct-session.ts";
 
-/** Time that a close may take to reach the peer before the connection is cut. */
+/** How long a close may take to reach the peer before the socket is destroyed. */
 const closeGraceMs = 500;
 
-/** What a carrier is made of. */
 export interface CarrierParts {
-  /** The package's native session; taken over. */
+  /** The package's native session, which is taken over. */
   readonly native: unknown;
   readonly dialled: boolean;
   readonly peer: CertificateIdentity;
   readonly certificatesLastMs: number;
   readonly remoteAddress: string;
   readonly http2Session: Http2Session;
-  /** The socket beneath the HTTP/2 session, not the session's proxy of it. */
+  /** The real socket under the HTTP/2 session, and not the session's proxy for it. */
   readonly socket: TLSSocket;
-  /** Told when the peer broke the protocol; the carrier is closed then. */
+  /** Called when the peer violates the protocol. The connection is then closed. */
   readonly onFault: (reason: string) => void;
 }
 
 /**
- * A connection to a peer over WebTransport. `open` → `closing` (our close is on its way to the
- * peer) → `closed`; a lost connection goes from either to `closed` at once.
+ * A raw connection over WebTransport. It goes from `open` to `closing` while our close travels to
+ * the peer, and then to `closed`. A lost connection goes to `closed` at once.
  */
 export class WebTransportCarrier implements Carrier {
   readonly dialled: boolean;
@@ -105,10 +104,10 @@ export class WebTransportCarrier implements Carrier {
     if (this.#state === "closed") listener(this.#close);
   }
 
-  /** Cuts the connection; nothing more is sent. */
+  /** Destroys the socket. Nothing more is sent. */
   destroy(): void {
     this.#parts.socket.destroy();
-    // The socket's own `close` may be late or, with a half-made connection, not come at all.
+    // The socket's `close` event may be late, or never come for a half-established connection.
     this.#finish(this.#close);
   }
 
@@ -120,7 +119,7 @@ export class WebTransportCarrier implements Carrier {
     this.#closeListener?.(close);
   }
 
-  /** The session's stream is over: what is left of the connection is closed, then cut. */
+  /** After the session has ended, closes the HTTP/2 connection, by force if that takes too long. */
   #endConnection(): void {
     const { http2Session, socket } = this.#parts;
     if (socket.destroyed) return;

@@ -7,19 +7,18 @@ import { type ListenComponents, listenForPeers, type WebTransportListener } from
 import { loadPackage, type WebTransportPackage } from "./load-package.ts";
 import { type Refusal, Refusals } from "./refusal.ts";
 
-/** What a factory is made of. */
 export interface WebTransportFactoryOptions {
   readonly credentials: CredentialOptions;
   readonly logger: Logger;
-  /** Told of each refusal, for metrics. */
+  /** Called for each refusal, for metrics. */
   readonly onRefusal?: (refusal: Refusal) => void;
-  /** Whose handshake listeners read at all. @default everybody's */
+  /** Decides whose TLS handshake the listeners read at all. @default everybody's */
   readonly mayBegin?: ListenComponents["mayBegin"];
 }
 
 /**
- * Loads the package, reads the credentials, checks both.
- * @throws {TransportError} `PACKAGE_CHANGED`, `BAD_CREDENTIALS`.
+ * Loads the package and the credentials, and checks both.
+ * @throws {TransportError} `PACKAGE_CHANGED` or `BAD_CREDENTIALS`.
  */
 export async function createWebTransportFactory(
   options: WebTransportFactoryOptions,
@@ -29,7 +28,7 @@ export async function createWebTransportFactory(
   return new WebTransportFactory(library, credentials, options);
 }
 
-/** Makes carriers over WebTransport; holds the node's credentials. */
+/** Creates raw connections over WebTransport, and holds the node's credentials. */
 export class WebTransportFactory implements CarrierFactory {
   readonly #library: WebTransportPackage;
   readonly #refusals: Refusals;
@@ -49,24 +48,24 @@ export class WebTransportFactory implements CarrierFactory {
     this.#refusals = new Refusals(options.logger, options.onRefusal);
   }
 
-  /** Who this node is to its peers. */
+  /** The identity in this node's certificate. */
   get identity(): CertificateIdentity {
     return this.#credentials.identity;
   }
 
-  /** Wall clock, ms since 1970, at which the certificate in use ends. */
+  /** When the current certificate expires, in Unix time. */
   get notAfterMs(): number {
     return this.#credentials.notAfterMs;
   }
 
-  /** @returns how often each refusal code came up since the begin. */
+  /** The total number of refusals for each code. */
   refusals(): Readonly<Record<string, number>> {
     return this.#refusals.counts();
   }
 
   /**
-   * Proves and checks by these from the next handshake on, at listeners and dials; open sessions
-   * stay. On an error everything stays as it was.
+   * Uses these credentials for listening and dialling from the next handshake on. Open connections
+   * stay. On an error nothing changes.
    * @throws {TransportError} `BAD_CREDENTIALS`.
    */
   async updateCredentials(options: CredentialOptions): Promise<void> {
