@@ -3,7 +3,7 @@ import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config
 import {
   AgentConnection,
   agentMetrics,
-  type AgentPlace,
+  type AgentAddress,
   type AgentSecurity,
 } from "../peers/agent/index.ts";
 import { MulticastGroupMember, multicastMetrics } from "../peers/multicast/index.ts";
@@ -38,7 +38,7 @@ export interface AnnouncementsStart {
   readonly health: Health;
   readonly key: AnnouncementKey;
   /** The host's discovery agent, if there is one. */
-  readonly agent: { readonly place: AgentPlace; readonly security: AgentSecurity } | undefined;
+  readonly agent: { readonly address: AgentAddress; readonly security: AgentSecurity } | undefined;
 }
 
 export interface StartedAnnouncements {
@@ -79,7 +79,7 @@ export async function startAnnouncements(
 
 function announcementsOf(
   config: NodeConfig,
-  { node, incarnation, sessionPort, fingerprint }: AnnouncedNode,
+  { node, incarnation, sessionPort: peerPort, fingerprint }: AnnouncedNode,
   start: AnnouncementsStart,
 ): Announcements {
   return new Announcements(
@@ -87,7 +87,7 @@ function announcementsOf(
       key: start.key,
       nodeId: config.nodeId,
       incarnation,
-      sessionPort,
+      peerPort,
       fingerprint: Buffer.from(fingerprint, "hex"),
       advertiseAddresses: config.discovery?.advertiseAddresses ?? [],
       periodMs: durationToMs(config.discovery?.multicast?.period) ?? defaultPeriodMs,
@@ -98,7 +98,7 @@ function announcementsOf(
       timers: realTimers,
       random: realRandom,
       logger: start.logger.forComponent("sidecar:announcements"),
-      tell: (input) => {
+      updateNeighbours: (input) => {
         node.notify(input);
       },
     },

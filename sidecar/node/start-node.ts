@@ -3,7 +3,7 @@ import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { isFromSameUser } from "../../runtime/own-client.ts";
 import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { DemandSummary } from "../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
-import type { AgentPlace, AgentSecurity } from "../peers/agent/index.ts";
+import type { AgentAddress, AgentSecurity } from "../peers/agent/index.ts";
 import type { NodeService, NodeResources, NodeStatus } from "./ports.ts";
 import { nextIncarnation } from "../../runtime/incarnation.ts";
 import {
@@ -15,7 +15,7 @@ import {
   realWallClock,
   type RootLogger,
 } from "../../runtime/index.ts";
-import { CarrierTransport } from "../peers/transport/index.ts";
+import { ConnectionManager } from "../peers/transport/index.ts";
 import {
   type CredentialOptions,
   createWebTransportFactory,
@@ -30,7 +30,7 @@ import { LazyWriteAheadLog } from "../store/write-ahead-log.ts";
 import type { NamedPeer } from "../peers/neighbourhood.ts";
 import { createWorkService, Node } from "../work/node.ts";
 import { NodeError } from "../../runtime/node-error.ts";
-import { type Machines, MulticastProbe, type MulticastSetup } from "../peers/multicast-probe.ts";
+import { type Hosts, MulticastProbe, type MulticastSetup } from "../peers/multicast-probe.ts";
 import { nodeStatus, unsavedItemsOf } from "./status-of-node.ts";
 import { startTiers } from "../sessions/start-tiers.ts";
 import type { Tiers } from "../sessions/tiers.ts";
@@ -50,7 +50,7 @@ export interface StartNodeComponents {
   /** Replaces the key derived from the cluster key. A pod only gets the key of its namespace. */
   readonly announcementKey?: AnnouncementKey;
   /** The host's discovery agent, through which announcements are also sent. @default none */
-  readonly agent?: AgentPlace;
+  readonly agent?: AgentAddress;
   /** The initial peers from the operator. Absent if there is no operator. */
   readonly controlPeers?: readonly NamedPeer[];
   /** Ends a demand at once when `configure` leaves it out, because its program has closed it. */
@@ -96,7 +96,7 @@ export interface RunningNode {
    * @param addresses Where peers can dial this node, most preferred first.
    * @param machines The Kubernetes nodes that this node and its peers run on.
    */
-  status(addresses: readonly string[], machines: Machines): NodeStatus;
+  status(addresses: readonly string[], machines: Hosts): NodeStatus;
   /** The number of unfinished items that are neither on disk nor replicated, by Demand. */
   unsavedItems(): ReadonlyMap<string, number>;
   /** Stops taking work. Resolves when nothing is held or pending, or after the grace period. */
@@ -153,7 +153,7 @@ async function openListener(
 ) {
   const logger = components.logger.forComponent("sidecar:transport");
   const real = { clock: realClock, timers: realTimers, random: realRandom };
-  const transport = new CarrierTransport({ ...real, factory, logger }, { local: self });
+  const transport = new ConnectionManager({ ...real, factory, logger }, { local: self });
   const { host, port } = config.listeners?.peer ?? { host: "", port: 0 };
   const peerAddress = await transport.listen({ host: host === "" ? "0.0.0.0" : host, port });
   return { transport, peerAddress };
@@ -313,7 +313,7 @@ async function announce(
   const agent =
     place === undefined || credentials === undefined
       ? undefined
-      : { place, security: await securityOf(credentials) };
+      : { address: place, security: await securityOf(credentials) };
   return startAnnouncements(config, announced, { ...components, key, agent });
 }
 

@@ -4,14 +4,14 @@ import type { CapabilityStatus, DemandStatus } from "../work/work-status.ts";
 import type { BoundPeerAddress, LatencyStatus, NodeStatus } from "./ports.ts";
 import type { CapabilityHost } from "../work/capability-host.ts";
 import type { DemandHost } from "../work/demand-host.ts";
-import type { Machines, MulticastProbe } from "../peers/multicast-probe.ts";
+import type { Hosts, MulticastProbe } from "../peers/multicast-probe.ts";
 import type { Node } from "../work/node.ts";
 
 /** The parts of the status that do not come from the `Node` itself. */
 export interface StatusFacts {
   readonly peerAddress: BoundPeerAddress;
   readonly multicast: MulticastProbe;
-  readonly machines: Machines;
+  readonly machines: Hosts;
   readonly tiers: readonly TierState[];
   readonly draining: boolean;
   readonly certificateNotAfterMs: number;
@@ -20,7 +20,7 @@ export interface StatusFacts {
 
 /** Walks the node's providers, channels and neighbours. */
 export function nodeStatus(node: Node, facts: StatusFacts): NodeStatus {
-  const sessions = node.neighbourhood.sessions();
+  const sessions = node.neighbourhood.connections();
   return {
     demands: [...node.demands.hosts.values()].map(demandStatus),
     capabilities: [...node.capabilities.hosts.values()].map(capabilityStatus),

@@ -11,7 +11,11 @@ import { assertNever, type Clock, type Random } from "../../runtime/pure/ports.t
 import type { Logger, Timers, WallClock } from "../../runtime/index.ts";
 import { EnginePump } from "../../runtime/engine-pump.ts";
 import { LogThrottle } from "../../runtime/log-throttle.ts";
-import { type AnnouncementKey, openAnnouncement, signAnnouncement } from "./signed-announcement.ts";
+import {
+  type AnnouncementKey,
+  verifyAnnouncement,
+  signAnnouncement,
+} from "./signed-announcement.ts";
 
 export interface AnnouncementsOptions {
   /** The cluster, the namespace and their key. See `announcementKey`. */
@@ -21,7 +25,7 @@ export interface AnnouncementsOptions {
   /** The incarnation of this node. */
   readonly incarnation: number;
   /** The bound port of the peer listener. */
-  readonly sessionPort: number;
+  readonly peerPort: number;
   /** SHA-256 of the leaf certificate. Empty if there is none. */
   readonly fingerprint: Uint8Array;
   /** The addresses that peers should dial. If empty, those passed to `announceFrom` are used. */
@@ -37,11 +41,11 @@ export interface AnnouncementsComponents {
   readonly random: Random;
   readonly logger: Logger;
   /** Passes an input to the neighbour list. */
-  readonly tell: (input: NeighbourInput) => void;
+  readonly updateNeighbours: (input: NeighbourInput) => void;
 }
 
 /** Sends packets by multicast or through the agent. Its owner passes received ones to `receive`. */
-export interface AnnouncementWay {
+export interface AnnouncementTransport {
   readonly source: AnnouncementSource;
   /** Resolves when the packet has been handed off. Never rejects. */
   readonly send: (packet: Uint8Array) => Promise<void>;
@@ -53,7 +57,7 @@ export interface AnnouncementWay {
 /**
  * Refusals that suggest a misconfiguration and are logged. Others are normal on shared networks.
  */
-const alarming: ReadonlySet<AnnouncementRefusal> = new Set([
+const loggedRefusals: ReadonlySet<AnnouncementRefusal> = new Set([
   "BAD_MARK",
   "OWN_NODE_ID",
   "TIME_WINDOW",
@@ -69,7 +73,7 @@ export class Announcements {
   readonly #options: AnnouncementsOptions;
   readonly #components: AnnouncementsComponents;
   readonly #pump: EnginePump<AnnouncerInput, AnnouncerEffect>;
-  readonly #ways = new Map<AnnouncementSource, AnnouncementWay>();
+  readonly #transports = new Map<AnnouncementSource, AnnouncementTransport>();
   readonly #logGap: LogThrottle;
   #lastSend: Promise<unknown> = Promise.resolve();
   #addresses: readonly string[];
@@ -81,8 +85,15 @@ export class Announcements {
     this.#logGap = new LogThrottle(components.clock);
     this.#addresses = options.advertiseAddresses;
     const { clusterId, namespace } = options.key;
-    const { nodeId, incarnation, sessionPort, fingerprint, periodMs } = options;
-    const announced = { clusterId, namespace, nodeId, incarnation, sessionPort, fingerprint };
+    const { nodeId, incarnation, peerPort, fingerprint, periodMs } = options;
+    const announced = {
+      clusterId,
+      namespace,
+      nodeId,
+      incarnation,
+      peerPort,
+      fingerprint,
+    };
     const announcer = new Announcer(
       { ...announced, addresses: options.advertiseAddresses, periodMs },
       components.random,
@@ -95,14 +106,14 @@ export class Announcements {
     });
   }
 
-  add(way: AnnouncementWay): void {
-    this.#ways.set(way.source, way);
+  add(transport: AnnouncementTransport): void {
+    this.#transports.set(transport.source, transport);
   }
 
   /** Stops and removes a transport that could not be opened. */
   remove(source: AnnouncementSource): void {
-    this.#ways.get(source)?.stop();
-    this.#ways.delete(source);
+    this.#transports.get(source)?.stop();
+    this.#transports.delete(source);
   }
 
   /** Starts announcing this node. */
@@ -134,13 +145,13 @@ export class Announcements {
   /** Handles an untrusted packet. @param fromAddress Not authenticated, and empty if unknown. */
   receive(source: AnnouncementSource, bytes: Uint8Array, fromAddress: string): void {
     if (this.#stopped) return;
-    const opened = openAnnouncement(bytes, this.#options.key);
-    if (!opened.ok) {
-      this.#refused(source, opened.reason);
+    const verified = verifyAnnouncement(bytes, this.#options.key);
+    if (!verified.ok) {
+      this.#refused(source, verified.reason);
       return;
     }
     const receivedAtEpochMs = this.#components.wallClock.nowEpochMs();
-    const { announcement } = opened;
+    const { announcement } = verified;
     this.#pump.handle({ type: "received", source, announcement, fromAddress, receivedAtEpochMs });
   }
 
@@ -151,7 +162,7 @@ export class Announcements {
     this.#stopped = true;
     this.#pump.close();
     await this.#lastSend;
-    for (const way of this.#ways.values()) way.stop();
+    for (const transport of this.#transports.values()) transport.stop();
   }
 
   #perform(effect: AnnouncerEffect): void {
@@ -159,16 +170,18 @@ export class Announcements {
       case "send": {
         const sentAtMs = BigInt(Math.round(this.#components.wallClock.nowEpochMs()));
         const packet = signAnnouncement({ ...effect.announcement, sentAtMs }, this.#options.key);
-        this.#lastSend = Promise.all([...this.#ways.values()].map((way) => way.send(packet)));
+        this.#lastSend = Promise.all(
+          [...this.#transports.values()].map((transport) => transport.send(packet)),
+        );
         break;
       }
       case "heard": {
         const { source, sighting } = effect;
-        this.#components.tell({ type: "sighted", source, sighting });
+        this.#components.updateNeighbours({ type: "sighted", source, sighting });
         break;
       }
       case "left":
-        this.#components.tell(effect);
+        this.#components.updateNeighbours(effect);
         break;
       case "refused":
         this.#refused(effect.source, effect.reason);
@@ -179,8 +192,8 @@ export class Announcements {
   }
 
   #refused(source: AnnouncementSource, reason: AnnouncementRefusal): void {
-    this.#ways.get(source)?.refused(reason);
-    if (alarming.has(reason) && this.#logGap.shouldLog(`${source} ${reason}`)) {
+    this.#transports.get(source)?.refused(reason);
+    if (loggedRefusals.has(reason) && this.#logGap.shouldLog(`${source} ${reason}`)) {
       this.#components.logger.warn({ source, reason }, "announcement refused");
     }
   }

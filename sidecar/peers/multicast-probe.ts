@@ -5,15 +5,15 @@ import {
 import type { MulticastStatus } from "./multicast-status.ts";
 import {
   type MulticastFinding as Finding,
-  MulticastMeasure,
+  MulticastMeter,
   type MulticastReach,
   type Neighbour,
-  sentenceOfReach,
+  formatReach,
 } from "./discovery/index.ts";
 import type { MulticastGroupMember } from "./multicast/index.ts";
 
 /** The hosts that this node and its peers run on, as far as the operator has reported them. */
-export interface Machines {
+export interface Hosts {
   /** The host of this node. Empty if unknown. */
   readonly own: string;
   /** The host of another node. Empty or undefined if unknown. */
@@ -40,41 +40,41 @@ const findings = {
 } as const satisfies Record<Finding, readonly [MulticastFinding, MulticastReachability]>;
 
 /** A live node's announcement should arrive within this many periods. */
-const patiencePeriods = 3;
+const gracePeriods = 3;
 
 /** Reports whether multicast is set up, and how many of the known nodes it reaches. */
 export class MulticastProbe {
   readonly #setup: MulticastSetup;
-  readonly #measure: MulticastMeasure;
+  readonly #meter: MulticastMeter;
 
   constructor(setup: MulticastSetup) {
     this.#setup = setup;
     const periodMs = setup.type === "on" ? setup.member.settings.periodMs : 0;
-    this.#measure = new MulticastMeasure(patiencePeriods * periodMs);
+    this.#meter = new MulticastMeter(gracePeriods * periodMs);
   }
 
   /** @param nowMs Monotonic time. */
-  status(neighbours: readonly Neighbour[], machines: Machines, nowMs: number): MulticastStatus {
+  status(neighbours: readonly Neighbour[], hosts: Hosts, nowMs: number): MulticastStatus {
     const setup = this.#setup;
     if (setup.type !== "on") {
       const finding = setup.type === "off" ? "DISABLED" : "NO_INTERFACE";
-      return { ...told({ finding, heard: 0, known: 0 }), message: setup.reason };
+      return { ...toStatus({ finding, heard: 0, known: 0 }), message: setup.reason };
     }
-    const reach = this.#measure.look(
+    const reach = this.#meter.measure(
       {
         neighbours,
-        ownKubeNode: machines.own,
-        kubeNodeOf: machines.of,
+        ownKubeNode: hosts.own,
+        kubeNodeOf: hosts.of,
         hasInterface: setup.member.paths().length > 0,
       },
       nowMs,
     );
-    return told(reach);
+    return toStatus(reach);
   }
 }
 
-function told(reach: MulticastReach): MulticastStatus {
+function toStatus(reach: MulticastReach): MulticastStatus {
   const [finding, reachability] = findings[reach.finding];
   const { heard, known } = reach;
-  return { reachability, finding, message: sentenceOfReach(reach), heard, known };
+  return { reachability, finding, message: formatReach(reach), heard, known };
 }

@@ -2,7 +2,7 @@
  * Joins discovery and the transport. It keeps the neighbour list, dials the nodes that services
  * want, and exchanges demands with each connected peer.
  *
- * discovery/neighbour-list.ts explains discovery, and transport/frames/session-protocol.ts explains
+ * discovery/neighbour-list.ts explains discovery, and transport/frames/connection-protocol.ts explains
  * connections.
  */
 import type { PeerView } from "./peer-view.ts";
@@ -18,11 +18,11 @@ import {
   type Sighting,
 } from "./discovery/index.ts";
 import type { Logger, Timers } from "../../runtime/index.ts";
-import type { PeerSession, PeerTransport } from "./transport/ports.ts";
+import type { PeerConnection, PeerTransport } from "./transport/ports.ts";
 import { TransportError, type TransportErrorCode } from "./transport/index.ts";
 import { EnginePump } from "../../runtime/engine-pump.ts";
-import { Links } from "./links.ts";
-import { readSessionAnnouncement } from "./session-announcement.ts";
+import { Channels } from "./channels.ts";
+import { decodePeerAnnouncement } from "./peer-announcement.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Sources that report all their peers at once: the configuration and the operator. */
@@ -46,13 +46,13 @@ export interface NeighbourhoodComponents {
 export interface NeighbourhoodEvents {
   /** Some neighbour's demands changed, or a neighbour came or went. */
   readonly demandsChanged: () => void;
-  readonly sessionUp: (session: PeerSession) => void;
-  readonly sessionDown: (nodeId: NodeId) => void;
+  readonly connectionUp: (connection: PeerConnection) => void;
+  readonly connectionDown: (nodeId: NodeId) => void;
   readonly dialFailed: (nodeId: NodeId) => void;
 }
 
 /** Handshake failures that the same peer would repeat. Any other failure may be transient. */
-const refusals: ReadonlySet<TransportErrorCode> = new Set([
+const permanentFailures: ReadonlySet<TransportErrorCode> = new Set([
   "IDENTITY_MISMATCH",
   "NEGOTIATION_MISMATCH",
   "NO_COMMON_VALUE",
@@ -62,16 +62,16 @@ const refusals: ReadonlySet<TransportErrorCode> = new Set([
 
 /** The neighbours, dials and connections of one node. */
 export class Neighbourhood {
-  readonly links: Links;
+  readonly channels: Channels;
   readonly #components: NeighbourhoodComponents;
   readonly #events: NeighbourhoodEvents;
   readonly #list: NeighbourList;
   readonly #neighbours: EnginePump<NeighbourInput, NeighbourEffect>;
   readonly #dialler: EnginePump<DiallerInput, DiallerEffect>;
-  readonly #sessions = new Map<NodeId, PeerSession>();
+  readonly #connections = new Map<NodeId, PeerConnection>();
   readonly #whyNotConnected = new Map<NodeId, string>();
   /** A dial may resolve to a connection that the peer dialled, which is already attached. */
-  readonly #attached = new WeakSet<PeerSession>();
+  readonly #attached = new WeakSet<PeerConnection>();
   #ownAnnouncement: Uint8Array | undefined;
   readonly #wantedByService = new Map<string, ReadonlySet<NodeId>>();
   readonly #named = new Map<NamingSource, ReadonlySet<NodeId>>();
@@ -94,25 +94,25 @@ export class Neighbourhood {
         this.#performDial(effect);
       },
     });
-    this.links = new Links(
+    this.channels = new Channels(
       components.self,
       {
-        announcement: (session, bytes) => {
-          this.#announced(session, bytes);
+        announcement: (connection, bytes) => {
+          this.#announced(connection, bytes);
         },
-        ready: (session) => {
-          this.#ready(session);
+        ready: (connection) => {
+          this.#ready(connection);
         },
       },
       components,
     );
-    components.transport.onSession((session) => {
-      this.#opened(session);
+    components.transport.onConnection((connection) => {
+      this.#opened(connection);
     });
   }
 
   /** Passes a source's report to the neighbour list. */
-  tell(input: NeighbourInput): void {
+  report(input: NeighbourInput): void {
     this.#neighbours.handle(input);
   }
 
@@ -121,14 +121,14 @@ export class Neighbourhood {
   }
 
   /** The open connections that have their data stream. */
-  sessions(): readonly PeerSession[] {
-    return [...this.#sessions.values()];
+  connections(): readonly PeerConnection[] {
+    return [...this.#connections.values()];
   }
 
   /** Sets the nodes that a service wants connections to. One service is enough to keep one open. */
   want(service: string, nodeIds: ReadonlySet<NodeId>): void {
     this.#wantedByService.set(service, nodeIds);
-    this.#wantAll();
+    this.#updateWanted();
   }
 
   /**
@@ -139,21 +139,21 @@ export class Neighbourhood {
   configurePeers(source: NamingSource, peers: readonly NamedPeer[], dialUnknown: boolean): void {
     const named = new Set(peers.map((peer) => peer.nodeId));
     for (const nodeId of this.#named.get(source) ?? []) {
-      if (!named.has(nodeId)) this.tell({ type: "removed", source, nodeId });
+      if (!named.has(nodeId)) this.report({ type: "removed", source, nodeId });
     }
     this.#named.set(source, named);
     for (const peer of peers) {
-      this.tell({ type: "sighted", source, sighting: { ...peer, ttlMs: Infinity } });
+      this.report({ type: "sighted", source, sighting: { ...peer, ttlMs: Infinity } });
     }
-    const unknown = dialUnknown ? peers.filter((peer) => !tellsDemands(peer)) : [];
+    const unknown = dialUnknown ? peers.filter((peer) => !reportsDemands(peer)) : [];
     this.#wantedByName.set(source, new Set(unknown.map((peer) => peer.nodeId)));
-    this.#wantAll();
+    this.#updateWanted();
   }
 
   /** Tells all current and future connections which demands this node holds. */
   announce(encoded: Uint8Array): void {
     this.#ownAnnouncement = encoded;
-    this.links.announce(encoded);
+    this.channels.announce(encoded);
   }
 
   /** Peers as `GET /v1/peers` shows them. */
@@ -168,7 +168,7 @@ export class Neighbourhood {
     this.#dialler.close();
   }
 
-  #wantAll(): void {
+  #updateWanted(): void {
     const wanted = [...this.#wantedByService.values(), ...this.#wantedByName.values()];
     const nodeIds = new Set(wanted.flatMap((ids) => [...ids]));
     nodeIds.delete(this.#components.self.nodeId);
@@ -225,102 +225,102 @@ export class Neighbourhood {
         { peer: nodeId, address: `${host}:${String(port)}`, code, reason },
         "no session",
       );
-      this.#explain(nodeId, reason);
-      this.#dialler.handle({ type: "dialFailed", nodeId, refused: refusals.has(code) });
+      this.#recordFailure(nodeId, reason);
+      this.#dialler.handle({ type: "dialFailed", nodeId, refused: permanentFailures.has(code) });
       this.#events.dialFailed(nodeId);
     }
   }
 
-  #opened(session: PeerSession): void {
-    if (this.#attached.has(session)) {
+  #opened(connection: PeerConnection): void {
+    if (this.#attached.has(connection)) {
       return;
     }
-    this.#attached.add(session);
-    const { nodeId, incarnation } = session.peer;
+    this.#attached.add(connection);
+    const { nodeId, incarnation } = connection.peer;
     this.#whyNotConnected.delete(nodeId);
-    this.#neighbours.handle({ type: "sessionOpened", nodeId, incarnation });
-    this.#dialler.handle({ type: "sessionOpened", nodeId, dialled: session.dialled });
+    this.#neighbours.handle({ type: "connectionOpened", nodeId, incarnation });
+    this.#dialler.handle({ type: "connectionOpened", nodeId, dialled: connection.dialled });
     // Attach first, so that channels learn of a close before the dialler reacts to it.
-    this.links.attach(session);
-    session.onClosed((end) => {
-      this.#lost(session, end.reason);
+    this.channels.attach(connection);
+    connection.onClosed((end) => {
+      this.#lost(connection, end.reason);
     });
   }
 
   /**
    * The data stream is open. If the connection replaces another, that one is reported down first.
    */
-  #ready(session: PeerSession): void {
-    const { nodeId } = session.peer;
-    if (this.#sessions.has(nodeId)) {
-      this.#events.sessionDown(nodeId);
+  #ready(connection: PeerConnection): void {
+    const { nodeId } = connection.peer;
+    if (this.#connections.has(nodeId)) {
+      this.#events.connectionDown(nodeId);
     }
-    this.#sessions.set(nodeId, session);
+    this.#connections.set(nodeId, connection);
     if (this.#ownAnnouncement !== undefined) {
-      this.links.announceTo(session, this.#ownAnnouncement);
+      this.channels.announceTo(connection, this.#ownAnnouncement);
     }
-    this.#events.sessionUp(session);
+    this.#events.connectionUp(connection);
   }
 
-  #lost(session: PeerSession, reason: string): void {
-    const { nodeId } = session.peer;
-    const current = this.#sessions.get(nodeId);
-    if (current !== undefined && current !== session) {
+  #lost(connection: PeerConnection, reason: string): void {
+    const { nodeId } = connection.peer;
+    const current = this.#connections.get(nodeId);
+    if (current !== undefined && current !== connection) {
       return;
     }
-    this.#explain(nodeId, reason);
-    if (current === session) {
-      this.#sessions.delete(nodeId);
-      this.#events.sessionDown(nodeId);
+    this.#recordFailure(nodeId, reason);
+    if (current === connection) {
+      this.#connections.delete(nodeId);
+      this.#events.connectionDown(nodeId);
     }
     if (!this.#closed) {
-      this.#neighbours.handle({ type: "sessionClosed", nodeId });
-      this.#dialler.handle({ type: "sessionClosed", nodeId });
+      this.#neighbours.handle({ type: "connectionClosed", nodeId });
+      this.#dialler.handle({ type: "connectionClosed", nodeId });
     }
   }
 
   /** Only for listed nodes, so that the entry is deleted when the node vanishes. */
-  #explain(nodeId: NodeId, reason: string): void {
+  #recordFailure(nodeId: NodeId, reason: string): void {
     if (this.#list.neighbour(nodeId) !== undefined) this.#whyNotConnected.set(nodeId, reason);
   }
 
   #closeIdle(nodeId: NodeId): void {
-    const session = this.#sessions.get(nodeId);
-    if (session !== undefined && !this.links.inUse(session)) {
-      session.close("IDLE", "the connection is not in use");
+    const connection = this.#connections.get(nodeId);
+    if (connection !== undefined && !this.channels.inUse(connection)) {
+      connection.close("IDLE", "the connection is not in use");
     }
   }
 
-  #announced(session: PeerSession, bytes: Uint8Array): void {
-    const read = readSessionAnnouncement(bytes, session.peer);
+  #announced(connection: PeerConnection, bytes: Uint8Array): void {
+    const read = decodePeerAnnouncement(bytes, connection.peer);
     if (!read.ok) {
-      session.close(read.code, read.reason);
+      connection.close(read.code, read.reason);
       return;
     }
-    const { nodeId, incarnation } = session.peer;
+    const { nodeId, incarnation } = connection.peer;
     const { demands } = read;
     const sighting = { nodeId, incarnation, endpoints: [], demands, ttlMs: Infinity };
-    this.tell({ type: "sighted", source: "session", sighting });
+    this.report({ type: "sighted", source: "session", sighting });
   }
 
   #viewOf(neighbour: Neighbour): PeerView {
-    const session = this.#sessions.get(neighbour.nodeId);
+    const connection = this.#connections.get(neighbour.nodeId);
     const addresses = neighbour.endpoints.map(({ host, port }) =>
       host.includes(":") ? `[${host}]:${String(port)}` : `${host}:${String(port)}`,
     );
     const base = { id: neighbour.nodeId, addresses, sources: neighbour.sources };
-    if (session === undefined) {
+    if (connection === undefined) {
       const notConnected = this.#whyNotConnected.get(neighbour.nodeId) ?? "no connection is needed";
       return { ...base, connected: false, notConnected };
     }
-    const { laneCount, sentBytes, receivedBytes } = session.stats;
-    const rtt = session.rttMs === undefined ? {} : { rttMs: session.rttMs };
-    return { ...base, connected: true, lanes: laneCount, sentBytes, receivedBytes, ...rtt };
+    const { streamCount, sentBytes, receivedBytes } = connection.stats;
+    const rtt = connection.rttMs === undefined ? {} : { rttMs: connection.rttMs };
+    return { ...base, connected: true, lanes: streamCount, sentBytes, receivedBytes, ...rtt };
   }
 }
 
 /** A demand is a candidate for providers only if the incarnation of its node is known. */
-function tellsDemands({ demands, incarnation }: NamedPeer): boolean {
+function reportsDemands({ demands, incarnation }: NamedPeer): boolean {
   return demands !== undefined && incarnation !== undefined;
 }
 

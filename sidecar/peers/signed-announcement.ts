@@ -19,8 +19,8 @@ import { type AnnouncementRefusal, discoveryLimits } from "./discovery/index.ts"
 /** The version of SignedAnnouncement that is written and accepted. */
 export const announcementVersion = 1;
 
-const markBytes = 16;
-const nothing = new Uint8Array(0);
+const macBytes = 16;
+const noBytes = new Uint8Array(0);
 
 /** The key that signs and verifies the announcements of one namespace. */
 export interface AnnouncementKey {
@@ -31,7 +31,7 @@ export interface AnnouncementKey {
 }
 
 /** An announcement with a valid MAC, or the reason why it was refused. */
-export type OpenedAnnouncement =
+export type VerifiedAnnouncement =
   | { readonly ok: true; readonly announcement: Announcement }
   | { readonly ok: false; readonly reason: AnnouncementRefusal };
 
@@ -53,7 +53,7 @@ export function signAnnouncement(announcement: Announcement, key: AnnouncementKe
     create(SignedAnnouncementSchema, {
       version: announcementVersion,
       announcement: bytes,
-      mark: markOf(bytes, key),
+      mark: computeMac(bytes, key),
     }),
   );
 }
@@ -63,16 +63,16 @@ export function signAnnouncement(announcement: Announcement, key: AnnouncementKe
  * never throws. If the MAC is wrong, only the claimed origin is read: a packet of another cluster
  * has another key, and would otherwise be reported as a forgery.
  */
-export function openAnnouncement(bytes: Uint8Array, key: AnnouncementKey): OpenedAnnouncement {
+export function verifyAnnouncement(bytes: Uint8Array, key: AnnouncementKey): VerifiedAnnouncement {
   if (bytes.length > discoveryLimits.packetBytes) return refused("OVERSIZE");
   const signed = signedParts(bytes);
   if (signed === undefined) return refused("MALFORMED");
   if (signed.version !== announcementVersion) return refused("UNKNOWN_VERSION");
-  const isMarked =
-    signed.mark.length === markBytes &&
-    timingSafeEqual(signed.mark, markOf(signed.announcement, key));
-  const announcement = isMarked ? decodeAnnouncement(signed.announcement) : undefined;
-  const origin = isMarked ? announcement : originOf(signed.announcement);
+  const isAuthentic =
+    signed.mark.length === macBytes &&
+    timingSafeEqual(signed.mark, computeMac(signed.announcement, key));
+  const announcement = isAuthentic ? decodeAnnouncement(signed.announcement) : undefined;
+  const origin = isAuthentic ? announcement : originOf(signed.announcement);
   if (origin === undefined) return refused("MALFORMED");
   if (origin.clusterId !== key.clusterId) return refused("OTHER_CLUSTER");
   if (origin.namespace !== key.namespace) return refused("OTHER_NAMESPACE");
@@ -101,20 +101,20 @@ export function routeHash(namespace: string, request: string, response: string):
   return hash.digest().readBigUInt64LE(0);
 }
 
-function markOf(bytes: Uint8Array, key: AnnouncementKey): Uint8Array {
-  return createHmac("sha256", key.key).update(bytes).digest().subarray(0, markBytes);
+function computeMac(bytes: Uint8Array, key: AnnouncementKey): Uint8Array {
+  return createHmac("sha256", key.key).update(bytes).digest().subarray(0, macBytes);
 }
 
 function signedParts(
   bytes: Uint8Array,
 ): Pick<SignedAnnouncement, "version" | "announcement" | "mark"> | undefined {
-  const [version = 0, announcement = nothing, mark = nothing] = firstFields(bytes, 3) ?? [nothing];
-  const isOne = typeof version === "number" && typeof announcement === "object";
-  return isOne && typeof mark === "object" ? { version, announcement, mark } : undefined;
+  const [version = 0, announcement = noBytes, mark = noBytes] = firstFields(bytes, 3) ?? [noBytes];
+  const isWellFormed = typeof version === "number" && typeof announcement === "object";
+  return isWellFormed && typeof mark === "object" ? { version, announcement, mark } : undefined;
 }
 
 function originOf(announcement: Uint8Array): Origin | undefined {
-  const [clusterId = nothing, namespace = nothing] = firstFields(announcement, 2) ?? [0];
+  const [clusterId = noBytes, namespace = noBytes] = firstFields(announcement, 2) ?? [0];
   if (typeof clusterId === "number" || typeof namespace === "number") return undefined;
   const [cluster, name] = [clusterId, namespace].map((it) => Buffer.from(it).toString());
   return { clusterId: cluster ?? "", namespace: name ?? "" };
@@ -153,6 +153,6 @@ function decodeAnnouncement(bytes: Uint8Array): Announcement | undefined {
   }
 }
 
-function refused(reason: AnnouncementRefusal): OpenedAnnouncement {
+function refused(reason: AnnouncementRefusal): VerifiedAnnouncement {
   return { ok: false, reason };
 }

@@ -76,7 +76,7 @@ export class DiscoveryAgent implements ControlledNode {
         metrics: this.#metrics.register(multicastMetrics),
       },
       {
-        packet: (bytes) => this.#server?.heard(bytes),
+        packet: (bytes) => this.#server?.receiveFromNetwork(bytes),
         pathsChanged: () => undefined,
       },
     );

@@ -6,7 +6,7 @@ import {
   MulticastReachability,
   type Peer,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
-import type { AgentPlace } from "../peers/agent/index.ts";
+import type { AgentAddress } from "../peers/agent/index.ts";
 import type { NamedPeer } from "../peers/neighbourhood.ts";
 import {
   type NodeConfig,
@@ -36,7 +36,7 @@ export interface PodPlace {
   /** Whether to send and receive announcements by multicast. */
   readonly multicast: boolean;
   /** The host's discovery agent, which also carries announcements. @default none */
-  readonly discoveryAgent?: AgentPlace;
+  readonly discoveryAgent?: AgentAddress;
   /** The shared-memory folder, writable by the pod's group. @default no session tiers */
   readonly shmFolder?: string;
 }

@@ -1,6 +1,6 @@
 import type { NodeId } from "../../runtime/pure/ports.ts";
-import type { LinkId, LinkOwner, Links } from "../peers/links.ts";
-import type { KeptLinkComponents } from "../peers/named-links.ts";
+import type { ChannelId, ChannelHandler, Channels } from "../peers/channels.ts";
+import type { ReconnectingChannelComponents } from "../peers/named-channels.ts";
 
 /** The node on which each member runs now, by the member's name. */
 export type MemberNodes = ReadonlyMap<string, NodeId>;
@@ -9,13 +9,18 @@ export type MemberNodes = ReadonlyMap<string, NodeId>;
  * Channels to the members of a ring, addressed by name. A member keeps its name when it restarts on
  * another node.
  */
-export class MemberChannels implements Pick<Links, keyof KeptLinkComponents["links"]> {
-  readonly #channels: KeptLinkComponents["links"];
-  readonly #open = new Map<LinkId, { readonly nodeId: NodeId; readonly owner: LinkOwner }>();
+export class MemberChannels
+  implements Pick<Channels, keyof ReconnectingChannelComponents["channels"]>
+{
+  readonly #channels: ReconnectingChannelComponents["channels"];
+  readonly #open = new Map<
+    ChannelId,
+    { readonly nodeId: NodeId; readonly owner: ChannelHandler }
+  >();
   #nodes: MemberNodes;
 
-  constructor(links: KeptLinkComponents["links"], nodes: MemberNodes) {
-    this.#channels = links;
+  constructor(channels: ReconnectingChannelComponents["channels"], nodes: MemberNodes) {
+    this.#channels = channels;
     this.#nodes = nodes;
   }
 
@@ -31,7 +36,7 @@ export class MemberChannels implements Pick<Links, keyof KeptLinkComponents["lin
   }
 
   /** Returns undefined if the member is not running, or if no channel to its node can be opened. */
-  open(member: string, service: string, owner: LinkOwner): LinkId | undefined {
+  open(member: string, service: string, owner: ChannelHandler): ChannelId | undefined {
     const nodeId = this.#nodes.get(member);
     if (nodeId === undefined) return undefined;
     const channel = this.#channels.open(nodeId, service, {
@@ -47,15 +52,15 @@ export class MemberChannels implements Pick<Links, keyof KeptLinkComponents["lin
     return channel;
   }
 
-  send(channel: LinkId, message: Uint8Array): void {
+  send(channel: ChannelId, message: Uint8Array): void {
     this.#channels.send(channel, message);
   }
 
-  refuse(channel: LinkId, reason: string): void {
+  refuse(channel: ChannelId, reason: string): void {
     this.#channels.refuse(channel, reason);
   }
 
-  close(channel: LinkId): void {
+  close(channel: ChannelId): void {
     this.#open.delete(channel);
     this.#channels.close(channel);
   }

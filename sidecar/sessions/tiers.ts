@@ -120,7 +120,7 @@ export class Tiers implements SessionService {
     const host = new TierHost(tier, this.#components);
     if (!isShared(tier)) return { host, sessions: new PodSessions(host), shared: undefined };
     const { network, timers, logger, machineClock = realHostClock } = this.#components;
-    const components = { timers, logger, machineClock, links: network.neighbourhood.links };
+    const components = { timers, logger, machineClock, channels: network.neighbourhood.channels };
     const shared = new SharedTier(host, sharedOptionsOf(tier), components);
     return { host, sessions: shared, shared };
   }

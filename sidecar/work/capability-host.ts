@@ -15,7 +15,7 @@ import { decodeToProvider, encodeToDemand } from "./messages/work-messages.ts";
 import { validatePayload, type NodeContract } from "./contracts.ts";
 import type { BatchPump } from "../../runtime/batch-pump.ts";
 import { type HostComponents, workService, createHostPump } from "./host-components.ts";
-import type { LinkId, LinkOwner } from "../peers/links.ts";
+import type { ChannelId, ChannelHandler } from "../peers/channels.ts";
 import { PendingCalls, refusalOf, type NoReply } from "./pending-calls.ts";
 import { type PreparedCapability, isSamePrepared } from "./work-options.ts";
 
@@ -49,14 +49,14 @@ const maxEndedLeases = 1_000;
 /** The pool and the node each have their own id for a channel. */
 interface ChannelIds {
   readonly poolId: number;
-  readonly transportId: LinkId;
+  readonly transportId: ChannelId;
 }
 
 /**
  * Runs the pool engine of one Capability. It supplies the time, carries out the engine's effects on
  * channels, and returns the engine's replies to the application.
  */
-export class CapabilityHost implements LinkOwner {
+export class CapabilityHost implements ChannelHandler {
   readonly name: string;
   readonly #components: HostComponents;
   readonly #events: CapabilityHostEvents;
@@ -66,7 +66,7 @@ export class CapabilityHost implements LinkOwner {
   readonly #slabs = new SlabAllocator();
   readonly #calls = new PendingCalls<CapabilityReply>();
   readonly #byPoolId = new Map<number, ChannelIds>();
-  readonly #byTransportId = new Map<LinkId, ChannelIds>();
+  readonly #byTransportId = new Map<ChannelId, ChannelIds>();
   readonly #leaseListeners = new Map<string, Set<(reason: string) => void>>();
   /**
    * Why recent leases ended, for listeners that subscribe too late. The oldest entry is evicted.
@@ -176,7 +176,7 @@ export class CapabilityHost implements LinkOwner {
     return this.#pool.snapshot(this.#components.clock.nowMs());
   }
 
-  onMessage(channel: LinkId, message: Uint8Array): void {
+  onMessage(channel: ChannelId, message: Uint8Array): void {
     const ids = this.#byTransportId.get(channel);
     if (ids === undefined) {
       return;
@@ -189,7 +189,7 @@ export class CapabilityHost implements LinkOwner {
     }
   }
 
-  onLost(channel: LinkId): void {
+  onLost(channel: ChannelId): void {
     const ids = this.#forget(this.#byTransportId.get(channel));
     if (ids !== undefined) {
       this.#pump.handle({ type: "linkLost", link: ids.poolId });

@@ -38,7 +38,7 @@ import { validatePayload, type NodeContract } from "./contracts.ts";
 import { explanationViewOf } from "./explanation-view.ts";
 import { type HostComponents, createHostPump } from "./host-components.ts";
 import { demandViewOf, itemViewOf, type ClockReadings } from "./item-view.ts";
-import type { LinkId, LinkOwner } from "../peers/links.ts";
+import type { ChannelId, ChannelHandler } from "../peers/channels.ts";
 import { logLoss, logFailover, scheduleLossWarning, logLostBackup } from "./lost-items.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { type NoReply, PendingCalls, refusalOf } from "./pending-calls.ts";
@@ -67,7 +67,7 @@ export interface DemandHostEvents {
  * Runs the queue engine of one Demand. It supplies the time, carries out the engine's effects on
  * channels and disk, and returns the engine's replies to their callers.
  */
-export class DemandHost implements LinkOwner {
+export class DemandHost implements ChannelHandler {
   readonly name: string;
   readonly tickets: Tickets;
   readonly outcomes: OutcomeStreams;
@@ -250,13 +250,13 @@ export class DemandHost implements LinkOwner {
   }
 
   /** Accepts a channel. Its first message, a Hello, follows. */
-  channelOpened(channel: LinkId, peer: WorkPeer, rttMs: number | undefined): void {
+  channelOpened(channel: ChannelId, peer: WorkPeer, rttMs: number | undefined): void {
     const rtt = rttMs === undefined ? {} : { rttMs };
     this.backpressure.channelOpened(channel);
     this.#pump.later({ type: "linkOpened", link: channel, peer, ...rtt });
   }
 
-  onMessage(channel: LinkId, message: Uint8Array): void {
+  onMessage(channel: ChannelId, message: Uint8Array): void {
     const decoded = decodeToDemand(message, this.#slabs);
     if (!decoded.ok) {
       this.#components.channels.refuse(channel, decoded.reason);
@@ -271,7 +271,7 @@ export class DemandHost implements LinkOwner {
     this.onLost(channel, false);
   }
 
-  onLost(channel: LinkId, clean: boolean): void {
+  onLost(channel: ChannelId, clean: boolean): void {
     this.backpressure.channelClosed(channel);
     this.#pump.later({ type: "linkLost", link: channel, clean });
   }

@@ -4,8 +4,8 @@ import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Clock, Random } from "../../runtime/pure/ports.ts";
 import type { ItemTimes, Tickets } from "./engine/index.ts";
 import type { Logger, Timers, WallClock } from "../../runtime/index.ts";
-import { type Turns, realTurns } from "../peers/transport/index.ts";
-import type { Links } from "../peers/links.ts";
+import { type TickScheduler, realTickScheduler } from "../peers/transport/index.ts";
+import type { Channels } from "../peers/channels.ts";
 import { availableParallelism } from "node:os";
 import { type BatchEngine, BatchPump, type BatchPumpComponents } from "../../runtime/batch-pump.ts";
 
@@ -58,10 +58,10 @@ export interface HostComponents {
   readonly wallClock: WallClock;
   readonly timers: Timers;
   /** @default the ticks of Node's event loop */
-  readonly ticks?: Turns;
+  readonly ticks?: TickScheduler;
   /** The maximum number of inputs in one tick of an engine. @default 32, or 1,024 with one core */
   readonly maxInputsPerTick?: number;
-  readonly channels: Links;
+  readonly channels: Channels;
   /** If absent, memory never counts as low. */
   readonly memory?: MemoryAlarm;
   /** The memory for what peers have sent and this node has not passed on yet. */
@@ -91,7 +91,7 @@ export function createHostPump<Input, Effect>(
     clock,
     timers,
     channels,
-    ticks = realTurns,
+    ticks = realTickScheduler,
     maxInputsPerTick = defaultInputsPerTick,
   }: Pick<HostComponents, "clock" | "timers" | "channels" | "ticks" | "maxInputsPerTick">,
   handlers: Pick<BatchPumpComponents<Input, Effect>, "perform" | "onFailure" | "onRan">,
@@ -102,10 +102,10 @@ export function createHostPump<Input, Effect>(
     timers,
     maxInputs: maxInputsPerTick,
     afterTick: (callback) => {
-      ticks.afterTurn(callback);
+      ticks.afterTick(callback);
     },
     onWaiting: (waits) => {
-      channels.engineWaits(waits);
+      channels.setEngineBusy(waits);
     },
     flush: () => {
       channels.flush();

@@ -3,11 +3,11 @@ import { ToProviderSchema } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Logger } from "../../runtime/index.ts";
 import { decodeToDemand, encodeToProvider } from "./messages/work-messages.ts";
 import type { DemandHost } from "./demand-host.ts";
-import type { LinkId, LinkOwner, LinkPeer, Links } from "../peers/links.ts";
+import type { ChannelId, ChannelHandler, ChannelPeer, Channels } from "../peers/channels.ts";
 
 export interface IncomingChannelComponents {
   readonly demands: ReadonlyMap<string, DemandHost>;
-  readonly channels: Links;
+  readonly channels: Channels;
   readonly logger: Logger;
 }
 
@@ -15,27 +15,27 @@ export interface IncomingChannelComponents {
  * A channel that a peer's Capability has opened. Its first message names the Demand, to which all
  * messages are then forwarded.
  */
-export class IncomingChannel implements LinkOwner {
-  readonly #peer: LinkPeer;
+export class IncomingChannel implements ChannelHandler {
+  readonly #peer: ChannelPeer;
   readonly #components: IncomingChannelComponents;
   #demand: DemandHost | undefined;
 
-  constructor(channel: LinkId, peer: LinkPeer, components: IncomingChannelComponents) {
+  constructor(channel: ChannelId, peer: ChannelPeer, components: IncomingChannelComponents) {
     this.#peer = peer;
     this.#components = components;
     components.logger.debug({ peer: peer.nodeId, link: channel }, "a peer opens a link");
   }
 
-  onMessage(channel: LinkId, message: Uint8Array): void {
+  onMessage(channel: ChannelId, message: Uint8Array): void {
     this.#demand ??= this.#open(channel, message);
     this.#demand?.onMessage(channel, message);
   }
 
-  onLost(channel: LinkId, clean: boolean): void {
+  onLost(channel: ChannelId, clean: boolean): void {
     this.#demand?.onLost(channel, clean);
   }
 
-  #open(channel: LinkId, message: Uint8Array): DemandHost | undefined {
+  #open(channel: ChannelId, message: Uint8Array): DemandHost | undefined {
     const { channels, demands } = this.#components;
     const decoded = decodeToDemand(message);
     if (!decoded.ok || decoded.value.kind.case !== "hello") {
@@ -48,13 +48,13 @@ export class IncomingChannel implements LinkOwner {
       this.#refuse(channel, demand);
       return undefined;
     }
-    const { nodeId, incarnation, session } = this.#peer;
-    host.channelOpened(channel, { nodeId, incarnation }, session?.rttMs);
+    const { nodeId, incarnation, connection } = this.#peer;
+    host.channelOpened(channel, { nodeId, incarnation }, connection?.rttMs);
     return host;
   }
 
   /** The Demand no longer exists. The peer acted on an outdated announcement. */
-  #refuse(channel: LinkId, demand: string): void {
+  #refuse(channel: ChannelId, demand: string): void {
     const reason = `there is no demand ${demand.slice(0, 63)} here`;
     const message = create(ToProviderSchema, { kind: { case: "draining", value: { reason } } });
     this.#components.channels.send(channel, encodeToProvider(message));

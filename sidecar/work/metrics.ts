@@ -248,7 +248,7 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
       handles.slots.set({ capability: name }, slots);
     }
     handles.neighbours.set({}, node.neighbourhood.neighbours().length);
-    handles.sessions.set({}, node.neighbourhood.sessions().length);
+    handles.sessions.set({}, node.neighbourhood.connections().length);
   });
 }
 

@@ -9,7 +9,7 @@ import type { NodeId } from "../../runtime/pure/ports.ts";
 import { isOnlyAnnounced, type NeighbourInput } from "../peers/discovery/index.ts";
 import { type Candidate, type OtherPod, Tickets } from "./engine/index.ts";
 import type { WorkContract } from "../contract/work-contract.ts";
-import type { PeerSession } from "../peers/transport/ports.ts";
+import type { PeerConnection } from "../peers/transport/ports.ts";
 import { routeHash } from "../peers/signed-announcement.ts";
 import { Capabilities } from "./capabilities.ts";
 import type { CapabilityHost } from "./capability-host.ts";
@@ -17,14 +17,14 @@ import { ContractCache } from "./contracts.ts";
 import { Demands, type DemandsComponents } from "./demands.ts";
 import { type HostComponents, workService } from "./host-components.ts";
 import { IncomingChannel } from "./incoming-channel.ts";
-import type { LinkId, LinkOwner, LinkPeer } from "../peers/links.ts";
+import type { ChannelId, ChannelHandler, ChannelPeer } from "../peers/channels.ts";
 import {
   type NamedPeer,
   Neighbourhood,
   type NeighbourhoodComponents,
 } from "../peers/neighbourhood.ts";
 import { OutcomeWaiters } from "./outcome-streams.ts";
-import { type AnnouncingNode, writeSessionAnnouncement } from "../peers/session-announcement.ts";
+import { type AnnouncingNode, encodePeerAnnouncement } from "../peers/peer-announcement.ts";
 import { QueueSharing } from "./sharing/queue-sharing.ts";
 import { prepareWork } from "./work-options.ts";
 import type { WorkResources } from "./work-resource.ts";
@@ -91,12 +91,12 @@ export class Node {
       demandsChanged: () => {
         this.#scheduleCandidateUpdate();
       },
-      sessionUp: (connection) => {
+      connectionUp: (connection) => {
         this.#forEachPool((pool) => {
           reportConnection(pool, connection);
         });
       },
-      sessionDown: (nodeId) => {
+      connectionDown: (nodeId) => {
         this.#forEachPool((pool) => {
           pool.notify({ type: "sessionDown", nodeId });
         });
@@ -107,10 +107,10 @@ export class Node {
         });
       },
     });
-    this.neighbourhood.links.serve(workService, (channel, peer) => this.#accept(channel, peer));
+    this.neighbourhood.channels.serve(workService, (channel, peer) => this.#accept(channel, peer));
     const host: HostComponents = {
       ...components,
-      channels: this.neighbourhood.links,
+      channels: this.neighbourhood.channels,
       receiveBudget: components.transport.receiveBudget,
       tickets: new Tickets(components.self, randomBytes(16)),
     };
@@ -176,7 +176,7 @@ export class Node {
 
   /** Passes on an event from a discovery source. */
   notify(input: NeighbourInput): void {
-    this.neighbourhood.tell(input);
+    this.neighbourhood.report(input);
   }
 
   /**
@@ -208,10 +208,10 @@ export class Node {
     this.neighbourhood.close();
   }
 
-  #accept(channel: LinkId, peer: LinkPeer): LinkOwner {
+  #accept(channel: ChannelId, peer: ChannelPeer): ChannelHandler {
     return new IncomingChannel(channel, peer, {
       demands: this.demands.hosts,
-      channels: this.neighbourhood.links,
+      channels: this.neighbourhood.channels,
       logger: this.#components.logger,
     });
   }
@@ -219,7 +219,7 @@ export class Node {
   #initPool(pool: CapabilityHost): void {
     const { nodeId, incarnation } = this.#components.self;
     pool.notify({ type: "sessionUp", nodeId, incarnation });
-    for (const connection of this.neighbourhood.sessions()) {
+    for (const connection of this.neighbourhood.connections()) {
       reportConnection(pool, connection);
     }
     pool.notify({ type: "candidates", candidates: this.#candidatesFor(pool.contract.work) });
@@ -316,14 +316,14 @@ export class Node {
     this.#cancelAnnounce ??= this.#components.timers.after(announceDelayMs, () => {
       this.#cancelAnnounce = undefined;
       const demands = this.#ownDemands();
-      this.neighbourhood.announce(writeSessionAnnouncement(this.#components.self, demands));
+      this.neighbourhood.announce(encodePeerAnnouncement(this.#components.self, demands));
       this.#components.announceDemands(demands);
       this.#updateCandidates();
     });
   }
 
   #reportRoundTrips(): void {
-    for (const { peer, rttMs } of this.neighbourhood.sessions()) {
+    for (const { peer, rttMs } of this.neighbourhood.connections()) {
       if (rttMs !== undefined) {
         this.#reportRoundTrip(peer.nodeId, rttMs);
       }
@@ -389,7 +389,7 @@ export function createWorkService({ demands, capabilities, sharing }: Node): Wor
   };
 }
 
-function reportConnection(pool: CapabilityHost, { peer, rttMs }: PeerSession): void {
+function reportConnection(pool: CapabilityHost, { peer, rttMs }: PeerConnection): void {
   const { nodeId, incarnation } = peer;
   pool.notify({ type: "sessionUp", nodeId, incarnation });
   if (rttMs !== undefined) {

@@ -12,7 +12,7 @@
  * resends its unconfirmed results.
  */
 import type { ByteHolder } from "../../runtime/byte-budget.ts";
-import type { LinkId } from "../peers/links.ts";
+import type { ChannelId } from "../peers/channels.ts";
 import type { HostComponents } from "./host-components.ts";
 
 /** Smaller results and messages are limited by the number of items. */
@@ -27,7 +27,7 @@ export class WorkerBackpressure {
   readonly #components: Components;
   readonly #uncommittedBytes: () => number;
   readonly #memory: ByteHolder;
-  readonly #channels = new Set<LinkId>();
+  readonly #channels = new Set<ChannelId>();
   /** How many readers wait for each result. */
   readonly #readers = new Map<Uint8Array, number>();
   #unreadBytes = 0;
@@ -41,11 +41,11 @@ export class WorkerBackpressure {
     this.#memory = components.receiveBudget.open();
   }
 
-  channelOpened(channel: LinkId): void {
+  channelOpened(channel: ChannelId): void {
     this.#channels.add(channel);
   }
 
-  channelClosed(channel: LinkId): void {
+  channelClosed(channel: ChannelId): void {
     this.#channels.delete(channel);
   }
 

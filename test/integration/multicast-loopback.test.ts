@@ -55,9 +55,9 @@ async function shout(port: number, ...packets: Uint8Array[]): Promise<void> {
 describe("on loopback", () => {
   test("nodes know each other with address, port and demands", async () => {
     const port = randomPort();
-    const a = await started({ nodeId: "a", sessionPort: 7001, ...onLoopback(port) });
+    const a = await started({ nodeId: "a", peerPort: 7001, ...onLoopback(port) });
     a.announcements.setDemands([demand("thumbs")]);
-    const b = await started({ nodeId: "b", sessionPort: 7002, ...onLoopback(port) });
+    const b = await started({ nodeId: "b", peerPort: 7002, ...onLoopback(port) });
     await knows(a, "b");
     await knows(b, "a");
     expect(b.neighbours()).toMatchObject([
@@ -136,10 +136,10 @@ describe("on loopback", () => {
   test("a node that starts again is the same node in a newer incarnation", async () => {
     const port = randomPort();
     const a = await started({ nodeId: "a", ...onLoopback(port) });
-    const b = await started({ nodeId: "b", sessionPort: 7001, ...onLoopback(port) });
+    const b = await started({ nodeId: "b", peerPort: 7001, ...onLoopback(port) });
     await knows(a, "b");
     await b.stop();
-    await started({ nodeId: "b", incarnation: 2, sessionPort: 7002, ...onLoopback(port) });
+    await started({ nodeId: "b", incarnation: 2, peerPort: 7002, ...onLoopback(port) });
     await eventually(() => a.neighbours()[0]?.incarnation === 2);
     expect(a.neighbours()[0]?.endpoints).toEqual([{ host: "127.0.0.1", port: 7002 }]);
   });

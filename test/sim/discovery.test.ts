@@ -12,7 +12,7 @@ import {
 } from "../../sidecar/peers/discovery/index.ts";
 import {
   announcementKey,
-  openAnnouncement,
+  verifyAnnouncement,
   signAnnouncement,
 } from "../../sidecar/peers/signed-announcement.ts";
 import { announcedNode, demand } from "../support/announcements.ts";
@@ -133,7 +133,7 @@ class Network {
   }
 
   #deliver(to: SimNode, bytes: Uint8Array): void {
-    const opened = openAnnouncement(bytes, key);
+    const opened = verifyAnnouncement(bytes, key);
     if (!opened.ok) throw new Error(`refused: ${opened.reason}`);
     const receivedAtEpochMs = to.epochMs + this.nowMs;
     const { announcement } = opened;

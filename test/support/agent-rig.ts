@@ -20,7 +20,7 @@ import {
 } from "../../runtime/index.ts";
 import {
   announcementKey,
-  openAnnouncement,
+  verifyAnnouncement,
   signAnnouncement,
 } from "../../sidecar/peers/signed-announcement.ts";
 import { createTestCluster, type TestCluster } from "./certificates.ts";
@@ -101,7 +101,7 @@ export class AgentRig {
   /** An announcement of this node comes from the network. */
   heard(nodeId: string, { namespace = "test", clusterId = this.cluster.clusterId } = {}): void {
     const announcement = create(AnnouncementSchema, { clusterId, namespace, nodeId });
-    this.server.heard(signAnnouncement(announcement, keyOf(namespace)));
+    this.server.receiveFromNetwork(signAnnouncement(announcement, keyOf(namespace)));
   }
 
   /** Certificate, key and authority of a node. */
@@ -131,7 +131,7 @@ export class AgentRig {
     const metrics = createMetrics();
     let ups = 0;
     const connection = new AgentConnection(
-      { place: { host: "127.0.0.1", port: this.port }, security },
+      { address: { host: "127.0.0.1", port: this.port }, security },
       {
         clock: realClock,
         timers: realTimers,
@@ -141,7 +141,7 @@ export class AgentRig {
       },
       {
         packet: (bytes) => {
-          const opened = openAnnouncement(bytes, keyOf("test"));
+          const opened = verifyAnnouncement(bytes, keyOf("test"));
           packets.push(opened.ok ? opened.announcement.nodeId : Buffer.from(bytes).toString());
         },
         up: () => {

@@ -51,7 +51,7 @@ export function announcedNode(fields: Partial<AnnouncedNode> = {}): AnnouncedNod
     nodeId: "a",
     incarnation: 1,
     addresses: ["10.0.0.1"],
-    sessionPort: 7000,
+    peerPort: 7000,
     fingerprint: new Uint8Array(32).fill(0xab),
     ttlMs: 25_000,
     ...fields,

@@ -7,13 +7,13 @@ import { networkInterfaces } from "node:os";
 import {
   AgentConnection,
   agentMetrics,
-  type AgentPlace,
+  type AgentAddress,
   type AgentSecurity,
   AgentServer,
   agentServerMetrics,
 } from "../../sidecar/peers/agent/index.ts";
 import {
-  MulticastMeasure,
+  MulticastMeter,
   type NeighbourEffect,
   type NeighbourInput,
   NeighbourList,
@@ -35,7 +35,7 @@ import { announcementKey } from "../../sidecar/peers/signed-announcement.ts";
 export type DiscoveryProgramOptions =
   | {
       readonly type: "agent";
-      readonly place: AgentPlace;
+      readonly place: AgentAddress;
       readonly security: AgentSecurity;
     }
   | {
@@ -44,7 +44,7 @@ export type DiscoveryProgramOptions =
       /** Machine of this node and of the others. */
       readonly kubeNode: string;
       readonly kubeNodes: Readonly<Record<string, string>>;
-      readonly agent: AgentPlace | undefined;
+      readonly agent: AgentAddress | undefined;
       readonly security: AgentSecurity;
       readonly address: string;
       readonly periodMs: number;
@@ -80,7 +80,7 @@ async function runAgent({
   const member = new MulticastGroupMember(
     { loopback: false, group6: "" },
     { ...real, metrics: metrics.register(multicastMetrics) },
-    { packet: (bytes) => server.heard(bytes), pathsChanged: () => undefined },
+    { packet: (bytes) => server.receiveFromNetwork(bytes), pathsChanged: () => undefined },
   );
   const server = new AgentServer(security, {
     ...real,
@@ -107,14 +107,14 @@ async function runSidecar(
       key: announcementKey(new Uint8Array(32).fill(7), "test", "test"),
       nodeId,
       incarnation: 1,
-      sessionPort: 7_000,
+      peerPort: 7_000,
       fingerprint: new Uint8Array(32),
       advertiseAddresses: [address],
       periodMs,
     },
     {
       ...real,
-      tell: (input) => {
+      updateNeighbours: (input) => {
         pump.handle(input);
       },
     },
@@ -140,14 +140,14 @@ async function runSidecar(
     },
   });
   await member.start();
-  if (place !== undefined) addAgent(announcements, { place, security }, metrics);
+  if (place !== undefined) addAgent(announcements, { address: place, security }, metrics);
   announcements.start();
   watch(list, member, options);
 }
 
 function addAgent(
   announcements: Announcements,
-  agent: { readonly place: AgentPlace; readonly security: AgentSecurity },
+  agent: { readonly address: AgentAddress; readonly security: AgentSecurity },
   metrics: ReturnType<typeof createMetrics>,
 ): void {
   const connection = new AgentConnection(
@@ -180,11 +180,11 @@ function watch(
   member: MulticastGroupMember,
   { kubeNode, kubeNodes, periodMs }: Extract<DiscoveryProgramOptions, { type: "sidecar" }>,
 ): void {
-  const measure = new MulticastMeasure(3 * periodMs);
+  const measure = new MulticastMeter(3 * periodMs);
   let last = "";
   const look = (): void => {
     const neighbours = list.neighbours();
-    const reach = measure.look(
+    const reach = measure.measure(
       {
         neighbours,
         ownKubeNode: kubeNode,

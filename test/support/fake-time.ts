@@ -1,5 +1,5 @@
 import type { Timers } from "../../runtime/index.ts";
-import type { Turns } from "../../sidecar/peers/transport/index.ts";
+import type { TickScheduler } from "../../sidecar/peers/transport/index.ts";
 import { FakeClock } from "./fake-clock.ts";
 
 interface FakeTimer {
@@ -9,7 +9,7 @@ interface FakeTimer {
 }
 
 /** Clock, timers and turns of a test: nothing happens unless time is let pass. */
-export class FakeTime extends FakeClock implements Timers, Turns {
+export class FakeTime extends FakeClock implements Timers, TickScheduler {
   #timers: FakeTimer[] = [];
   #turns: (() => void)[] = [];
   #order = 0;
@@ -28,11 +28,11 @@ export class FakeTime extends FakeClock implements Timers, Turns {
     };
   }
 
-  afterTurn(callback: () => void): void {
+  afterTick(callback: () => void): void {
     queueMicrotask(callback);
   }
 
-  atEnd(callback: () => void): void {
+  atTickEnd(callback: () => void): void {
     this.#turns.push(callback);
   }
 

@@ -1,5 +1,5 @@
-/** The network of a node that has no neighbours: its links lead to itself. */
-import { Links } from "../../sidecar/peers/links.ts";
+/** The network of a node that has no neighbours: its channels lead to itself. */
+import { Channels } from "../../sidecar/peers/channels.ts";
 import type { SharingNetwork } from "../../sidecar/sessions/sharing/reliefs.ts";
 import {
   type Logger,
@@ -20,8 +20,8 @@ export function loneNetwork(
   const ignore = (): void => undefined;
   const clock = realClock;
   const events = { announcement: ignore, ready: ignore };
-  const links = new Links(self, events, { timers, logger });
-  const neighbourhood = { links, want: ignore };
+  const channels = new Channels(self, events, { timers, logger });
+  const neighbourhood = { channels, want: ignore };
   return {
     ...self,
     stateFolder,

@@ -66,7 +66,7 @@ export function createMulticastRig(
   const announcements = new Announcements(
     {
       incarnation: 1,
-      sessionPort: 7000,
+      peerPort: 7000,
       fingerprint: new Uint8Array(32),
       advertiseAddresses: [],
       periodMs: multicast.periodMs ?? 5_000,
@@ -78,7 +78,7 @@ export function createMulticastRig(
       ...components,
       wallClock: realWallClock,
       random: realRandom,
-      tell: (input) => {
+      updateNeighbours: (input) => {
         pump.handle(input);
       },
     },

@@ -11,7 +11,7 @@ import type { QueueStore } from "../../sidecar/work/host-components.ts";
 import { Node } from "../../sidecar/work/node.ts";
 import type { QueueRoster, WorkResources } from "../../sidecar/work/work-resource.ts";
 import { type Logger, silentLogger } from "../../runtime/index.ts";
-import { CarrierTransport, MemoryNetwork } from "../../sidecar/peers/transport/index.ts";
+import { ConnectionManager, MemoryNetwork } from "../../sidecar/peers/transport/index.ts";
 import { compileProto } from "./compile-proto.ts";
 import { settingsOf } from "./engine-options.ts";
 import { FakeTime } from "./fake-time.ts";
@@ -147,13 +147,13 @@ export function knowEachOther(...nodes: readonly ClusterNode[]): void {
 export class NodeCluster {
   readonly time = new FakeTime();
   /** How long certificates are good from each connection on. */
-  certificatesLastMs = Infinity;
+  certificateTtlMs = Infinity;
   /** From one node to another. Real times are no whole numbers either. */
   delayMs = 1.3;
   readonly network = new MemoryNetwork({
     timers: this.time,
     delayMs: () => this.delayMs,
-    certificateLastsMs: () => this.certificatesLastMs,
+    certificateTtlMs: () => this.certificateTtlMs,
   });
   readonly random = new SeededRandom(1);
   /** What nodes were told of contracts that do not fit, in order. */
@@ -167,8 +167,8 @@ export class NodeCluster {
     const { time, random, network } = this;
     const { logger = silentLogger, endsRemoved = false, openStore } = spec;
     const components = { clock: time, timers: time, random, logger };
-    const transport = new CarrierTransport(
-      { ...components, turns: time, factory: network.factoryOf(self) },
+    const transport = new ConnectionManager(
+      { ...components, ticks: time, factory: network.factoryOf(self) },
       { local: self },
     );
     await transport.listen({ host: nodeId, port });

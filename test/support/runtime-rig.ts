@@ -62,7 +62,7 @@ export function runtimeRig(seed = 1): RuntimeRig {
     wallClock: { nowEpochMs: () => wall.epochMs + time.nowMs() },
     random: new SeededRandom(seed),
     timers: time,
-    immediate: (callback: () => void) => time.afterTurn(callback),
+    immediate: (callback: () => void) => time.afterTick(callback),
     log: { info: line, warn: line, error: line },
   };
   const client = (server: FakeApiServer): ApiClient =>

@@ -5,7 +5,7 @@
 import { dirname, join } from "node:path";
 import { onTestFinished, vi } from "vitest";
 import { silentLogger, Health } from "../../runtime/index.ts";
-import type { Links } from "../../sidecar/peers/links.ts";
+import type { Channels } from "../../sidecar/peers/channels.ts";
 import type { TierSessions } from "../../sidecar/sessions/session-service.ts";
 import { Tiers } from "../../sidecar/sessions/tiers.ts";
 import type { SharedTierResource, Sharing } from "../../sidecar/sessions/tier-state.ts";
@@ -146,8 +146,8 @@ export class SharedSessionsRig {
     return pod;
   }
 
-  linksOf(nodeId: string): Links {
-    return this.#podOf(nodeId).node.node.neighbourhood.links;
+  linksOf(nodeId: string): Channels {
+    return this.#podOf(nodeId).node.node.neighbourhood.channels;
   }
 
   /** Sessions as a pod has them. */

@@ -145,7 +145,7 @@ ${wordTable("sidecar/sdk/sdk-error.ts", "SdkErrorCode")}
 
 You see these codes in logs, in \`GET /v1/peers\` and in metrics.
 
-${wordTable("sidecar/peers/transport/frames/close-code.ts", "sessionCloseCodes")}
+${wordTable("sidecar/peers/transport/frames/close-code.ts", "closeCodes")}
 
 ## Why a queue refuses a provider
 

@@ -1,10 +1,14 @@
 import { connect, type TLSSocket } from "node:tls";
-import { AgentLink, type AgentLinkEffect, type AgentLinkInput } from "../discovery/index.ts";
+import {
+  AgentReconnector,
+  type ReconnectorEffect,
+  type ReconnectorInput,
+} from "../discovery/index.ts";
 import { assertNever, type Clock, type Random } from "../../../runtime/pure/ports.ts";
 import { discoveryAgentRole, serverNameOfRole } from "../../../runtime/certificate-name.ts";
 import { EnginePump } from "../../../runtime/engine-pump.ts";
 import type { Handles, Logger, Timers } from "../../../runtime/index.ts";
-import { type AgentSecurity, atCertificateEnd, peerOf, tlsOptionsOf } from "./agent-security.ts";
+import { type AgentSecurity, onCertificateExpiry, peerOf, tlsOptionsOf } from "./agent-security.ts";
 import { agentLimits } from "./limits.ts";
 import type { agentMetrics } from "./metrics.ts";
 import { packetFrame, PacketReader } from "./packet-frames.ts";
@@ -12,7 +16,7 @@ import { packetFrame, PacketReader } from "./packet-frames.ts";
 export type { AgentSecurity } from "./agent-security.ts";
 import { destroyOnError } from "../../../runtime/destroy-on-error.ts";
 
-export interface AgentPlace {
+export interface AgentAddress {
   /** An IP address or a host name. In a pod, it is status.hostIP. */
   readonly host: string;
   readonly port: number;
@@ -38,27 +42,27 @@ export interface AgentConnectionEvents {
  * This class owns the socket, and `AgentReconnector` makes the decisions.
  */
 export class AgentConnection {
-  readonly #place: AgentPlace;
+  readonly #address: AgentAddress;
   readonly #components: AgentConnectionComponents;
   readonly #events: AgentConnectionEvents;
-  readonly #link: AgentLink;
-  readonly #pump: EnginePump<AgentLinkInput, AgentLinkEffect>;
+  readonly #reconnector: AgentReconnector;
+  readonly #pump: EnginePump<ReconnectorInput, ReconnectorEffect>;
   #security: AgentSecurity;
   #socket: TLSSocket | undefined;
   /** The last reason that was logged, so that retries do not repeat it. */
-  #told = "";
+  #loggedReason = "";
 
   constructor(
-    { place, security }: { readonly place: AgentPlace; readonly security: AgentSecurity },
+    { address, security }: { readonly address: AgentAddress; readonly security: AgentSecurity },
     components: AgentConnectionComponents,
     events: AgentConnectionEvents,
   ) {
-    this.#place = place;
+    this.#address = address;
     this.#security = security;
     this.#components = components;
     this.#events = events;
-    this.#link = new AgentLink(components.random);
-    this.#pump = new EnginePump(this.#link, {
+    this.#reconnector = new AgentReconnector(components.random);
+    this.#pump = new EnginePump(this.#reconnector, {
       clock: components.clock,
       timers: components.timers,
       perform: (effect) => {
@@ -75,8 +79,8 @@ export class AgentConnection {
   /** Sends a packet. Like UDP, it is dropped if the agent is unavailable or reads too slowly. */
   send(packet: Uint8Array): void {
     const socket = this.#socket;
-    if (socket === undefined || !this.#link.isOpen) return;
-    if (socket.writableLength > agentLimits.waitingBytes) return;
+    if (socket === undefined || !this.#reconnector.isOpen) return;
+    if (socket.writableLength > agentLimits.bufferedBytes) return;
     socket.write(packetFrame(packet));
     this.#components.metrics.packetsSent.inc({});
   }
@@ -92,7 +96,7 @@ export class AgentConnection {
     this.#pump.close();
   }
 
-  #perform(effect: AgentLinkEffect): void {
+  #perform(effect: ReconnectorEffect): void {
     switch (effect.type) {
       case "connect":
         this.#connect();
@@ -110,7 +114,7 @@ export class AgentConnection {
   }
 
   #connect(): void {
-    const { host, port } = this.#place;
+    const { host, port } = this.#address;
     const socket = connect({
       host,
       port,
@@ -140,7 +144,7 @@ export class AgentConnection {
       socket.destroy(new Error(`the agent does not belong to cluster ${clusterId}`));
       return;
     }
-    atCertificateEnd({ peer, socket, timers: this.#components.timers }, () => {
+    onCertificateExpiry({ peer, socket, timers: this.#components.timers }, () => {
       socket.destroy(new Error("the agent's certificate has expired"));
     });
     const reader = new PacketReader({
@@ -148,51 +152,51 @@ export class AgentConnection {
         this.#components.metrics.packetsReceived.inc({});
         this.#events.packet(bytes);
       },
-      signOfLife: () => undefined,
+      heartbeat: () => undefined,
     });
     socket.setNoDelay(true);
     socket.on("data", (chunk: Buffer) => {
       if (this.#socket !== socket) return;
       this.#pump.handle({ type: "heard" });
-      const breach = reader.push(chunk);
-      if (breach !== undefined) socket.destroy(new Error(breach));
+      const violation = reader.push(chunk);
+      if (violation !== undefined) socket.destroy(new Error(violation));
     });
     this.#components.metrics.connections.inc({ result: "opened" });
-    this.#told = "";
-    this.#components.logger.info({ ...this.#place }, "connected to the discovery agent");
+    this.#loggedReason = "";
+    this.#components.logger.info({ ...this.#address }, "connected to the discovery agent");
     this.#pump.handle({ type: "opened" });
   }
 
-  #close(reason: Extract<AgentLinkEffect, { type: "close" }>["reason"]): void {
+  #close(reason: Extract<ReconnectorEffect, { type: "close" }>["reason"]): void {
     const socket = this.#socket;
     this.#socket = undefined;
     this.#components.metrics.connected.set({}, 0);
     if (socket === undefined) return;
     if (reason === "STOPPED" && !socket.connecting) {
       // Let the goodbye go out, but do not wait long for an agent that does not read.
-      this.#components.timers.after(endMs, () => socket.destroy());
+      this.#components.timers.after(closeGraceMs, () => socket.destroy());
       socket.end(() => socket.destroy());
       return;
     }
     socket.destroy();
-    this.#tell(reason === "SILENT" ? "it stopped answering" : "it did not answer in time");
+    this.#reportLoss(reason === "SILENT" ? "it stopped answering" : "it did not answer in time");
   }
 
   #lost(reason: string): void {
     this.#socket = undefined;
     this.#components.metrics.connected.set({}, 0);
-    this.#tell(reason);
+    this.#reportLoss(reason);
     this.#pump.handle({ type: "ended" });
   }
 
-  #tell(reason: string): void {
+  #reportLoss(reason: string): void {
     this.#components.metrics.connections.inc({ result: "lost" });
-    if (reason === this.#told) return;
-    this.#told = reason;
-    const fields = { ...this.#place, reason };
+    if (reason === this.#loggedReason) return;
+    this.#loggedReason = reason;
+    const fields = { ...this.#address, reason };
     this.#components.logger.warn(fields, "not connected to the discovery agent");
   }
 }
 
 /** How long the goodbye may take to be written. */
-const endMs = 500;
+const closeGraceMs = 500;

@@ -64,22 +64,22 @@ export function peerOf(socket: TLSSocket): AgentPeer | undefined {
 }
 
 /** Calls back when the certificate of the other side expires, unless the socket closes first. */
-export function atCertificateEnd(
+export function onCertificateExpiry(
   connection: {
     readonly peer: AgentPeer;
     readonly socket: TLSSocket;
     readonly timers: Timers;
   },
-  onEnd: () => void,
+  onExpiry: () => void,
 ): void {
   const { peer, socket, timers } = connection;
-  const look = (): void => {
+  const check = (): void => {
     const leftMs = peer.notAfterMs - realWallClock.nowEpochMs();
-    if (leftMs <= 0) onEnd();
+    if (leftMs <= 0) onExpiry();
     // Timers shorten very long delays, so check again when the timer fires.
-    else cancel = timers.after(leftMs, look);
+    else cancel = timers.after(leftMs, check);
   };
-  let cancel = timers.after(0, look);
+  let cancel = timers.after(0, check);
   socket.once("close", () => {
     cancel();
   });

@@ -10,14 +10,14 @@ import { announcedOrigin } from "../signed-announcement.ts";
 import { AgentError } from "./agent-error.ts";
 import {
   type AgentSecurity,
-  atCertificateEnd,
+  onCertificateExpiry,
   checkSecurity,
   peerOf,
   tlsOptionsOf,
 } from "./agent-security.ts";
 import { agentLimits } from "./limits.ts";
 import type { agentServerMetrics } from "./metrics.ts";
-import { packetFrame, PacketReader, signOfLifeFrame } from "./packet-frames.ts";
+import { packetFrame, PacketReader, heartbeatFrame } from "./packet-frames.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 
 export interface AgentServerComponents {
@@ -70,7 +70,7 @@ export class AgentServer {
       handshakeTimeout: agentLimits.handshakeTimeoutMs,
     });
     this.#sockets = guardListener(this.#server, {
-      max: agentLimits.unprovenSockets,
+      max: agentLimits.unauthenticatedSockets,
       onEvict: () => {
         components.metrics.refused.inc({ reason: "TOO_MANY_SOCKETS" });
       },
@@ -84,13 +84,16 @@ export class AgentServer {
   }
 
   /** @returns the bound address. @throws {AgentError} `LISTEN_FAILED`. */
-  async listen(place: { readonly host: string; readonly port: number }): Promise<AddressInfo> {
+  async listen(bindAddress: {
+    readonly host: string;
+    readonly port: number;
+  }): Promise<AddressInfo> {
     try {
-      this.#server.listen(place.port, place.host);
+      this.#server.listen(bindAddress.port, bindAddress.host);
       await once(this.#server, "listening");
     } catch (cause) {
       const reason = errorMessage(cause);
-      const where = `${place.host} port ${String(place.port)}`;
+      const where = `${bindAddress.host} port ${String(bindAddress.port)}`;
       throw new AgentError("LISTEN_FAILED", `the agent cannot listen on ${where}: ${reason}`, {
         cause,
       });
@@ -106,7 +109,7 @@ export class AgentServer {
   }
 
   /** Passes a packet from the network to the sidecars of its namespace. */
-  heard(bytes: Uint8Array): void {
+  receiveFromNetwork(bytes: Uint8Array): void {
     this.#components.metrics.packets.inc({ from: "network" });
     const origin = announcedOrigin(bytes);
     if (origin?.clusterId !== this.#security.clusterId) return;
@@ -146,8 +149,8 @@ export class AgentServer {
     const id = this.#lastId;
     this.#connections.set(id, { socket, nodeId: peer.nodeId, isPaused: false });
     this.#read(id, socket);
-    atCertificateEnd({ peer, socket, timers: this.#components.timers }, () => {
-      this.#end(id, "CERTIFICATE_ENDED");
+    onCertificateExpiry({ peer, socket, timers: this.#components.timers }, () => {
+      this.#disconnect(id, "CERTIFICATE_ENDED");
     });
     const { nodeId, namespace } = peer;
     this.#components.logger.debug({ peer: nodeId, namespace }, "a sidecar is connected");
@@ -161,14 +164,14 @@ export class AgentServer {
         this.#components.metrics.packets.inc({ from: "sidecar" });
         this.#pump.handle({ type: "packet", connection: id, bytes });
       },
-      signOfLife: () => undefined,
+      heartbeat: () => undefined,
     });
     socket.setNoDelay(true);
     socket.on("data", (chunk: Buffer) => {
-      if (reader.push(chunk) !== undefined) this.#end(id, "MALFORMED");
+      if (reader.push(chunk) !== undefined) this.#disconnect(id, "MALFORMED");
     });
     socket.on("close", () => {
-      this.#forget(id);
+      this.#remove(id);
     });
   }
 
@@ -181,14 +184,14 @@ export class AgentServer {
       case "deliver":
         this.#write(effect.connections, packetFrame(effect.bytes));
         break;
-      case "signOfLife":
-        this.#write(effect.connections, signOfLifeFrame());
+      case "heartbeat":
+        this.#write(effect.connections, heartbeatFrame());
         break;
       case "pause":
         this.#pause(effect.connection, effect.forMs);
         break;
-      case "cut":
-        this.#end(effect.connection, effect.reason);
+      case "disconnect":
+        this.#disconnect(effect.connection, effect.reason);
         break;
       case "dropped":
         metrics.dropped.inc({ from: effect.from });
@@ -202,7 +205,7 @@ export class AgentServer {
     for (const id of ids) {
       const socket = this.#connections.get(id)?.socket;
       if (socket === undefined) continue;
-      if (socket.writableLength > agentLimits.waitingBytes) this.#end(id, "SLOW_READER");
+      if (socket.writableLength > agentLimits.bufferedBytes) this.#disconnect(id, "SLOW_READER");
       else socket.write(frame);
     }
   }
@@ -218,17 +221,17 @@ export class AgentServer {
     });
   }
 
-  #end(id: ConnectionId, reason: string): void {
+  #disconnect(id: ConnectionId, reason: string): void {
     const connection = this.#connections.get(id);
     if (connection === undefined) return;
     this.#components.metrics.cut.inc({ reason });
     this.#components.logger.info({ peer: connection.nodeId, reason }, "disconnected a sidecar");
-    this.#forget(id);
+    this.#remove(id);
     this.#sockets.close(connection.socket);
     connection.socket.destroy();
   }
 
-  #forget(id: ConnectionId): void {
+  #remove(id: ConnectionId): void {
     if (!this.#connections.delete(id)) return;
     this.#components.metrics.sidecars.set({}, this.#connections.size);
     this.#pump.handle({ type: "closed", connection: id });

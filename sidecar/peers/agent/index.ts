@@ -8,7 +8,7 @@
 export {
   AgentConnection,
   type AgentConnectionEvents,
-  type AgentPlace,
+  type AgentAddress,
   type AgentSecurity,
 } from "./agent-connection.ts";
 export { AgentError, type AgentErrorCode } from "./agent-error.ts";

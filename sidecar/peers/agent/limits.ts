@@ -1,10 +1,10 @@
 /** The limits of connections between sidecars and their agent, listed in docs/limits.md. */
 export const agentLimits = {
   /** The number of connections that are not authenticated yet. */
-  unprovenSockets: 512,
+  unauthenticatedSockets: 512,
   handshakeTimeoutMs: 5_000,
   /**
    * With more than this buffered, the agent disconnects the reader, and a sidecar drops packets.
    */
-  waitingBytes: 256 * 1_024,
+  bufferedBytes: 256 * 1_024,
 } as const;

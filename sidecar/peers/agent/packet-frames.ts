@@ -11,13 +11,13 @@ import { frameType, lengthBytes, writeU32 } from "../transport/frames/frame.ts";
 import { FrameDecoder } from "../transport/frames/frame-decoder.ts";
 
 /** The type and the channel. */
-const headBytes = 2;
-const maxFrameBytes = headBytes + discoveryLimits.packetBytes;
+const headerBytes = 2;
+const maxFrameBytes = headerBytes + discoveryLimits.packetBytes;
 
 export interface PacketReaderEvents {
   /** @param bytes A copy, which the receiver may retain. */
   readonly packet: (bytes: Uint8Array) => void;
-  readonly signOfLife: () => void;
+  readonly heartbeat: () => void;
 }
 
 /** Splits a byte stream into packets. */
@@ -29,7 +29,7 @@ export class PacketReader {
       sink: {
         onFrame: (type, _channel, body) => {
           if (type === frameType.message) events.packet(body.slice());
-          else if (type === frameType.ping) events.signOfLife();
+          else if (type === frameType.ping) events.heartbeat();
           return true;
         },
       },
@@ -50,14 +50,14 @@ export function packetFrame(bytes: Uint8Array): Uint8Array {
   return frame(frameType.message, bytes);
 }
 
-export function signOfLifeFrame(): Uint8Array {
+export function heartbeatFrame(): Uint8Array {
   return frame(frameType.ping, new Uint8Array(0));
 }
 
 function frame(type: number, body: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(lengthBytes + headBytes + body.length);
-  writeU32(bytes, 0, headBytes + body.length);
+  const bytes = new Uint8Array(lengthBytes + headerBytes + body.length);
+  writeU32(bytes, 0, headerBytes + body.length);
   bytes[lengthBytes] = type;
-  bytes.set(body, lengthBytes + headBytes);
+  bytes.set(body, lengthBytes + headerBytes);
   return bytes;
 }

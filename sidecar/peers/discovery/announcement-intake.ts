@@ -33,9 +33,9 @@ interface Sender {
   readonly incarnation: Incarnation;
   readonly window: ReplayWindow;
   /** The sequence number of the first packet of the newest round. */
-  roundFirst: number;
+  roundFirstSequence: number;
   /** The indexes of the packets of that round that have arrived. */
-  roundParts: Set<number>;
+  roundPacketIndexes: Set<number>;
   /** The keys of the accepted demands in those packets. */
   roundDemands: Set<string>;
   demands: Map<string, DemandSummary>;
@@ -62,9 +62,9 @@ export class AnnouncementIntake {
   }
 
   /** Validates one packet. The checks run in the order of `announcementRefusals`. */
-  take(received: ReceivedAnnouncement, nowMs: number): IntakeResult {
+  receive(received: ReceivedAnnouncement, nowMs: number): IntakeResult {
     const { announcement } = received;
-    if (!isWithinBounds(announcement)) return refused("MALFORMED");
+    if (!isWithinLimits(announcement)) return refused("MALFORMED");
     const incarnation = Number(announcement.incarnation);
     if (announcement.nodeId === this.#nodeId) {
       return incarnation === this.#incarnation ? { type: "own" } : refused("OWN_NODE_ID");
@@ -81,7 +81,7 @@ export class AnnouncementIntake {
       if (typeof admitted === "string") return refused(admitted);
       sender = admitted;
     }
-    const seen = sender.window.take(Number(announcement.sequence));
+    const seen = sender.window.accept(Number(announcement.sequence));
     if (seen !== "new") return refused(seen === "duplicate" ? "DUPLICATE" : "REPLAYED");
     this.#senders.set(announcement.nodeId, sender);
     sender.heardAtMs = nowMs;
@@ -99,9 +99,9 @@ export class AnnouncementIntake {
   /** Forgets senders whose recorded packets would fail the clock check anyway. */
   sweep(nowMs: number): void {
     for (const [nodeId, sender] of this.#senders) {
-      const keptMs = 2 * this.#replayWindowMs + sender.ttlMs;
+      const retentionMs = 2 * this.#replayWindowMs + sender.ttlMs;
       if (sender.heardAtMs === -Infinity) sender.heardAtMs = nowMs - sender.ttlMs - 1;
-      if (nowMs - sender.heardAtMs > keptMs) this.#senders.delete(nodeId);
+      if (nowMs - sender.heardAtMs > retentionMs) this.#senders.delete(nodeId);
     }
   }
 
@@ -120,8 +120,8 @@ export class AnnouncementIntake {
     return {
       incarnation,
       window: new ReplayWindow(),
-      roundFirst: -1,
-      roundParts: new Set(),
+      roundFirstSequence: -1,
+      roundPacketIndexes: new Set(),
       roundDemands: new Set(),
       demands: new Map(),
       heardAtMs: nowMs,
@@ -141,10 +141,10 @@ function refused(reason: AnnouncementRefusal): IntakeResult {
 function mergeRound(sender: Sender, announcement: Announcement): void {
   const first = Number(announcement.sequence) - announcement.packetIndex;
   // A late packet of an older round would restore outdated counts or demands.
-  if (first < sender.roundFirst) return;
-  if (first > sender.roundFirst) {
-    sender.roundFirst = first;
-    sender.roundParts = new Set();
+  if (first < sender.roundFirstSequence) return;
+  if (first > sender.roundFirstSequence) {
+    sender.roundFirstSequence = first;
+    sender.roundPacketIndexes = new Set();
     sender.roundDemands = new Set();
   }
   for (const demand of announcement.demands) {
@@ -153,8 +153,8 @@ function mergeRound(sender: Sender, announcement: Announcement): void {
     sender.demands.set(key, demand);
     sender.roundDemands.add(key);
   }
-  sender.roundParts.add(announcement.packetIndex);
-  if (sender.roundParts.size !== announcement.packetCount) return;
+  sender.roundPacketIndexes.add(announcement.packetIndex);
+  if (sender.roundPacketIndexes.size !== announcement.packetCount) return;
   for (const key of sender.demands.keys()) {
     if (!sender.roundDemands.has(key)) sender.demands.delete(key);
   }
@@ -180,17 +180,17 @@ function sightingOf(received: ReceivedAnnouncement, incarnation: Incarnation, se
 function endpointsOf(announcement: Announcement, fromAddress: string): Endpoint[] {
   const { addresses, sessionPort: port } = announcement;
   if (addresses.length === 0) return [{ host: fromAddress, port }];
-  const heardFirst = addresses.toSorted(
+  const sourceFirst = addresses.toSorted(
     (a, b) => Number(b === fromAddress) - Number(a === fromAddress),
   );
-  return [...new Set(heardFirst)].map((host) => ({ host, port }));
+  return [...new Set(sourceFirst)].map((host) => ({ host, port }));
 }
 
 const addressPattern = /^[-A-Za-z0-9.:%_]+$/;
 const namePattern = /^[-A-Za-z0-9.]+$/;
 
 /** The MAC does not prove that the content is valid: another version may have other limits. */
-function isWithinBounds(a: Announcement): boolean {
+function isWithinLimits(a: Announcement): boolean {
   const limits = discoveryLimits;
   const portOk = a.sessionPort <= 65_535 && (a.goodbye || a.sessionPort > 0);
   return (

@@ -18,7 +18,7 @@ export interface AnnouncedNode {
   readonly nodeId: string;
   readonly incarnation: number;
   readonly addresses: readonly string[];
-  readonly sessionPort: number;
+  readonly peerPort: number;
   /** SHA-256 of the leaf certificate, 32 bytes. Empty if there is none. */
   readonly fingerprint: Uint8Array;
   readonly ttlMs: number;
@@ -29,7 +29,7 @@ const envelopeBytes = 2 + 3 + 18;
 /**
  * The maximum size of the fields that are set later: sequence, send time, packet index and count.
  */
-const laterBytes = 11 + 11 + 3 + 3;
+const lateFieldBytes = 11 + 11 + 3 + 3;
 
 /**
  * Builds the packets of one round. `sentAtMs` stays 0 until a packet is signed.
@@ -41,7 +41,7 @@ export function makePackets(
   demands: readonly DemandSummary[],
   firstSequence: number,
 ): Announcement[] {
-  const parts = splitDemands(demands, demandRoomBytes(node));
+  const parts = splitDemands(demands, demandCapacityBytes(node));
   return parts.map((part, i) =>
     create(AnnouncementSchema, {
       ...fixedPart(node),
@@ -70,31 +70,31 @@ function fixedPart(node: AnnouncedNode) {
     nodeId: node.nodeId,
     incarnation: BigInt(node.incarnation),
     addresses: node.addresses.slice(0, discoveryLimits.addressesPerNode),
-    sessionPort: node.sessionPort,
+    sessionPort: node.peerPort,
     certificateFingerprint: node.fingerprint,
     ttlMs: node.ttlMs,
   };
 }
 
-function demandRoomBytes(node: AnnouncedNode): number {
+function demandCapacityBytes(node: AnnouncedNode): number {
   const fixed = toBinary(AnnouncementSchema, create(AnnouncementSchema, fixedPart(node)));
-  return discoveryLimits.packetBytes - envelopeBytes - laterBytes - fixed.length;
+  return discoveryLimits.packetBytes - envelopeBytes - lateFieldBytes - fixed.length;
 }
 
-function splitDemands(demands: readonly DemandSummary[], roomBytes: number): DemandSummary[][] {
+function splitDemands(demands: readonly DemandSummary[], capacityBytes: number): DemandSummary[][] {
   let part: DemandSummary[] = [];
   const parts = [part];
-  let leftBytes = roomBytes;
+  let leftBytes = capacityBytes;
   for (const demand of demands.slice(0, discoveryLimits.demandsPerNode)) {
     const body = toBinary(DemandSummarySchema, demand).length;
     // Tag, length and body. A summary is normally shorter than 128 bytes.
     const sizeBytes = 1 + (body < 128 ? 1 : 2) + body;
-    if (sizeBytes > roomBytes) continue;
+    if (sizeBytes > capacityBytes) continue;
     if (sizeBytes > leftBytes) {
       if (parts.length === discoveryLimits.packetsPerRound) break;
       part = [];
       parts.push(part);
-      leftBytes = roomBytes;
+      leftBytes = capacityBytes;
     }
     part.push(demand);
     leftBytes -= sizeBytes;

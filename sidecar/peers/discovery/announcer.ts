@@ -93,8 +93,8 @@ export class Announcer {
   #periodDueMs = Infinity;
   #repeatDueMs = Infinity;
   #extraDueMs = Infinity;
-  #bucket = bucketSize;
-  #bucketAtMs = 0;
+  #tokens = bucketSize;
+  #refilledAtMs = 0;
   #roundAtMs = -Infinity;
 
   /** @throws {DiscoveryError} `INVALID_PERIOD` if the period is not between 10 ms and 2 min. */
@@ -102,8 +102,8 @@ export class Announcer {
     const { periodMs = 5_000, replayWindowMs = 60_000, ...node } = options;
     const ttlMs = ttlPeriods * periodMs;
     if (!(periodMs >= 10) || ttlMs > discoveryLimits.ttlMs) {
-      const bound = `10 to ${discoveryLimits.ttlMs / ttlPeriods}`;
-      throw new DiscoveryError("INVALID_PERIOD", `period of ${periodMs} ms: must be ${bound}`);
+      const range = `10 to ${discoveryLimits.ttlMs / ttlPeriods}`;
+      throw new DiscoveryError("INVALID_PERIOD", `period of ${periodMs} ms: must be ${range}`);
     }
     this.#periodMs = periodMs;
     this.#random = random;
@@ -152,7 +152,7 @@ export class Announcer {
   #start(nowMs: number): AnnouncerEffect[] {
     if (this.#running) return [];
     this.#running = true;
-    this.#bucketAtMs = nowMs;
+    this.#refilledAtMs = nowMs;
     this.#repeatDueMs = nowMs + 50 + 100 * this.#random.next();
     return this.#round(nowMs);
   }
@@ -167,7 +167,7 @@ export class Announcer {
 
   #receive(input: Extract<AnnouncerInput, { type: "received" }>, nowMs: number): AnnouncerEffect[] {
     const { source } = input;
-    const result = this.#intakes.get(source)?.take(input, nowMs) ?? { type: "own" };
+    const result = this.#intakes.get(source)?.receive(input, nowMs) ?? { type: "own" };
     switch (result.type) {
       case "refused":
         return [{ ...result, source }];
@@ -187,11 +187,11 @@ export class Announcer {
   /** Sends an extra round now, or schedules it for when the rate limits allow it. */
   #announceSoon(nowMs: number): AnnouncerEffect[] {
     if (!this.#running || this.#extraDueMs !== Infinity) return [];
-    this.#bucket = Math.min(bucketSize, this.#bucket + (nowMs - this.#bucketAtMs) / refillMs);
-    this.#bucketAtMs = nowMs;
-    this.#bucket -= 1;
-    const refilledAtMs = nowMs + Math.max(0, -this.#bucket) * refillMs;
-    const dueMs = Math.max(refilledAtMs, this.#roundAtMs + extraGapMs);
+    this.#tokens = Math.min(bucketSize, this.#tokens + (nowMs - this.#refilledAtMs) / refillMs);
+    this.#refilledAtMs = nowMs;
+    this.#tokens -= 1;
+    const tokenAtMs = nowMs + Math.max(0, -this.#tokens) * refillMs;
+    const dueMs = Math.max(tokenAtMs, this.#roundAtMs + extraGapMs);
     if (dueMs <= nowMs) return this.#round(nowMs);
     this.#extraDueMs = dueMs;
     return [];

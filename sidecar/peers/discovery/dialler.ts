@@ -35,13 +35,13 @@ export type DiallerInput =
     }
   | { readonly type: "neighbourGone"; readonly nodeId: NodeId }
   /** A connection has opened. `dialled` is true if this node dialled it. */
-  | { readonly type: "sessionOpened"; readonly nodeId: NodeId; readonly dialled: boolean }
+  | { readonly type: "connectionOpened"; readonly nodeId: NodeId; readonly dialled: boolean }
   /**
    * A `dial` has failed. `refused` means that the peer answered and would answer the same again
    * (wrong identity, failed negotiation), so a quick retry is pointless.
    */
   | { readonly type: "dialFailed"; readonly nodeId: NodeId; readonly refused: boolean }
-  | { readonly type: "sessionClosed"; readonly nodeId: NodeId };
+  | { readonly type: "connectionClosed"; readonly nodeId: NodeId };
 
 export type DiallerEffect =
   | {
@@ -64,7 +64,7 @@ export interface DiallerOptions {
   /** @default 10,000 */
   readonly backoffMaxMs?: number;
   /** A connection that has lasted this long resets the backoff. @default 10,000 */
-  readonly steadyAfterMs?: number;
+  readonly stableAfterMs?: number;
   /** Longer than the transport's own timeout of 5 s. @default 10,000 */
   readonly dialTimeoutMs?: number;
   /** @default 30,000 */
@@ -72,7 +72,7 @@ export interface DiallerOptions {
 }
 
 type State =
-  | { readonly type: "resting" }
+  | { readonly type: "inactive" }
   | { readonly type: "waiting"; readonly untilMs: number }
   | { readonly type: "dialling"; readonly endpointIndex: number; readonly untilMs: number }
   | {
@@ -110,7 +110,7 @@ export class Dialler {
       maxConcurrentDials: 16,
       backoffInitialMs: 100,
       backoffMaxMs: 10_000,
-      steadyAfterMs: 10_000,
+      stableAfterMs: 10_000,
       dialTimeoutMs: 10_000,
       idleAfterMs: 30_000,
       ...options,
@@ -121,22 +121,22 @@ export class Dialler {
   handle(input: DiallerInput, nowMs: number): DiallerEffect[] {
     switch (input.type) {
       case "wanted":
-        this.#want(input.nodeIds, nowMs);
+        this.#setWanted(input.nodeIds, nowMs);
         break;
       case "neighbour":
-        this.#learn(input, nowMs);
+        this.#updateNeighbour(input, nowMs);
         break;
       case "neighbourGone":
-        this.#unlearn(input.nodeId);
+        this.#removeNeighbour(input.nodeId);
         break;
-      case "sessionOpened":
+      case "connectionOpened":
         this.#opened(input.nodeId, input.dialled, nowMs);
         break;
       case "dialFailed": {
         const again = this.#failed(input.nodeId, input.refused, nowMs);
         return [...again, ...this.advance(nowMs)];
       }
-      case "sessionClosed":
+      case "connectionClosed":
         this.#closed(input.nodeId, nowMs);
         break;
       default:
@@ -181,7 +181,7 @@ export class Dialler {
     return effects;
   }
 
-  #want(nodeIds: ReadonlySet<NodeId>, nowMs: number): void {
+  #setWanted(nodeIds: ReadonlySet<NodeId>, nowMs: number): void {
     this.#wanted = new Set(nodeIds);
     for (const peer of this.#peers.values()) {
       const { state } = peer;
@@ -189,8 +189,8 @@ export class Dialler {
       if (state.type === "connected") {
         const idleAtMs = this.#idleAtMs(state, isWanted, nowMs);
         if (idleAtMs !== state.idleAtMs) peer.state = { ...state, idleAtMs };
-      } else if (state.type === "waiting" && !isWanted) peer.state = { type: "resting" };
-      else if (state.type === "resting") this.#rest(peer, nowMs);
+      } else if (state.type === "waiting" && !isWanted) peer.state = { type: "inactive" };
+      else if (state.type === "inactive") this.#scheduleIfWanted(peer, nowMs);
     }
   }
 
@@ -199,16 +199,16 @@ export class Dialler {
     return state.idleAtMs === Infinity ? nowMs + this.#options.idleAfterMs : state.idleAtMs;
   }
 
-  #learn(input: Extract<DiallerInput, { type: "neighbour" }>, nowMs: number): void {
+  #updateNeighbour(input: Extract<DiallerInput, { type: "neighbour" }>, nowMs: number): void {
     if (input.nodeId === this.#ownNodeId) return;
     const peer = this.#peerFor(input.nodeId);
     const known = new Set(peer.endpoints.map(endpointKey));
-    const isNews =
+    const hasChanged =
       (input.incarnation !== undefined && input.incarnation !== peer.incarnation) ||
       input.endpoints.some((endpoint) => !known.has(endpointKey(endpoint)));
     peer.endpoints = input.endpoints;
     peer.incarnation = input.incarnation ?? peer.incarnation;
-    if (isNews) {
+    if (hasChanged) {
       peer.failures = 0;
       // Updates may be frequent, so they never shorten the wait below the initial backoff.
       const atMs = Math.max(nowMs, peer.lastDialMs + this.#options.backoffInitialMs);
@@ -218,17 +218,17 @@ export class Dialler {
       peer.isStale = peer.state.type === "dialling";
     }
     if (peer.endpoints.length === 0 && peer.state.type === "waiting") {
-      peer.state = { type: "resting" };
+      peer.state = { type: "inactive" };
     }
-    if (peer.state.type === "resting") this.#rest(peer, nowMs);
+    if (peer.state.type === "inactive") this.#scheduleIfWanted(peer, nowMs);
   }
 
-  #unlearn(nodeId: NodeId): void {
+  #removeNeighbour(nodeId: NodeId): void {
     const peer = this.#peers.get(nodeId);
     if (peer === undefined) return;
     peer.endpoints = [];
-    if (peer.state.type === "waiting") peer.state = { type: "resting" };
-    if (peer.state.type === "resting") this.#peers.delete(nodeId);
+    if (peer.state.type === "waiting") peer.state = { type: "inactive" };
+    if (peer.state.type === "inactive") this.#peers.delete(nodeId);
   }
 
   #opened(nodeId: NodeId, dialled: boolean, nowMs: number): void {
@@ -246,7 +246,7 @@ export class Dialler {
     const next = peer.state.endpointIndex + 1;
     this.#leaveDialling(peer);
     if (!this.#wanted.has(nodeId)) {
-      this.#rest(peer, nowMs);
+      this.#scheduleIfWanted(peer, nowMs);
       return [];
     }
     if (peer.isStale) {
@@ -267,16 +267,16 @@ export class Dialler {
   #closed(nodeId: NodeId, nowMs: number): void {
     const peer = this.#peers.get(nodeId);
     if (peer === undefined || peer.state.type !== "connected") return;
-    const isSteady = nowMs - peer.state.sinceMs >= this.#options.steadyAfterMs;
-    peer.failures = isSteady ? 0 : peer.failures + 1;
-    peer.state = { type: "resting" };
-    this.#rest(peer, nowMs, this.#backoffMs(peer.failures));
+    const isStable = nowMs - peer.state.sinceMs >= this.#options.stableAfterMs;
+    peer.failures = isStable ? 0 : peer.failures + 1;
+    peer.state = { type: "inactive" };
+    this.#scheduleIfWanted(peer, nowMs, this.#backoffMs(peer.failures));
   }
 
   #dial(peer: Peer, endpointIndex: number, nowMs: number): DiallerEffect[] {
     const endpoint = peer.endpoints[endpointIndex];
     if (endpoint === undefined) {
-      peer.state = { type: "resting" };
+      peer.state = { type: "inactive" };
       return [];
     }
     const untilMs = nowMs + this.#options.dialTimeoutMs;
@@ -290,13 +290,13 @@ export class Dialler {
   #leaveDialling(peer: Peer): void {
     if (peer.state.type !== "dialling") return;
     this.#dialling -= 1;
-    peer.state = { type: "resting" };
+    peer.state = { type: "inactive" };
   }
 
   /**
    * For an inactive peer: forgets it if it has no endpoint, or schedules a dial if it is wanted.
    */
-  #rest(peer: Peer, nowMs: number, delayMs = 0): void {
+  #scheduleIfWanted(peer: Peer, nowMs: number, delayMs = 0): void {
     if (peer.endpoints.length === 0) this.#peers.delete(peer.nodeId);
     else if (this.#wanted.has(peer.nodeId)) this.#wait(peer, nowMs + delayMs);
   }
@@ -321,7 +321,7 @@ export class Dialler {
       failures: 0,
       isStale: false,
       lastDialMs: -Infinity,
-      state: { type: "resting" },
+      state: { type: "inactive" },
     };
     this.#peers.set(nodeId, peer);
     return peer;

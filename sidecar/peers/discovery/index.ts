@@ -4,11 +4,11 @@
  * sidecar/peers/signed-announcement.ts verifies packets before they arrive here.
  */
 export {
-  AgentLink,
-  type AgentLinkEffect,
-  type AgentLinkInput,
-  agentLinkLimits,
-} from "./agent-link.ts";
+  AgentReconnector,
+  type ReconnectorEffect,
+  type ReconnectorInput,
+  reconnectLimits,
+} from "./agent-reconnector.ts";
 export { isName } from "./announcement-intake.ts";
 export {
   Announcer,
@@ -25,11 +25,11 @@ export {
 export { DiscoveryError, type DiscoveryErrorCode } from "./discovery-error.ts";
 export { discoveryLimits } from "./discovery-limits.ts";
 export {
-  MulticastMeasure,
+  MulticastMeter,
   type MulticastFinding,
   multicastFindings,
   type MulticastReach,
-  sentenceOfReach,
+  formatReach,
 } from "./multicast-reach.ts";
 export {
   isOnlyAnnounced,
@@ -41,8 +41,8 @@ export {
 } from "./neighbour-list.ts";
 export {
   type ConnectionId,
-  type CutReason,
-  cutReasons,
+  type DisconnectReason,
+  disconnectReasons,
   PacketRelay,
   type RelayEffect,
   type RelayInput,

@@ -43,7 +43,7 @@ export interface KnownNode {
 }
 
 /** The input of one measurement. */
-export interface MulticastLook {
+export interface MulticastSample {
   readonly neighbours: readonly KnownNode[];
   /** The Kubernetes node that this node runs on. Empty if unknown. */
   readonly ownKubeNode: string;
@@ -54,34 +54,34 @@ export interface MulticastLook {
 }
 
 /** Compares the nodes that are known with those that are heard. */
-export class MulticastMeasure {
-  readonly #patienceMs: number;
+export class MulticastMeter {
+  readonly #graceMs: number;
   /** When each of the currently known nodes became known. */
   #knownSinceMs: ReadonlyMap<NodeId, number> = new Map();
   /** When the grace period of the first nodes ends. Later nodes do not restart it. */
-  #settledAtMs: number | undefined;
+  #graceEndsAtMs: number | undefined;
 
   /** @param graceMs The time within which a live node's announcement should arrive. */
-  constructor(patienceMs: number) {
-    this.#patienceMs = patienceMs;
+  constructor(graceMs: number) {
+    this.#graceMs = graceMs;
   }
 
   /** O(neighbours). @param nowMs Monotonic time. */
-  look(sample: MulticastLook, nowMs: number): MulticastReach {
+  measure(sample: MulticastSample, nowMs: number): MulticastReach {
     const sinceMs = new Map(
       sample.neighbours.map(({ nodeId }) => [nodeId, this.#knownSinceMs.get(nodeId) ?? nowMs]),
     );
     this.#knownSinceMs = sinceMs;
     if (!sample.hasInterface) return { finding: "NO_INTERFACE", heard: 0, known: 0 };
-    if (sample.neighbours.length > 0) this.#settledAtMs ??= nowMs + this.#patienceMs;
+    if (sample.neighbours.length > 0) this.#graceEndsAtMs ??= nowMs + this.#graceMs;
     const heard = sample.neighbours.filter(({ sources }) => sources.includes("multicast"));
     const silent = sample.neighbours.filter(({ sources }) => !sources.includes("multicast"));
     const unheard = silent.filter(
-      ({ nodeId }) => nowMs - (sinceMs.get(nodeId) ?? nowMs) >= this.#patienceMs,
+      ({ nodeId }) => nowMs - (sinceMs.get(nodeId) ?? nowMs) >= this.#graceMs,
     );
-    const isSettling = silent.length > 0 && nowMs < (this.#settledAtMs ?? Infinity);
+    const isInGrace = silent.length > 0 && nowMs < (this.#graceEndsAtMs ?? Infinity);
     return {
-      finding: isSettling ? "MEASURING" : findingOf(heard, unheard, sample),
+      finding: isInGrace ? "MEASURING" : findingOf(heard, unheard, sample),
       heard: heard.length,
       known: heard.length + unheard.length,
     };
@@ -91,7 +91,7 @@ export class MulticastMeasure {
 function findingOf(
   heard: readonly KnownNode[],
   unheard: readonly KnownNode[],
-  { neighbours, ownKubeNode, kubeNodeOf }: MulticastLook,
+  { neighbours, ownKubeNode, kubeNodeOf }: MulticastSample,
 ): MulticastFinding {
   if (neighbours.length === 0) return "NOBODY_KNOWN";
   if (unheard.length === 0) return heard.length === 0 ? "MEASURING" : "ALL_HEARD";
@@ -105,7 +105,7 @@ function findingOf(
 }
 
 /** Describes a finding in one sentence. */
-export function sentenceOfReach({ finding, heard, known }: MulticastReach): string {
+export function formatReach({ finding, heard, known }: MulticastReach): string {
   const counts = `${String(heard)} of ${String(known)} known nodes are heard by multicast`;
   switch (finding) {
     case "DISABLED":

@@ -7,7 +7,7 @@
  * connection decides who a peer is.
  *
  * **Sources.** A source reports *sightings* of nodes. In order of trust:
- * - `session`: the peer itself, over an open connection (../session-announcement.ts).
+ * - `session`: the peer itself, over an open connection (../peer-announcement.ts).
  * - `control`: the operator.
  * - `multicast` and `agent`: signed announcements, received directly or through the discovery agent
  *   of the host (packet-relay.ts).
@@ -81,11 +81,11 @@ export interface Neighbour {
   readonly demands?: readonly DemandSummary[];
   /** The sources that report it now, the most trusted first. */
   readonly sources: readonly DiscoverySource[];
-  readonly sessionOpen: boolean;
+  readonly connected: boolean;
 }
 
 /** Why a neighbour is no longer listed. */
-export type VanishReason = "EXPIRED" | "GOODBYE" | "REMOVED" | "SESSION_CLOSED" | "DISPLACED";
+export type VanishReason = "EXPIRED" | "GOODBYE" | "REMOVED" | "CONNECTION_CLOSED" | "DISPLACED";
 
 export type NeighbourInput =
   | { readonly type: "sighted"; readonly source: DiscoverySource; readonly sighting: Sighting }
@@ -99,11 +99,11 @@ export type NeighbourInput =
   /** The source no longer names the node, for example after a change of configuration. */
   | { readonly type: "removed"; readonly source: DiscoverySource; readonly nodeId: NodeId }
   | {
-      readonly type: "sessionOpened";
+      readonly type: "connectionOpened";
       readonly nodeId: NodeId;
       readonly incarnation: Incarnation;
     }
-  | { readonly type: "sessionClosed"; readonly nodeId: NodeId };
+  | { readonly type: "connectionClosed"; readonly nodeId: NodeId };
 
 export type NeighbourEffect =
   | { readonly type: "appeared"; readonly neighbour: Neighbour }
@@ -121,7 +121,7 @@ export type NeighbourEffect =
   | { readonly type: "refused"; readonly nodeId: NodeId; readonly reason: "TOO_MANY_NODES" };
 
 /** The latest sighting of one source. */
-interface Seen {
+interface SightingRecord {
   readonly sighting: Sighting;
   readonly seenAtMs: number;
   readonly expiresAtMs: number;
@@ -131,11 +131,11 @@ interface Seen {
 interface Entry {
   readonly nodeId: NodeId;
   incarnation: Incarnation | undefined;
-  readonly seen: Map<DiscoverySource, Seen>;
+  readonly seen: Map<DiscoverySource, SightingRecord>;
   /** A sighting whose source is gone. It is retained while the connection is open. */
-  lastSaid: Seen | undefined;
-  session: boolean;
-  shown: Neighbour;
+  retained: SightingRecord | undefined;
+  connected: boolean;
+  snapshot: Neighbour;
 }
 
 /** Merges the sightings of all sources into one list. */
@@ -157,11 +157,11 @@ export class NeighbourList {
       case "left":
         return this.#left(input);
       case "removed":
-        return this.#forget(input.nodeId, input.source, "REMOVED");
-      case "sessionOpened":
-        return this.#sessionOpened(input.nodeId, input.incarnation);
-      case "sessionClosed":
-        return this.#sessionClosed(input.nodeId);
+        return this.#removeSighting(input.nodeId, input.source, "REMOVED");
+      case "connectionOpened":
+        return this.#connectionOpened(input.nodeId, input.incarnation);
+      case "connectionClosed":
+        return this.#connectionClosed(input.nodeId);
       default:
         return assertNever(input);
     }
@@ -180,7 +180,7 @@ export class NeighbourList {
     for (const entry of [...this.#entries.values()]) {
       for (const [source, seen] of [...entry.seen]) {
         if (seen.expiresAtMs <= nowMs) {
-          effects.push(...this.#forget(entry.nodeId, source, "EXPIRED"));
+          effects.push(...this.#removeSighting(entry.nodeId, source, "EXPIRED"));
         } else this.#nextExpiryMs = Math.min(this.#nextExpiryMs, seen.expiresAtMs);
       }
     }
@@ -190,70 +190,74 @@ export class NeighbourList {
   /** All neighbours, sorted by node id. */
   neighbours(): readonly Neighbour[] {
     return [...this.#entries.values()]
-      .map((entry) => entry.shown)
+      .map((entry) => entry.snapshot)
       .toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
   }
 
   neighbour(nodeId: NodeId): Neighbour | undefined {
-    return this.#entries.get(nodeId)?.shown;
+    return this.#entries.get(nodeId)?.snapshot;
   }
 
   #sighted(source: DiscoverySource, sighting: Sighting, nowMs: number): NeighbourEffect[] {
-    const displaced = isHearsay(source) ? [] : this.#makeRoom(sighting.nodeId);
+    const evicted = isAnnounced(source) ? [] : this.#evictFor(sighting.nodeId);
     const entry = this.#entryFor(sighting.nodeId);
     if (entry === "own") return [];
     if (entry === "full") {
       return [{ type: "refused", nodeId: sighting.nodeId, reason: "TOO_MANY_NODES" }];
     }
-    if (!this.#meet(entry, sighting.incarnation, isProof(source))) return [];
+    if (!this.#acceptIncarnation(entry, sighting.incarnation, isAuthenticated(source))) return [];
     const expiresAtMs = nowMs + sighting.ttlMs;
     entry.seen.set(source, { sighting, seenAtMs: nowMs, expiresAtMs });
-    entry.lastSaid = undefined;
+    entry.retained = undefined;
     this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresAtMs);
-    return [...displaced, ...this.#show(entry)];
+    return [...evicted, ...this.#publish(entry)];
   }
 
   #left(input: Extract<NeighbourInput, { type: "left" }>): NeighbourEffect[] {
     const entry = this.#entries.get(input.nodeId);
     if (entry === undefined || input.incarnation < (entry.incarnation ?? 0)) return [];
-    return this.#forget(input.nodeId, input.source, "GOODBYE");
+    return this.#removeSighting(input.nodeId, input.source, "GOODBYE");
   }
 
-  #forget(nodeId: NodeId, source: DiscoverySource, reason: VanishReason): NeighbourEffect[] {
+  #removeSighting(
+    nodeId: NodeId,
+    source: DiscoverySource,
+    reason: VanishReason,
+  ): NeighbourEffect[] {
     const entry = this.#entries.get(nodeId);
     const seen = entry?.seen.get(source);
     if (entry === undefined || seen === undefined) return [];
     entry.seen.delete(source);
-    if (entry.session) entry.lastSaid ??= seen;
-    return this.#show(entry, reason);
+    if (entry.connected) entry.retained ??= seen;
+    return this.#publish(entry, reason);
   }
 
-  #sessionOpened(nodeId: NodeId, incarnation: Incarnation): NeighbourEffect[] {
-    const displaced = this.#makeRoom(nodeId);
+  #connectionOpened(nodeId: NodeId, incarnation: Incarnation): NeighbourEffect[] {
+    const evicted = this.#evictFor(nodeId);
     const entry = this.#entryFor(nodeId);
     if (entry === "own") return [];
     if (entry === "full") return [{ type: "refused", nodeId, reason: "TOO_MANY_NODES" }];
-    if (!this.#meet(entry, incarnation, true)) return [];
-    entry.session = true;
-    return [...displaced, ...this.#show(entry)];
+    if (!this.#acceptIncarnation(entry, incarnation, true)) return [];
+    entry.connected = true;
+    return [...evicted, ...this.#publish(entry)];
   }
 
-  #sessionClosed(nodeId: NodeId): NeighbourEffect[] {
+  #connectionClosed(nodeId: NodeId): NeighbourEffect[] {
     const entry = this.#entries.get(nodeId);
-    if (entry === undefined || !entry.session) return [];
-    entry.session = false;
-    entry.lastSaid = undefined;
+    if (entry === undefined || !entry.connected) return [];
+    entry.connected = false;
+    entry.retained = undefined;
     // What the peer reported over the connection ends with it.
     entry.seen.delete("session");
-    return this.#show(entry, "SESSION_CLOSED");
+    return this.#publish(entry, "CONNECTION_CLOSED");
   }
 
   /** If the list is full, evicts a node that is only announced. That takes O(neighbours). */
-  #makeRoom(nodeId: NodeId): NeighbourEffect[] {
+  #evictFor(nodeId: NodeId): NeighbourEffect[] {
     const isFull = this.#entries.size >= discoveryLimits.nodes;
     if (!isFull || nodeId === this.#ownNodeId || this.#entries.has(nodeId)) return [];
     // Evict the newest, so that the nodes from before a flood stay.
-    const entry = [...this.#entries.values()].findLast(({ shown }) => isOnlyAnnounced(shown));
+    const entry = [...this.#entries.values()].findLast(({ snapshot }) => isOnlyAnnounced(snapshot));
     if (entry === undefined) return [];
     this.#entries.delete(entry.nodeId);
     return [{ type: "vanished", nodeId: entry.nodeId, reason: "DISPLACED" }];
@@ -264,14 +268,14 @@ export class NeighbourList {
     const known = this.#entries.get(nodeId);
     if (known !== undefined) return known;
     if (this.#entries.size >= discoveryLimits.nodes) return "full";
-    const shown: Neighbour = { nodeId, endpoints: [], sources: [], sessionOpen: false };
+    const snapshot: Neighbour = { nodeId, endpoints: [], sources: [], connected: false };
     return {
       nodeId,
       incarnation: undefined,
       seen: new Map(),
-      lastSaid: undefined,
-      session: false,
-      shown,
+      retained: undefined,
+      connected: false,
+      snapshot,
     };
   }
 
@@ -281,17 +285,21 @@ export class NeighbourList {
    * @returns false if the report must be ignored: it is outdated, or it is not authenticated and
    *   contradicts a source that is.
    */
-  #meet(entry: Entry, incarnation: Incarnation | undefined, proof: boolean): boolean {
+  #acceptIncarnation(
+    entry: Entry,
+    incarnation: Incarnation | undefined,
+    authenticated: boolean,
+  ): boolean {
     if (incarnation === undefined) return true;
     const known = entry.incarnation;
     if (known !== undefined && incarnation !== known) {
-      const proven = isProven(entry);
-      if (proven && !proof) return false;
-      if (proven === proof && incarnation < known) return false;
+      const wasAuthenticated = hasAuthenticatedIncarnation(entry);
+      if (wasAuthenticated && !authenticated) return false;
+      if (wasAuthenticated === authenticated && incarnation < known) return false;
       for (const [source, { sighting }] of [...entry.seen]) {
         if (sighting.incarnation !== undefined) entry.seen.delete(source);
       }
-      entry.lastSaid = undefined;
+      entry.retained = undefined;
       // An open connection belongs to the old process. The transport closes it and reports that.
     }
     entry.incarnation = incarnation;
@@ -299,16 +307,16 @@ export class NeighbourList {
   }
 
   /** Updates the snapshot of an entry, and returns the difference as effects. */
-  #show(entry: Entry, reason: VanishReason = "EXPIRED"): NeighbourEffect[] {
+  #publish(entry: Entry, reason: VanishReason = "EXPIRED"): NeighbourEffect[] {
     const isListed = this.#entries.has(entry.nodeId);
-    if (entry.seen.size === 0 && !entry.session) {
+    if (entry.seen.size === 0 && !entry.connected) {
       if (!isListed) return [];
       this.#entries.delete(entry.nodeId);
       return [{ type: "vanished", nodeId: entry.nodeId, reason }];
     }
-    const before = entry.shown;
-    const now = shownOf(entry);
-    entry.shown = now;
+    const before = entry.snapshot;
+    const now = snapshotOf(entry);
+    entry.snapshot = now;
     if (!isListed) {
       this.#entries.set(entry.nodeId, entry);
       return [{ type: "appeared", neighbour: now }];
@@ -318,7 +326,7 @@ export class NeighbourList {
     const demandsChanged = !sameDemands(before.demands, now.demands);
     const sourcesChanged =
       before.sources.join() !== now.sources.join() ||
-      before.sessionOpen !== now.sessionOpen ||
+      before.connected !== now.connected ||
       before.incarnation !== now.incarnation;
     if (!restarted && !endpointsChanged && !demandsChanged && !sourcesChanged) return [];
     const changes = { restarted, endpointsChanged, demandsChanged, sourcesChanged };
@@ -327,37 +335,45 @@ export class NeighbourList {
 }
 
 /** Sources that know a node by its certificate or its token. */
-const proofs = ["session", "control"] as const satisfies readonly DiscoverySource[];
+const authenticatedSources = ["session", "control"] as const satisfies readonly DiscoverySource[];
 
-function isProof(source: DiscoverySource): boolean {
-  return proofs.some((proof) => proof === source);
+function isAuthenticated(source: DiscoverySource): boolean {
+  return authenticatedSources.some((authenticated) => authenticated === source);
 }
 
 /** Sources that anybody with the namespace's key can write to. */
-const hearsay = [...announcementSources, "gossip"] as const satisfies readonly DiscoverySource[];
+const announcedSources = [
+  ...announcementSources,
+  "gossip",
+] as const satisfies readonly DiscoverySource[];
 
-function isHearsay(source: DiscoverySource): boolean {
-  return hearsay.some((it) => it === source);
+function isAnnounced(source: DiscoverySource): boolean {
+  return announcedSources.some((it) => it === source);
 }
 
 /** Whether a node is known only from announcements or gossip. */
-export function isOnlyAnnounced({ sessionOpen, sources }: Neighbour): boolean {
-  return !sessionOpen && sources.every(isHearsay);
+export function isOnlyAnnounced({ connected, sources }: Neighbour): boolean {
+  return !connected && sources.every(isAnnounced);
 }
 
-function isProven({ session, seen }: Entry): boolean {
-  return session || proofs.some((it) => seen.get(it)?.sighting.incarnation !== undefined);
-}
-
-function shownOf(entry: Entry): Neighbour {
-  const sources = discoverySources.filter((source) => entry.seen.has(source));
-  const said = sources.map((source) => entry.seen.get(source)).filter((seen) => seen !== undefined);
-  if (said.length === 0 && entry.lastSaid !== undefined) said.push(entry.lastSaid);
-  const endpoints = new Map(
-    said.flatMap(({ sighting }) => sighting.endpoints.map((e) => [endpointKey(e), e])),
+function hasAuthenticatedIncarnation({ connected, seen }: Entry): boolean {
+  return (
+    connected || authenticatedSources.some((it) => seen.get(it)?.sighting.incarnation !== undefined)
   );
-  const demands = provenDemands(entry) ?? newestDemands(said) ?? entry.lastSaid?.sighting.demands;
-  const fingerprint = said.find((seen) => seen.sighting.fingerprint !== undefined);
+}
+
+function snapshotOf(entry: Entry): Neighbour {
+  const sources = discoverySources.filter((source) => entry.seen.has(source));
+  const records = sources
+    .map((source) => entry.seen.get(source))
+    .filter((seen) => seen !== undefined);
+  if (records.length === 0 && entry.retained !== undefined) records.push(entry.retained);
+  const endpoints = new Map(
+    records.flatMap(({ sighting }) => sighting.endpoints.map((e) => [endpointKey(e), e])),
+  );
+  const demands =
+    authenticatedDemands(entry) ?? newestDemands(records) ?? entry.retained?.sighting.demands;
+  const fingerprint = records.find((seen) => seen.sighting.fingerprint !== undefined);
   return {
     nodeId: entry.nodeId,
     ...(entry.incarnation === undefined ? {} : { incarnation: entry.incarnation }),
@@ -367,18 +383,18 @@ function shownOf(entry: Entry): Neighbour {
       : { fingerprint: fingerprint.sighting.fingerprint }),
     ...(demands === undefined ? {} : { demands }),
     sources,
-    sessionOpen: entry.session,
+    connected: entry.connected,
   };
 }
 
-function provenDemands({ seen }: Entry): readonly DemandSummary[] | undefined {
-  const told = proofs.map((it) => seen.get(it)?.sighting.demands);
-  return told.find((demands) => demands !== undefined);
+function authenticatedDemands({ seen }: Entry): readonly DemandSummary[] | undefined {
+  const reported = authenticatedSources.map((it) => seen.get(it)?.sighting.demands);
+  return reported.find((demands) => demands !== undefined);
 }
 
 /** Counts go stale quickly, so the newest sighting wins, whatever its source. */
-function newestDemands(said: readonly Seen[]): readonly DemandSummary[] | undefined {
-  return said
+function newestDemands(records: readonly SightingRecord[]): readonly DemandSummary[] | undefined {
+  return records
     .filter(({ sighting }) => sighting.demands !== undefined)
     .toSorted((a, b) => b.seenAtMs - a.seenAtMs)
     .at(0)?.sighting.demands;

@@ -21,9 +21,9 @@ export const relayLimits = {
   /** The burst of one connection. A round with 1,000 demands has up to 256 packets. */
   packetBurst: 300,
   /** The average rate of packets from the network, for each namespace. */
-  heardPerSecond: 2_000,
+  networkPacketsPerSecond: 2_000,
   /** Their burst. 1,000 nodes that start together each announce themselves twice. */
-  heardBurst: 4_000,
+  networkPacketBurst: 4_000,
   /** A connection that sends nothing for this long has missed twelve rounds, and is closed. */
   idleMs: 60_000,
   /** The interval of the heartbeats that the agent sends on each connection. */
@@ -34,7 +34,7 @@ export const relayLimits = {
 export type ConnectionId = number;
 
 /** Why the agent closes a connection. */
-export const cutReasons = [
+export const disconnectReasons = [
   /** The agent has reached its limit of connections. */
   "TOO_MANY_CONNECTIONS",
   /** The same sidecar connected again, so the older connection is half open. */
@@ -45,7 +45,7 @@ export const cutReasons = [
   "IDLE",
 ] as const;
 
-export type CutReason = (typeof cutReasons)[number];
+export type DisconnectReason = (typeof disconnectReasons)[number];
 
 export type RelayInput =
   /** A sidecar has connected, and its certificate was verified. */
@@ -71,11 +71,15 @@ export type RelayEffect =
       readonly bytes: Uint8Array;
     }
   /** Send a heartbeat on these connections. */
-  | { readonly type: "signOfLife"; readonly connections: readonly ConnectionId[] }
+  | { readonly type: "heartbeat"; readonly connections: readonly ConnectionId[] }
   /** Stop reading from the connection for a while. */
   | { readonly type: "pause"; readonly connection: ConnectionId; readonly forMs: number }
   /** Close the connection. No `closed` is expected, but one is harmless. */
-  | { readonly type: "cut"; readonly connection: ConnectionId; readonly reason: CutReason }
+  | {
+      readonly type: "disconnect";
+      readonly connection: ConnectionId;
+      readonly reason: DisconnectReason;
+    }
   /** A packet exceeded a rate limit. */
   | { readonly type: "dropped"; readonly from: "sidecar" | "network" };
 
@@ -84,13 +88,13 @@ interface Connection {
   readonly namespace: string;
   readonly rate: TokenBucket;
   /** The rate limit for packets from the network. All connections of a namespace share it. */
-  readonly heardRate: TokenBucket;
-  heardAtMs: number;
+  readonly networkRate: TokenBucket;
+  lastPacketAtMs: number;
 }
 
 export class PacketRelay {
   readonly #connections = new Map<ConnectionId, Connection>();
-  #signDueMs = Infinity;
+  #heartbeatDueMs = Infinity;
   /** A lower bound of all idle deadlines. It is exact after `advance`. */
   #idleDueMs = Infinity;
 
@@ -104,12 +108,12 @@ export class PacketRelay {
       case "opened":
         return this.#opened(input, nowMs);
       case "packet":
-        return this.#packet(input.connection, input.bytes, nowMs);
+        return this.#sidecarPacket(input.connection, input.bytes, nowMs);
       case "closed":
         this.#connections.delete(input.connection);
         return [];
       case "heard":
-        return this.#heard(input, nowMs);
+        return this.#networkPacket(input, nowMs);
       default:
         return assertNever(input);
     }
@@ -117,17 +121,19 @@ export class PacketRelay {
 
   /** When `advance` is due. Infinity without connections. */
   nextDeadlineMs(): number {
-    return this.#connections.size === 0 ? Infinity : Math.min(this.#signDueMs, this.#idleDueMs);
+    return this.#connections.size === 0
+      ? Infinity
+      : Math.min(this.#heartbeatDueMs, this.#idleDueMs);
   }
 
   /** Closes idle connections and sends heartbeats. Extra calls are harmless. */
   advance(nowMs: number): RelayEffect[] {
     const effects: RelayEffect[] = [];
-    if (nowMs >= this.#idleDueMs) effects.push(...this.#cutIdle(nowMs));
-    if (nowMs >= this.#signDueMs) {
-      this.#signDueMs = nowMs + relayLimits.signOfLifeMs;
+    if (nowMs >= this.#idleDueMs) effects.push(...this.#disconnectIdle(nowMs));
+    if (nowMs >= this.#heartbeatDueMs) {
+      this.#heartbeatDueMs = nowMs + relayLimits.signOfLifeMs;
       const connections = [...this.#connections.keys()];
-      if (connections.length > 0) effects.push({ type: "signOfLife", connections });
+      if (connections.length > 0) effects.push({ type: "heartbeat", connections });
     }
     return effects;
   }
@@ -139,31 +145,31 @@ export class PacketRelay {
     const older = [...this.#connections].filter(
       ([, known]) => known.nodeId === nodeId && known.namespace === namespace,
     );
-    const effects = older.map(([id]) => this.#cut(id, "SUPERSEDED"));
+    const effects = older.map(([id]) => this.#disconnect(id, "SUPERSEDED"));
     if (this.#connections.size >= relayLimits.connections) {
-      return [...effects, { type: "cut", connection, reason: "TOO_MANY_CONNECTIONS" }];
+      return [...effects, { type: "disconnect", connection, reason: "TOO_MANY_CONNECTIONS" }];
     }
-    const { idleMs, signOfLifeMs } = relayLimits;
+    const { idleMs, signOfLifeMs: heartbeatMs } = relayLimits;
     // Reconnecting must not reset a sidecar's rate limit.
     const [[, { rate }] = [0, { rate: newRate() }]] = older;
-    const heardRate = this.#heardRateOf(namespace) ?? newHeardRate();
-    if (this.#connections.size === 0) this.#signDueMs = nowMs + signOfLifeMs;
-    const opened = { nodeId, namespace, rate, heardRate, heardAtMs: nowMs };
+    const networkRate = this.#networkRateOf(namespace) ?? newNetworkRate();
+    if (this.#connections.size === 0) this.#heartbeatDueMs = nowMs + heartbeatMs;
+    const opened = { nodeId, namespace, rate, networkRate, lastPacketAtMs: nowMs };
     this.#connections.set(connection, opened);
     this.#idleDueMs = Math.min(this.#idleDueMs, nowMs + idleMs);
     return effects;
   }
 
-  #packet(id: ConnectionId, bytes: Uint8Array, nowMs: number): RelayEffect[] {
+  #sidecarPacket(id: ConnectionId, bytes: Uint8Array, nowMs: number): RelayEffect[] {
     const connection = this.#connections.get(id);
     if (connection === undefined) return [];
-    connection.heardAtMs = nowMs;
-    if (!isPacket(bytes)) return [this.#cut(id, "PACKET_SIZE")];
-    const turn = connection.rate.take(nowMs);
-    if (!turn.ok) {
+    connection.lastPacketAtMs = nowMs;
+    if (!isPacket(bytes)) return [this.#disconnect(id, "PACKET_SIZE")];
+    const permit = connection.rate.take(nowMs);
+    if (!permit.ok) {
       return [
         { type: "dropped", from: "sidecar" },
-        { type: "pause", connection: id, forMs: turn.retryAfterMs },
+        { type: "pause", connection: id, forMs: permit.retryAfterMs },
       ];
     }
     // Only to the same namespace. Other sidecars would just refuse the packet.
@@ -174,20 +180,20 @@ export class PacketRelay {
       : [multicast, { type: "deliver", connections, bytes }];
   }
 
-  #heard(
+  #networkPacket(
     { namespace, bytes }: Extract<RelayInput, { type: "heard" }>,
     nowMs: number,
   ): RelayEffect[] {
-    const rate = this.#heardRateOf(namespace);
+    const rate = this.#networkRateOf(namespace);
     if (rate === undefined || !isPacket(bytes)) return [];
     if (!rate.take(nowMs).ok) return [{ type: "dropped", from: "network" }];
     return [{ type: "deliver", connections: this.#inNamespace(namespace), bytes }];
   }
 
   /** @returns undefined if no sidecar of the namespace is connected. */
-  #heardRateOf(namespace: string): TokenBucket | undefined {
+  #networkRateOf(namespace: string): TokenBucket | undefined {
     for (const connection of this.#connections.values()) {
-      if (connection.namespace === namespace) return connection.heardRate;
+      if (connection.namespace === namespace) return connection.networkRate;
     }
     return undefined;
   }
@@ -198,20 +204,20 @@ export class PacketRelay {
       .map(([id]) => id);
   }
 
-  #cutIdle(nowMs: number): RelayEffect[] {
+  #disconnectIdle(nowMs: number): RelayEffect[] {
     const effects: RelayEffect[] = [];
     this.#idleDueMs = Infinity;
-    for (const [id, { heardAtMs }] of [...this.#connections]) {
-      const dueMs = heardAtMs + relayLimits.idleMs;
-      if (dueMs <= nowMs) effects.push(this.#cut(id, "IDLE"));
+    for (const [id, { lastPacketAtMs }] of [...this.#connections]) {
+      const dueMs = lastPacketAtMs + relayLimits.idleMs;
+      if (dueMs <= nowMs) effects.push(this.#disconnect(id, "IDLE"));
       else this.#idleDueMs = Math.min(this.#idleDueMs, dueMs);
     }
     return effects;
   }
 
-  #cut(connection: ConnectionId, reason: CutReason): RelayEffect {
+  #disconnect(connection: ConnectionId, reason: DisconnectReason): RelayEffect {
     this.#connections.delete(connection);
-    return { type: "cut", connection, reason };
+    return { type: "disconnect", connection, reason };
   }
 }
 
@@ -220,8 +226,11 @@ function newRate(): TokenBucket {
   return new TokenBucket({ perSecond: packetsPerSecond, burst: packetBurst });
 }
 
-function newHeardRate(): TokenBucket {
-  return new TokenBucket({ perSecond: relayLimits.heardPerSecond, burst: relayLimits.heardBurst });
+function newNetworkRate(): TokenBucket {
+  return new TokenBucket({
+    perSecond: relayLimits.networkPacketsPerSecond,
+    burst: relayLimits.networkPacketBurst,
+  });
 }
 
 function isPacket(bytes: Uint8Array): boolean {

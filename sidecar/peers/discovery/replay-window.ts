@@ -13,7 +13,7 @@ export class ReplayWindow {
    * @param sequence An integer from 1 to 2^53 − 1.
    * @returns `new` the first time, `duplicate` after that, and `old` if it is 256 or more behind.
    */
-  take(sequence: number): "new" | "duplicate" | "old" {
+  accept(sequence: number): "new" | "duplicate" | "old" {
     if (sequence + windowSize <= this.#highest) return "old";
     if (sequence > this.#highest) {
       // The slots in between now belong to numbers that have not been seen.

@@ -36,7 +36,7 @@ export interface MulticastMemberEvents {
 }
 
 /** A failure may mean that an interface is gone. The delay avoids a poll for each failed packet. */
-const lookAfterFailureMs = 200;
+const pollAfterFailureMs = 200;
 
 /**
  * Keeps a membership of the multicast group on every interface. It polls the interfaces, joins the
@@ -50,9 +50,9 @@ export class MulticastGroupMember {
   readonly #sockets: MulticastSockets;
   readonly #logGap: LogThrottle;
   #addresses = "";
-  #looking = false;
-  #lookDueMs = Infinity;
-  #cancelLook: (() => void) | undefined;
+  #polling = false;
+  #pollDueMs = Infinity;
+  #cancelPoll: (() => void) | undefined;
   #stopped = false;
 
   /** @throws {MulticastError} for invalid settings. */
@@ -85,12 +85,12 @@ export class MulticastGroupMember {
    * @throws {MulticastError} `BIND_FAILED`.
    */
   async start(): Promise<void> {
-    await this.#look();
+    await this.#poll();
     if (this.paths().length === 0) {
       const { interfaces } = this.settings;
       this.#components.logger.warn({ interfaces }, "no network interface for multicast yet");
     }
-    this.#lookLater(this.settings.periodMs);
+    this.#schedulePoll(this.settings.periodMs);
   }
 
   /** The interfaces and address families that are in use. */
@@ -106,7 +106,7 @@ export class MulticastGroupMember {
   /** Closes the sockets. Idempotent. */
   stop(): void {
     this.#stopped = true;
-    this.#cancelLook?.();
+    this.#cancelPoll?.();
     this.#sockets.close();
   }
 
@@ -116,35 +116,35 @@ export class MulticastGroupMember {
     if (this.#logGap.shouldLog(`${operation} ${code} ${failure.interfaceName}`)) {
       this.#components.logger.warn({ ...failure }, "multicast failed on a network interface");
     }
-    if (operation !== "join") this.#lookLater(lookAfterFailureMs);
+    if (operation !== "join") this.#schedulePoll(pollAfterFailureMs);
   }
 
   /** Schedules a poll, unless an earlier one is already scheduled. */
-  #lookLater(delayMs: number): void {
+  #schedulePoll(delayMs: number): void {
     const dueMs = this.#components.clock.nowMs() + delayMs;
-    if (this.#stopped || this.#looking || this.#lookDueMs <= dueMs) return;
-    this.#cancelLook?.();
-    this.#lookDueMs = dueMs;
-    this.#cancelLook = this.#components.timers.after(delayMs, () => {
-      this.#lookDueMs = Infinity;
-      void this.#lookAgain();
+    if (this.#stopped || this.#polling || this.#pollDueMs <= dueMs) return;
+    this.#cancelPoll?.();
+    this.#pollDueMs = dueMs;
+    this.#cancelPoll = this.#components.timers.after(delayMs, () => {
+      this.#pollDueMs = Infinity;
+      void this.#pollAndReschedule();
     });
   }
 
-  async #lookAgain(): Promise<void> {
+  async #pollAndReschedule(): Promise<void> {
     try {
-      await this.#look();
+      await this.#poll();
     } catch (error) {
       this.#components.logger.error({ err: error }, "cannot join the multicast group");
     }
-    this.#lookLater(this.settings.periodMs);
+    this.#schedulePoll(this.settings.periodMs);
   }
 
-  async #look(): Promise<void> {
-    this.#looking = true;
+  async #poll(): Promise<void> {
+    this.#polling = true;
     try {
       const interfaces = (this.#components.interfaces ?? networkInterfaces)();
-      const changed = await this.#sockets.use(selectPaths(interfaces, this.settings));
+      const changed = await this.#sockets.setPaths(selectPaths(interfaces, this.settings));
       if (this.#stopped) return;
       this.#components.metrics.paths.set({}, this.paths().length);
       const addresses = dialableAddresses(interfaces, this.settings);
@@ -153,7 +153,7 @@ export class MulticastGroupMember {
         this.#events.pathsChanged(addresses);
       }
     } finally {
-      this.#looking = false;
+      this.#polling = false;
     }
   }
 }

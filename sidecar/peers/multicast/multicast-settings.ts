@@ -57,8 +57,8 @@ export function resolveMulticastSettings(settings: MulticastSettings): ResolvedM
   }
   // The TTL of announcements is five periods, and may be at most 10 min.
   if (!(periodMs >= 10 && periodMs <= 120_000)) {
-    const bound = "must be 10 ms to 2 min";
-    throw new MulticastError("INVALID_PERIOD", `multicast period ${periodMs} ms: ${bound}`);
+    const rule = "must be 10 ms to 2 min";
+    throw new MulticastError("INVALID_PERIOD", `multicast period ${periodMs} ms: ${rule}`);
   }
   return {
     groups: resolveGroups(group, group6),
@@ -83,8 +83,8 @@ function groupOf(address: string): MulticastGroup {
   if (isIPv6(address) && /^ff[0-9a-f]2:/i.test(address) && !address.includes("%")) {
     return { family: 6, address };
   }
-  const bound = "must be 224.0.0.0 to 239.255.255.255, or IPv6 of link-local scope (ff02::…)";
-  throw new MulticastError("INVALID_GROUP", `multicast group ${JSON.stringify(address)}: ${bound}`);
+  const rule = "must be 224.0.0.0 to 239.255.255.255, or IPv6 of link-local scope (ff02::…)";
+  throw new MulticastError("INVALID_GROUP", `multicast group ${JSON.stringify(address)}: ${rule}`);
 }
 
 function resolvePattern(pattern: string): RegExp {

@@ -42,7 +42,7 @@ interface Sender {
   readonly path: MulticastPath;
   readonly socket: Socket;
   /** Sends in flight. The socket's own count leaves out those of the current tick. */
-  waiting: number;
+  inFlight: number;
 }
 
 /** The sockets of one group, or of two (IPv4 and IPv6). */
@@ -77,7 +77,7 @@ export class MulticastSockets {
    * @returns whether the set of paths has changed.
    * @throws {MulticastError} `BIND_FAILED` if the group and port cannot be bound at all.
    */
-  async use(paths: readonly MulticastPath[]): Promise<boolean> {
+  async setPaths(paths: readonly MulticastPath[]): Promise<boolean> {
     const before = [...this.#senders.keys()].toSorted().join();
     const wanted = new Map(paths.map((path) => [pathKey(path), path]));
     for (const [key, { socket, path }] of this.#senders) {
@@ -119,16 +119,16 @@ export class MulticastSockets {
   #sendOn(sender: Sender, bytes: Uint8Array, done: () => void): void {
     const { socket, path } = sender;
     const group = this.#groupOf(path);
-    if (sender.waiting >= maxQueuedSends) {
+    if (sender.inFlight >= maxQueuedSends) {
       this.#fail("send", path, { code: "QUEUE_FULL" });
       done();
       return;
     }
     // The zone selects the interface. Without it, a link-local group is an invalid address.
     const to = path.family === 4 ? group : `${group}%${path.interfaceName}`;
-    sender.waiting += 1;
+    sender.inFlight += 1;
     socket.send(bytes, this.#port, to, (error) => {
-      sender.waiting -= 1;
+      sender.inFlight -= 1;
       if (error === null) this.#events.sent();
       else this.#fail("send", path, error);
       done();
@@ -159,7 +159,7 @@ export class MulticastSockets {
       if (this.#senders.get(key)?.socket === socket) this.#senders.delete(key);
     });
     if (this.#closed) closeQuietly(socket);
-    else this.#senders.set(key, { path, socket, waiting: 0 });
+    else this.#senders.set(key, { path, socket, inFlight: 0 });
   }
 
   async #receiverFor(path: MulticastPath): Promise<Socket | undefined> {

@@ -7,16 +7,16 @@
  * The decoder has the same limits and order of checks as the registry of dynomite-engine 0.0.2. The
  * encoder is stricter than that one, which silently clamped lengths.
  */
-import { CapabilityError } from "./capability-error.ts";
+import { FeatureError } from "./feature-error.ts";
 
 /** An advertised feature: its name and its encoded values, from least to most preferred. */
-export interface CapabilityAdEntry {
+export interface FeatureAdEntry {
   readonly name: string;
   readonly values: readonly Uint8Array[];
 }
 
-export interface CapabilityAd {
-  readonly entries: readonly CapabilityAdEntry[];
+export interface FeatureAd {
+  readonly entries: readonly FeatureAdEntry[];
 }
 
 /** Why bytes are not an advertisement. `count` is the number of entries or the length at fault. */
@@ -27,7 +27,7 @@ export type AdDecodeError =
   | { readonly code: "TOO_MANY_ENTRIES"; readonly count: number };
 
 export type AdDecodeResult =
-  | { readonly ok: true; readonly ad: CapabilityAd }
+  | { readonly ok: true; readonly ad: FeatureAd }
   | { readonly ok: false; readonly error: AdDecodeError };
 
 /** Only the encoder checks `maxAdBytes`. A receiver limits the size before it decodes. */
@@ -48,7 +48,7 @@ const headerBytes = 8;
  * @throws {FeatureError} `TOO_MANY_ENTRIES`, `TOO_MANY_VALUES`, `EMPTY_NAME`, `NAME_TOO_LONG`,
  *   `NON_ASCII_NAME`, `DUPLICATE_NAME`, `VALUE_TOO_LONG` or `AD_TOO_LARGE`.
  */
-export function encodeAd(ad: CapabilityAd): Uint8Array {
+export function encodeAd(ad: FeatureAd): Uint8Array {
   const bytes = new Uint8Array(checkedSizeBytes(ad));
   const view = new DataView(bytes.buffer);
   bytes.set(magic, 0);
@@ -81,7 +81,7 @@ export function decodeAd(bytes: Uint8Array): AdDecodeResult {
   const count = cursor.u32();
   if (count === undefined) return failed({ code: "TRUNCATED" });
   if (count > adLimits.maxEntries) return failed({ code: "TOO_MANY_ENTRIES", count });
-  const entries: CapabilityAdEntry[] = [];
+  const entries: FeatureAdEntry[] = [];
   for (let i = 0; i < count; i++) {
     const entry = decodeEntry(cursor);
     if ("code" in entry) return failed(entry);
@@ -91,20 +91,20 @@ export function decodeAd(bytes: Uint8Array): AdDecodeResult {
 }
 
 /** @returns the values of the last entry with this name, or undefined if there is none. */
-export function adValues(ad: CapabilityAd, name: string): readonly Uint8Array[] | undefined {
+export function adValues(ad: FeatureAd, name: string): readonly Uint8Array[] | undefined {
   return ad.entries.findLast((entry) => entry.name === name)?.values;
 }
 
 /** @throws {FeatureError} `EMPTY_NAME`, `NAME_TOO_LONG` or `NON_ASCII_NAME`. */
-export function checkCapabilityName(name: string): void {
-  if (name.length === 0) throw new CapabilityError("EMPTY_NAME", "a capability name is empty");
+export function checkFeatureName(name: string): void {
+  if (name.length === 0) throw new FeatureError("EMPTY_NAME", "a capability name is empty");
   if (name.length > adLimits.maxNameBytes) {
-    const bound = `${name.length} characters, at most ${adLimits.maxNameBytes}`;
-    throw new CapabilityError("NAME_TOO_LONG", `capability name: ${bound}`);
+    const detail = `${name.length} characters, at most ${adLimits.maxNameBytes}`;
+    throw new FeatureError("NAME_TOO_LONG", `capability name: ${detail}`);
   }
   for (let i = 0; i < name.length; i++) {
     if (name.charCodeAt(i) > 0x7f) {
-      throw new CapabilityError(
+      throw new FeatureError(
         "NON_ASCII_NAME",
         `capability name ${JSON.stringify(name)}: ASCII only`,
       );
@@ -113,7 +113,7 @@ export function checkCapabilityName(name: string): void {
 }
 
 /** Checks in the order of dynomite-engine: name length, name bytes, ASCII, and then each value. */
-function decodeEntry(cursor: Cursor): CapabilityAdEntry | AdDecodeError {
+function decodeEntry(cursor: Cursor): FeatureAdEntry | AdDecodeError {
   const nameLength = cursor.u16();
   if (nameLength === undefined) return { code: "TRUNCATED" };
   if (nameLength > adLimits.maxNameBytes) return { code: "TOO_MANY_ENTRIES", count: nameLength };
@@ -134,38 +134,38 @@ function decodeEntry(cursor: Cursor): CapabilityAdEntry | AdDecodeError {
   return { name: String.fromCharCode(...nameBytes), values };
 }
 
-function checkedSizeBytes(ad: CapabilityAd): number {
+function checkedSizeBytes(ad: FeatureAd): number {
   if (ad.entries.length > adLimits.maxEntries) {
-    const bound = `${ad.entries.length} entries, at most ${adLimits.maxEntries}`;
-    throw new CapabilityError("TOO_MANY_ENTRIES", `capability advertisement: ${bound}`);
+    const detail = `${ad.entries.length} entries, at most ${adLimits.maxEntries}`;
+    throw new FeatureError("TOO_MANY_ENTRIES", `capability advertisement: ${detail}`);
   }
   const names = new Set<string>();
   let sizeBytes = headerBytes;
   for (const entry of ad.entries) {
-    checkCapabilityName(entry.name);
+    checkFeatureName(entry.name);
     if (names.has(entry.name)) {
-      throw new CapabilityError("DUPLICATE_NAME", `capability ${entry.name}: advertised twice`);
+      throw new FeatureError("DUPLICATE_NAME", `capability ${entry.name}: advertised twice`);
     }
     names.add(entry.name);
     sizeBytes += entrySizeBytes(entry);
   }
   if (sizeBytes > adLimits.maxAdBytes) {
-    const bound = `${sizeBytes} bytes, at most ${adLimits.maxAdBytes}`;
-    throw new CapabilityError("AD_TOO_LARGE", `capability advertisement: ${bound}`);
+    const detail = `${sizeBytes} bytes, at most ${adLimits.maxAdBytes}`;
+    throw new FeatureError("AD_TOO_LARGE", `capability advertisement: ${detail}`);
   }
   return sizeBytes;
 }
 
-function entrySizeBytes(entry: CapabilityAdEntry): number {
+function entrySizeBytes(entry: FeatureAdEntry): number {
   if (entry.values.length > adLimits.maxValues) {
-    const bound = `${entry.values.length} values, at most ${adLimits.maxValues}`;
-    throw new CapabilityError("TOO_MANY_VALUES", `capability ${entry.name}: ${bound}`);
+    const detail = `${entry.values.length} values, at most ${adLimits.maxValues}`;
+    throw new FeatureError("TOO_MANY_VALUES", `capability ${entry.name}: ${detail}`);
   }
   let sizeBytes = 2 + entry.name.length + 2;
   for (const value of entry.values) {
     if (value.length > adLimits.maxValueBytes) {
-      const bound = `a value of ${value.length} bytes, at most ${adLimits.maxValueBytes}`;
-      throw new CapabilityError("VALUE_TOO_LONG", `capability ${entry.name}: ${bound}`);
+      const detail = `a value of ${value.length} bytes, at most ${adLimits.maxValueBytes}`;
+      throw new FeatureError("VALUE_TOO_LONG", `capability ${entry.name}: ${detail}`);
     }
     sizeBytes += 4 + value.length;
   }

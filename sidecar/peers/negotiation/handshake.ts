@@ -2,7 +2,7 @@
  * The preface that each side of a connection sends first: "DHS1" | u16 LE flags = 0 |
  * advertisement. The transport adds the u32 length in front of it.
  */
-import { type AdDecodeResult, adLimits, type CapabilityAd, decodeAd, encodeAd } from "./ad.ts";
+import { type AdDecodeResult, adLimits, type FeatureAd, decodeAd, encodeAd } from "./ad.ts";
 
 const magic = [0x44, 0x48, 0x53, 0x31] as const;
 const headerBytes = 6;
@@ -14,7 +14,7 @@ export const maxHandshakeBytes = headerBytes + adLimits.maxAdBytes;
  * Encodes the preface.
  * @throws {FeatureError} like `encodeAd`.
  */
-export function encodeHandshake(ad: CapabilityAd): Uint8Array {
+export function encodeHandshake(ad: FeatureAd): Uint8Array {
   const body = encodeAd(ad);
   const bytes = new Uint8Array(headerBytes + body.length);
   bytes.set(magic, 0);

@@ -7,13 +7,13 @@ export {
   type AdDecodeResult,
   adLimits,
   adValues,
-  type CapabilityAd,
-  type CapabilityAdEntry,
+  type FeatureAd,
+  type FeatureAdEntry,
   decodeAd,
   encodeAd,
 } from "./ad.ts";
-export { type Capability, orderedCapability, u32Capability } from "./capability.ts";
-export { CapabilityError, type CapabilityErrorCode } from "./capability-error.ts";
+export { type Feature, orderedFeature, u32Feature } from "./feature.ts";
+export { FeatureError, type FeatureErrorCode } from "./feature-error.ts";
 export { decodeHandshake, encodeHandshake, maxHandshakeBytes } from "./handshake.ts";
 export {
   Negotiated,
@@ -22,4 +22,4 @@ export {
   negotiationMismatch,
   type NoCommonValue,
 } from "./negotiation.ts";
-export { CapabilityRegistry } from "./registry.ts";
+export { FeatureRegistry } from "./registry.ts";

@@ -1,6 +1,6 @@
 /** The result of a negotiation: one value for each feature of this node. */
-import { type Capability } from "./capability.ts";
-import { CapabilityError } from "./capability-error.ts";
+import { type Feature } from "./feature.ts";
+import { FeatureError } from "./feature-error.ts";
 import { equalBytes } from "./equal-bytes.ts";
 
 /** A feature and its negotiated value, encoded. */
@@ -44,13 +44,13 @@ export class Negotiated {
    * @returns the negotiated value, or the baseline if the peer lacks the feature.
    * @throws {FeatureError} `UNKNOWN_CAPABILITY` if the feature was not registered.
    */
-  get<V>(capability: Capability<V>): V {
-    const bytes = this.#values.get(capability.name);
-    const value = bytes === undefined ? undefined : capability.decode(bytes);
+  get<V>(feature: Feature<V>): V {
+    const bytes = this.#values.get(feature.name);
+    const value = bytes === undefined ? undefined : feature.decode(bytes);
     if (value === undefined) {
-      throw new CapabilityError(
+      throw new FeatureError(
         "UNKNOWN_CAPABILITY",
-        `capability ${capability.name} is not registered here, or with another type of value`,
+        `capability ${feature.name} is not registered here, or with another type of value`,
       );
     }
     return value;
@@ -88,11 +88,11 @@ export function noCommonValue(
   localValues: readonly Uint8Array[],
   peerValues: readonly Uint8Array[],
 ): NoCommonValue {
-  const reason = `capability ${name}: ${list(localValues)} here, ${list(peerValues)} at the peer`;
+  const reason = `capability ${name}: ${formatValues(localValues)} here, ${formatValues(peerValues)} at the peer`;
   return { code: "NO_COMMON_VALUE", name, localValues, peerValues, reason };
 }
 
-function list(values: readonly Uint8Array[]): string {
+function formatValues(values: readonly Uint8Array[]): string {
   const shown = values.slice(0, 16).map(hex);
   if (values.length > shown.length) shown.push(`and ${values.length - shown.length} more`);
   return `[${shown.join(", ")}]`;

@@ -21,9 +21,9 @@
  * peer's result, and without a common value each side silently used its own baseline. Here each
  * connection has its own `Negotiated`.
  */
-import { adLimits, adValues, type CapabilityAd, checkCapabilityName } from "./ad.ts";
-import { type Capability } from "./capability.ts";
-import { CapabilityError } from "./capability-error.ts";
+import { adLimits, adValues, type FeatureAd, checkFeatureName } from "./ad.ts";
+import { type Feature } from "./feature.ts";
+import { FeatureError } from "./feature-error.ts";
 import { equalBytes } from "./equal-bytes.ts";
 import {
   Negotiated,
@@ -34,16 +34,16 @@ import {
 } from "./negotiation.ts";
 
 /** A feature with its value type erased, so that all features can be handled alike. */
-interface Slot {
+interface ErasedFeature {
   readonly name: string;
   readonly values: readonly Uint8Array[];
-  readonly floor: Uint8Array;
+  readonly baseline: Uint8Array;
   readonly merge: (peerValues: readonly Uint8Array[]) => Uint8Array | undefined;
 }
 
 /** The features of this node, sorted by name. */
-export class CapabilityRegistry {
-  readonly #slots: Slot[] = [];
+export class FeatureRegistry {
+  readonly #features: ErasedFeature[] = [];
 
   /**
    * Adds a feature. It must list only values that are implemented.
@@ -51,71 +51,71 @@ export class CapabilityRegistry {
    *   `VALUE_NOT_DECODABLE` if a value does not survive encoding and decoding, and the errors of
    *   `checkFeatureName`.
    */
-  register<V>(capability: Capability<V>): void {
-    checkCapabilityName(capability.name);
-    if (this.#slots.some((slot) => slot.name === capability.name)) {
-      throw new CapabilityError(
-        "DUPLICATE_NAME",
-        `capability ${capability.name}: registered twice`,
-      );
+  register<V>(feature: Feature<V>): void {
+    checkFeatureName(feature.name);
+    if (this.#features.some((erased) => erased.name === feature.name)) {
+      throw new FeatureError("DUPLICATE_NAME", `capability ${feature.name}: registered twice`);
     }
-    this.#slots.push(eraseType(capability));
-    this.#slots.sort((a, b) => (a.name < b.name ? -1 : 1));
+    this.#features.push(eraseType(feature));
+    this.#features.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   /** @returns the entries sorted by name, with their values from least to most preferred. */
-  advertisement(): CapabilityAd {
-    return { entries: this.#slots.map(({ name, values }) => ({ name, values })) };
+  advertisement(): FeatureAd {
+    return { entries: this.#features.map(({ name, values }) => ({ name, values })) };
   }
 
   /** @returns the values that apply before any negotiation: the baseline of each feature. */
-  floors(): Negotiated {
-    return new Negotiated([], new Map(this.#slots.map((slot) => [slot.name, slot.floor])));
+  baselines(): Negotiated {
+    return new Negotiated(
+      [],
+      new Map(this.#features.map((erased) => [erased.name, erased.baseline])),
+    );
   }
 
   /**
    * Negotiates with one peer. Invalid input never throws.
    * @returns the values, or all features that have no common value.
    */
-  negotiate(peer: CapabilityAd): NegotiationResult {
+  negotiate(peer: FeatureAd): NegotiationResult {
     const shared: NegotiatedEntry[] = [];
     const conflicts: NoCommonValue[] = [];
     const values = new Map<string, Uint8Array>();
-    for (const slot of this.#slots) {
-      const peerValues = adValues(peer, slot.name);
-      const value = peerValues === undefined ? slot.floor : slot.merge(peerValues);
+    for (const erased of this.#features) {
+      const peerValues = adValues(peer, erased.name);
+      const value = peerValues === undefined ? erased.baseline : erased.merge(peerValues);
       if (value === undefined) {
-        conflicts.push(noCommonValue(slot.name, slot.values, peerValues ?? []));
+        conflicts.push(noCommonValue(erased.name, erased.values, peerValues ?? []));
         continue;
       }
-      values.set(slot.name, value);
-      if (peerValues !== undefined) shared.push({ name: slot.name, value });
+      values.set(erased.name, value);
+      if (peerValues !== undefined) shared.push({ name: erased.name, value });
     }
     if (conflicts.length > 0) return { ok: false, conflicts };
     return { ok: true, negotiated: new Negotiated(shared, values) };
   }
 }
 
-function eraseType<V>(capability: Capability<V>): Slot {
-  const { name } = capability;
-  const values = capability.supportedValues.map((value) => capability.encode(value));
-  const floor = values[0];
-  if (floor === undefined) {
-    throw new CapabilityError("NO_SUPPORTED_VALUES", `capability ${name}: no supported value`);
+function eraseType<V>(feature: Feature<V>): ErasedFeature {
+  const { name } = feature;
+  const values = feature.supportedValues.map((value) => feature.encode(value));
+  const baseline = values[0];
+  if (baseline === undefined) {
+    throw new FeatureError("NO_SUPPORTED_VALUES", `capability ${name}: no supported value`);
   }
-  for (const value of values) checkOwnValue(capability, value);
+  for (const value of values) checkOwnValue(feature, value);
   return {
     name,
     values,
-    floor,
+    baseline,
     merge: (peerBytes) => {
       const peerValues = peerBytes
-        .map((bytes) => capability.decode(bytes))
+        .map((bytes) => feature.decode(bytes))
         .filter((value) => value !== undefined);
-      const merged = capability.merge(peerValues);
+      const merged = feature.merge(peerValues);
       if (merged === undefined) return undefined;
       // Refuse a result of `merge` that is not in both lists: the peer could not reach it.
-      const bytes = capability.encode(merged);
+      const bytes = feature.encode(merged);
       const known = [values, peerBytes].every((set) =>
         set.some((other) => equalBytes(other, bytes)),
       );
@@ -124,15 +124,15 @@ function eraseType<V>(capability: Capability<V>): Slot {
   };
 }
 
-function checkOwnValue<V>(capability: Capability<V>, bytes: Uint8Array): void {
-  const { name } = capability;
+function checkOwnValue<V>(feature: Feature<V>, bytes: Uint8Array): void {
+  const { name } = feature;
   if (bytes.length > adLimits.maxValueBytes) {
-    const bound = `a value of ${bytes.length} bytes, at most ${adLimits.maxValueBytes}`;
-    throw new CapabilityError("VALUE_TOO_LONG", `capability ${name}: ${bound}`);
+    const detail = `a value of ${bytes.length} bytes, at most ${adLimits.maxValueBytes}`;
+    throw new FeatureError("VALUE_TOO_LONG", `capability ${name}: ${detail}`);
   }
-  const back = capability.decode(bytes);
-  if (back === undefined || !equalBytes(capability.encode(back), bytes)) {
-    throw new CapabilityError(
+  const back = feature.decode(bytes);
+  if (back === undefined || !equalBytes(feature.encode(back), bytes)) {
+    throw new FeatureError(
       "VALUE_NOT_DECODABLE",
       `capability ${name}: a supported value does not survive encode and decode`,
     );

@@ -1,32 +1,32 @@
 /**
- * Connections between nodes. The entry point is `ConnectionManager`, and frames/session-protocol.ts
+ * Connections between nodes. The entry point is `ConnectionManager`, and frames/connection-protocol.ts
  * explains the protocol. Nothing here knows about work, demands or tables, and nothing that a peer
  * sends can crash the process.
  */
 export type {
-  ByteLane,
-  Carrier,
-  CarrierClose,
-  CarrierFactory,
-  CarrierListener,
+  ByteStream,
+  RawConnection,
+  RawClose,
+  RawConnectionFactory,
+  RawListener,
   CertificateIdentity,
-} from "./carrier.ts";
-export { maxDataLanes } from "./carrier-session.ts";
+} from "./raw-connection.ts";
+export { maxDataStreams } from "./connection-driver.ts";
 export {
-  CarrierTransport,
+  ConnectionManager,
   type TransportComponents,
   type TransportOptions,
-} from "./carrier-transport.ts";
+} from "./connection-manager.ts";
 export { MemoryNetwork, type MemoryNetworkOptions, type MemoryNode } from "./memory/index.ts";
 export type {
   DialTarget,
-  Lane,
+  DataStream,
   PeerIdentity,
-  PeerSession,
+  PeerConnection,
   PeerTransport,
-  SessionCloseCode,
-  SessionEnd,
-  SessionStats,
+  CloseCode,
+  ConnectionEnd,
+  ConnectionStats,
 } from "./ports.ts";
 export { TransportError, type TransportErrorCode } from "./transport-error.ts";
-export { realTurns, type Turns } from "./turns.ts";
+export { realTickScheduler, type TickScheduler } from "./tick-scheduler.ts";

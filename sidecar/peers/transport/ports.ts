@@ -4,7 +4,7 @@
  */
 import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
-import type { SessionCloseCode } from "./frames/close-code.ts";
+import type { CloseCode } from "./frames/close-code.ts";
 
 /** The other side of a connection, according to its certificate and its HELLO. */
 export interface PeerIdentity {
@@ -18,26 +18,26 @@ export interface PeerIdentity {
   readonly address: string;
 }
 
-export type { SessionCloseCode };
+export type { CloseCode };
 
 /** How a connection ended. */
-export interface SessionEnd {
-  readonly code: SessionCloseCode;
+export interface ConnectionEnd {
+  readonly code: CloseCode;
   /** A human-readable sentence. */
   readonly reason: string;
   /** True if a GOODBYE was sent or received. False after a timeout or a lost connection. */
   readonly clean: boolean;
 }
 
-export interface SessionStats {
+export interface ConnectionStats {
   readonly sentBytes: number;
   readonly receivedBytes: number;
-  readonly laneCount: number;
+  readonly streamCount: number;
   readonly channelCount: number;
 }
 
 /** A long-lived bidirectional stream that carries messages on numbered channels. */
-export interface Lane {
+export interface DataStream {
   /**
    * Opens a channel. Channel 0 needs no opening: it is always open on both sides.
    * @param service The service whose messages the channel carries, in the letters a to z. @default
@@ -76,11 +76,11 @@ export interface Lane {
   /** Sets the only listener for channels that the peer closed or that exceeded the send budget. */
   onChannelClosed(listener: (channel: number) => void): void;
   /** Stops delivering and granting credit on a channel. At most one window is buffered. */
-  hold(channel: number): void;
+  pause(channel: number): void;
   /** Delivers the buffered messages of a paused channel, and grants credit again. */
   resume(channel: number): void;
   /** Pauses all channels, including those that the peer opens later. */
-  holdAll(): void;
+  pauseAll(): void;
   /**
    * Undoes `pauseAll`. If a delivery pauses again, the next call continues with the next channel.
    */
@@ -88,25 +88,25 @@ export interface Lane {
 }
 
 /** An authenticated connection to one peer, monitored by heartbeats. */
-export interface PeerSession {
+export interface PeerConnection {
   readonly peer: PeerIdentity;
   /** True on the side that dialled. Only that side opens streams. */
   readonly dialled: boolean;
   /** The smoothed round-trip time of pings. Undefined before the first pong. */
   readonly rttMs: number | undefined;
-  readonly stats: SessionStats;
+  readonly stats: ConnectionStats;
   /**
    * Opens a data stream.
    * @throws {TransportError} `ACCEPTOR_OPENS_LANE` on the accepting side, `TOO_MANY_LANES` above
    *   the limit, or `CLOSED` if the connection has ended.
    */
-  openLane(): Lane;
+  openStream(): DataStream;
   /** Sets the only receiver of data streams that the dialler opens. */
-  onLane(listener: (lane: Lane) => void): void;
+  onStream(listener: (stream: DataStream) => void): void;
   /** Sends GOODBYE and closes. Idempotent. */
-  close(code: SessionCloseCode, reason: string): void;
+  close(code: CloseCode, reason: string): void;
   /** Adds a close listener. It is called exactly once, even if the connection has already ended. */
-  onClosed(listener: (end: SessionEnd) => void): void;
+  onClosed(listener: (end: ConnectionEnd) => void): void;
 }
 
 export interface DialTarget {
@@ -129,14 +129,14 @@ export interface PeerTransport {
    * Dials a node, or returns the existing connection to it. Resolves after the handshake.
    * @throws {TransportError} within 5 s: `DIAL_FAILED`, or the close code of a refused handshake.
    */
-  dial(target: DialTarget): Promise<PeerSession>;
+  dial(target: DialTarget): Promise<PeerConnection>;
   /**
    * Sets the only receiver of open connections that no call of `dial` asked for: those that a peer
    * dialled, and those that replace a connection before its certificates expire.
    */
-  onSession(listener: (session: PeerSession) => void): void;
+  onConnection(listener: (connection: PeerConnection) => void): void;
   /** The open connections. */
-  sessions(): readonly PeerSession[];
+  connections(): readonly PeerConnection[];
   /** Sends GOODBYE to all peers and stops listening. Resolves when all is closed, within 2 s. */
   close(reason: string): Promise<void>;
 }

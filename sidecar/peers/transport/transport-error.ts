@@ -1,5 +1,5 @@
 import { CodedError } from "../../../runtime/pure/coded-error.ts";
-import type { SessionCloseCode } from "./frames/close-code.ts";
+import type { CloseCode } from "./frames/close-code.ts";
 
 /**
  * The errors of the transport. A close code means that one of the two sides refused the handshake.
@@ -23,6 +23,6 @@ export type TransportErrorCode =
   | "CLOSED"
   | "BAD_CREDENTIALS"
   | "PACKAGE_CHANGED"
-  | SessionCloseCode;
+  | CloseCode;
 
 export class TransportError extends CodedError<TransportErrorCode> {}

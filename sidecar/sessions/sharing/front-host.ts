@@ -7,7 +7,10 @@
  */
 import { assertNever, type Clock } from "../../../runtime/pure/ports.ts";
 import { Scheduler } from "../../../runtime/scheduler.ts";
-import { KeptLink, type KeptLinkComponents } from "../../peers/named-links.ts";
+import {
+  ReconnectingChannel,
+  type ReconnectingChannelComponents,
+} from "../../peers/named-channels.ts";
 import { isMajority, membersOf, partitionOf } from "../../ring/engine/index.ts";
 import { MemberChannels } from "../../ring/member-channels.ts";
 import type { Call, FrontMessage } from "../engine/messages.ts";
@@ -34,7 +37,7 @@ export interface FrontOptions extends Pick<Sharing, "epoch" | "nodes"> {
 }
 
 /** The dependencies of a front. */
-export interface FrontComponents extends KeptLinkComponents {
+export interface FrontComponents extends ReconnectingChannelComponents {
   /** The clock by which programs read the table's leases. */
   readonly machineClock: Clock;
 }
@@ -48,7 +51,7 @@ interface Opening {
 interface Pod {
   /** The number of its lease word. 0 if none was free: its responses are not cached. */
   readonly number: number;
-  channel: KeptLink;
+  channel: ReconnectingChannel;
   opening: Opening;
 }
 
@@ -101,7 +104,7 @@ export class FrontHost {
   ) {
     this.#tier = tier;
     this.#components = components;
-    this.#channels = new MemberChannels(components.links, options.nodes);
+    this.#channels = new MemberChannels(components.channels, options.nodes);
     this.#router = new Router(options.epoch);
     this.#scheduler = new Scheduler({
       clock: components.machineClock,
@@ -172,14 +175,17 @@ export class FrontHost {
     });
   }
 
-  #connect(pod: string): KeptLink {
+  #connect(pod: string): ReconnectingChannel {
     const events = {
       opened: () => this.#handle({ type: "opened", pod }),
       message: (bytes: Uint8Array) => this.#receive(pod, bytes),
       lost: () => this.#lost(pod),
     };
     const target = { nodeId: pod, service: channelService, name: this.#tier.name };
-    return new KeptLink(target, events, { ...this.#components, links: this.#channels });
+    return new ReconnectingChannel(target, events, {
+      ...this.#components,
+      channels: this.#channels,
+    });
   }
 
   #lost(pod: string): void {

@@ -9,8 +9,11 @@
  * space in its store.
  */
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
-import type { LinkId, LinkOwner } from "../../peers/links.ts";
-import { KeptLink, type KeptLinkComponents } from "../../peers/named-links.ts";
+import type { ChannelId, ChannelHandler } from "../../peers/channels.ts";
+import {
+  ReconnectingChannel,
+  type ReconnectingChannelComponents,
+} from "../../peers/named-channels.ts";
 import type { PeerMessage } from "../engine/relief-engine.ts";
 import { Outbox } from "./outbox.ts";
 import {
@@ -23,7 +26,7 @@ import {
 } from "./peer-codec.ts";
 
 /** One end of a channel. */
-export type PeerChannel = Pick<KeptLink, "send" | "refuse">;
+export type PeerChannel = Pick<ReconnectingChannel, "send" | "refuse">;
 
 /** The pod that owns the channels. */
 export interface PeerChannelsClient {
@@ -34,8 +37,8 @@ export interface PeerChannelsClient {
 }
 
 interface Peer {
-  readonly election: KeptLink;
-  readonly records: KeptLink;
+  readonly election: ReconnectingChannel;
+  readonly records: ReconnectingChannel;
 }
 
 /**
@@ -45,7 +48,7 @@ interface Peer {
 export class PeerChannels {
   readonly #tier: string;
   readonly #client: PeerChannelsClient;
-  readonly #components: KeptLinkComponents & { readonly clock: Clock };
+  readonly #components: ReconnectingChannelComponents & { readonly clock: Clock };
   readonly #peers = new Map<NodeId, Peer>();
   readonly #outbox = new Outbox<PeerChannel, WireMessage>({
     estimateSize: maxBytesOf,
@@ -57,7 +60,7 @@ export class PeerChannels {
   constructor(
     tier: string,
     client: PeerChannelsClient,
-    components: KeptLinkComponents & { readonly clock: Clock },
+    components: ReconnectingChannelComponents & { readonly clock: Clock },
   ) {
     this.#tier = tier;
     this.#client = client;
@@ -80,14 +83,14 @@ export class PeerChannels {
   }
 
   /** Accepts a channel that a member has opened. */
-  accept(id: LinkId, member: NodeId): LinkOwner {
-    const { links } = this.#components;
+  accept(id: ChannelId, member: NodeId): ChannelHandler {
+    const { channels } = this.#components;
     const channel: PeerChannel = {
       send: (bytes) => {
-        links.send(id, bytes);
+        channels.send(id, bytes);
         return true;
       },
-      refuse: (reason) => links.refuse(id, reason),
+      refuse: (reason) => channels.refuse(id, reason),
     };
     return {
       onMessage: (_id, bytes) => this.#receive(member, channel, bytes),
@@ -123,8 +126,8 @@ export class PeerChannels {
     channel.send(encodePeerMessages([{ type: "ping", sentAtMs: this.#components.clock.nowMs() }]));
   }
 
-  #open(member: NodeId, opened: () => void): KeptLink {
-    const channel: KeptLink = new KeptLink(
+  #open(member: NodeId, opened: () => void): ReconnectingChannel {
+    const channel: ReconnectingChannel = new ReconnectingChannel(
       { nodeId: member, service: peerService, name: this.#tier },
       { opened, message: (bytes) => this.#receive(member, channel, bytes), lost: () => undefined },
       this.#components,

@@ -9,8 +9,8 @@
 import type { Clock, NodeId, Random } from "../../../runtime/pure/ports.ts";
 import type { WallClock } from "../../../runtime/index.ts";
 import { BatchPump } from "../../../runtime/batch-pump.ts";
-import type { LinkId, LinkOwner, Links } from "../../peers/links.ts";
-import type { KeptLinkComponents, NamedLinks } from "../../peers/named-links.ts";
+import type { ChannelId, ChannelHandler, Channels } from "../../peers/channels.ts";
+import type { ReconnectingChannelComponents, NamedChannels } from "../../peers/named-channels.ts";
 import {
   type Epoch,
   isMajority,
@@ -67,8 +67,8 @@ export interface ReliefHostOptions {
 }
 
 /** The dependencies of a host. */
-export interface ReliefHostComponents extends KeptLinkComponents {
-  readonly links: KeptLinkComponents["links"] & Pick<Links, "flush">;
+export interface ReliefHostComponents extends ReconnectingChannelComponents {
+  readonly channels: ReconnectingChannelComponents["channels"] & Pick<Channels, "flush">;
   readonly clock: Clock;
   readonly random: Random;
   /** This machine's own clock. */
@@ -76,7 +76,7 @@ export interface ReliefHostComponents extends KeptLinkComponents {
   /** Undefined: the relief pods store the records. */
   readonly openServer: OpenServer | undefined;
   /** The channels that relief pods and fronts open. */
-  readonly served: { readonly peers: NamedLinks; readonly fronts: NamedLinks };
+  readonly served: { readonly peers: NamedChannels; readonly fronts: NamedChannels };
 }
 
 type Input = ReliefInput & { readonly replyChannel?: PeerChannel };
@@ -106,7 +106,7 @@ export class ReliefHost {
   readonly #pump: BatchPump<Input, never>;
   readonly #memberChannels: MemberChannels;
   readonly #peers: PeerChannels;
-  readonly #toFronts: Outbox<LinkId, ReliefMessage>;
+  readonly #toFronts: Outbox<ChannelId, ReliefMessage>;
   readonly #agreedClock: AgreedClock;
   readonly #server: ExternalServer | undefined;
   #serverProblem: string | undefined = "its server could not be reached yet";
@@ -119,7 +119,7 @@ export class ReliefHost {
 
   constructor(options: ReliefHostOptions, components: ReliefHostComponents) {
     const { tier, self, pod, file } = options;
-    const { clock, links, wallClock, random } = components;
+    const { clock, channels, wallClock, random } = components;
     this.#options = options;
     this.#components = components;
     this.#agreedClock = new AgreedClock(wallClock, clock);
@@ -135,7 +135,7 @@ export class ReliefHost {
       },
       clock.nowMs(),
     );
-    this.#memberChannels = new MemberChannels(links, tier.sharing.nodes);
+    this.#memberChannels = new MemberChannels(channels, tier.sharing.nodes);
     this.#peers = new PeerChannels(
       tier.name,
       {
@@ -144,12 +144,12 @@ export class ReliefHost {
         onPong: (from, pong) => this.#onPong(from, pong),
         ownState: () => ({ epochMs: wallClock.nowEpochMs(), growthBytes: file.growthBytes }),
       },
-      { ...components, links: this.#memberChannels },
+      { ...components, channels: this.#memberChannels },
     );
     this.#toFronts = new Outbox({
       estimateSize: variableBytesOf,
       encode: encodeReliefMessages,
-      send: (channel, bytes) => links.send(channel, bytes),
+      send: (channel, bytes) => channels.send(channel, bytes),
     });
     this.#pump = this.#newPump();
     this.#server = components.openServer?.(tier, ({ runId, problem }) => {
@@ -236,7 +236,7 @@ export class ReliefHost {
   }
 
   #newPump(): BatchPump<Input, never> {
-    const { clock, timers, links } = this.#components;
+    const { clock, timers, channels } = this.#components;
     const engine = this.#engine;
     return new BatchPump<Input, never>(
       {
@@ -255,7 +255,7 @@ export class ReliefHost {
         afterTick: queueMicrotask,
         perform: () => undefined,
         onWaiting: () => undefined,
-        flush: () => links.flush(),
+        flush: () => channels.flush(),
         onFailure: (error) => this.#fail(error),
       },
     );
@@ -270,7 +270,7 @@ export class ReliefHost {
     }
   }
 
-  #closeChannel(channel: LinkId): void {
+  #closeChannel(channel: ChannelId): void {
     const { served, logger } = this.#components;
     const tier = this.#options.tier.name;
     logger.info({ tier }, "a front has not confirmed an invalidation, so its channel is closed");
@@ -300,14 +300,14 @@ export class ReliefHost {
     this.#options.onFailure(error);
   }
 
-  #acceptFront(channel: LinkId): LinkOwner {
+  #acceptFront(channel: ChannelId): ChannelHandler {
     this.#pump.later({ type: "opened", channel });
     return {
       onMessage: (_channel, bytes) => {
         // The engine gets the messages after this call, when `bytes` is no longer valid.
         const messages = decodeFrontMessages(Buffer.from(bytes));
         if (messages === undefined) {
-          this.#components.links.refuse(channel, "a message of a front is malformed");
+          this.#components.channels.refuse(channel, "a message of a front is malformed");
         }
         for (const message of messages ?? []) this.#pump.later({ type: "front", channel, message });
       },

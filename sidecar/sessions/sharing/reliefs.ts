@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import type { Clock, Random } from "../../../runtime/pure/ports.ts";
 import type { Health, Logger, Timers, WallClock } from "../../../runtime/index.ts";
-import { NamedLinks } from "../../peers/named-links.ts";
+import { NamedChannels } from "../../peers/named-channels.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
 
 import { reliefNodesOf, type SharedTierResource, type TierState } from "../tier-state.ts";
@@ -18,7 +18,7 @@ export interface SharingNetwork {
   readonly nodeId: string;
   /** A folder that outlives the process. */
   readonly stateFolder: string;
-  readonly neighbourhood: Pick<Neighbourhood, "links" | "want">;
+  readonly neighbourhood: Pick<Neighbourhood, "channels" | "want">;
   readonly clock: Clock;
   readonly wallClock: WallClock;
   readonly random: Random;
@@ -43,10 +43,10 @@ export class Reliefs {
 
   constructor(components: ReliefsComponents) {
     this.#components = components;
-    const { links } = components.network.neighbourhood;
+    const { channels } = components.network.neighbourhood;
     this.#served = {
-      peers: new NamedLinks(links, peerService),
-      fronts: new NamedLinks(links, channelService),
+      peers: new NamedChannels(channels, peerService),
+      fronts: new NamedChannels(channels, channelService),
     };
   }
 
@@ -130,7 +130,7 @@ export class Reliefs {
       { nodeId, folder },
       {
         ...{ clock, wallClock, random, timers, logger, health },
-        links: neighbourhood.links,
+        channels: neighbourhood.channels,
         served: this.#served,
         openServer,
       },

@@ -1,6 +1,9 @@
 import type { FromQueue } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
-import { KeptLink, type KeptLinkComponents } from "../../peers/named-links.ts";
+import {
+  ReconnectingChannel,
+  type ReconnectingChannelComponents,
+} from "../../peers/named-channels.ts";
 import { decodeResponse, encodeRequest, type QueueRequest } from "../messages/queue-messages.ts";
 
 /** The service name of the channels between the queues of one Demand. */
@@ -12,7 +15,7 @@ export type CallResult = FromQueue["kind"] | undefined;
 /** The timeout of a request, not counting the wait that it asks for. */
 const timeoutMs = 3_000;
 
-export interface QueueClientComponents extends KeptLinkComponents {
+export interface QueueClientComponents extends ReconnectingChannelComponents {
   readonly clock: Clock;
 }
 
@@ -30,7 +33,7 @@ interface PendingCall {
  */
 export class QueueClient {
   readonly #components: QueueClientComponents;
-  readonly #channel: KeptLink;
+  readonly #channel: ReconnectingChannel;
   readonly #calls = new Map<number, PendingCall>();
   #lastNumber = 0;
   /** The calls in flight, without those that ask for a wait. */
@@ -46,7 +49,7 @@ export class QueueClient {
   ) {
     this.#components = components;
     this.#lastUsedMs = components.clock.nowMs();
-    this.#channel = new KeptLink(
+    this.#channel = new ReconnectingChannel(
       { nodeId, service: queuesService, name: demand },
       {
         opened: () => {

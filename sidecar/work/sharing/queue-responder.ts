@@ -7,7 +7,7 @@ import {
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../../runtime/index.ts";
 import type { Refusal, Result } from "../../http/refusal.ts";
-import type { LinkId, LinkOwner, Links } from "../../peers/links.ts";
+import type { ChannelId, ChannelHandler, Channels } from "../../peers/channels.ts";
 import type { Demands } from "../demands.ts";
 import { droppedOutcome, itemStates, parseTicket, type WorkPeer } from "../engine/index.ts";
 import { itemMessageOf } from "../messages/item-messages.ts";
@@ -25,7 +25,7 @@ import type { QueueDirectory } from "./queue-directory.ts";
 export const maxWaitMs = 10_000;
 
 export interface QueueResponderComponents {
-  readonly channels: Pick<Links, "refuse" | "sendLazily">;
+  readonly channels: Pick<Channels, "refuse" | "sendLazily">;
   readonly wallClock: WallClock;
   readonly logger: Logger;
   readonly directory: Pick<QueueDirectory, "queuesOf">;
@@ -37,7 +37,7 @@ const notHere: QueueResponse = { case: "refused", value: {} };
  * Serves one channel from another pod of the Demand. The requests are about items of this pod's
  * queue, or about the replica of that pod's queue.
  */
-export class QueueResponder implements LinkOwner {
+export class QueueResponder implements ChannelHandler {
   readonly #demand: string;
   readonly #demands: Demands;
   readonly #components: QueueResponderComponents;
@@ -55,7 +55,7 @@ export class QueueResponder implements LinkOwner {
     this.#components = components;
   }
 
-  onMessage(channel: LinkId, bytes: Uint8Array): void {
+  onMessage(channel: ChannelId, bytes: Uint8Array): void {
     const message = decodeRequest(bytes);
     if (message === undefined) {
       this.#components.channels.refuse(channel, "the call to a queue cannot be read");

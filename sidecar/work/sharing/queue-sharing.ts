@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { LinkId, LinkOwner, LinkPeer } from "../../peers/links.ts";
+import type { ChannelId, ChannelHandler, ChannelPeer } from "../../peers/channels.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
-import { NamedLinks } from "../../peers/named-links.ts";
+import { NamedChannels } from "../../peers/named-channels.ts";
 import type { Demands } from "../demands.ts";
 import type { CopyAnswer, CopyRequest, KnownPods, OtherPod } from "../engine/index.ts";
 import type { HostComponents } from "../host-components.ts";
@@ -14,7 +14,7 @@ import { type CallResult, QueueClient, queuesService } from "./queue-client.ts";
 
 export interface QueueSharingComponents
   extends Pick<HostComponents, "self" | "clock" | "wallClock" | "timers" | "logger" | "memory"> {
-  readonly neighbourhood: Pick<Neighbourhood, "links" | "want">;
+  readonly neighbourhood: Pick<Neighbourhood, "channels" | "want">;
   /** The other pods that have a queue of each Demand, by its name. */
   readonly queues: () => ReadonlyMap<string, readonly OtherPod[]>;
 }
@@ -41,13 +41,13 @@ export class QueueSharing {
   readonly directory: QueueDirectory;
   readonly #demands: Demands;
   readonly #components: QueueSharingComponents;
-  readonly #served: NamedLinks;
+  readonly #served: NamedChannels;
   readonly #clients = new Map<
     string,
     { readonly queue: OtherQueue; readonly client: QueueClient }
   >();
   /** The incoming channels, by Demand. */
-  readonly #channels = new Map<string, Map<LinkId, NodeId>>();
+  readonly #channels = new Map<string, Map<ChannelId, NodeId>>();
   /**
    * Pods that left the Demand with an open channel, each with a function that cancels its timer.
    */
@@ -65,7 +65,7 @@ export class QueueSharing {
     this.#stopSamples = components.memory?.listen(({ level, excessBytes }) => {
       if (level === "critical" && excessBytes > 0) this.#dropReplicas();
     });
-    this.#served = new NamedLinks(components.neighbourhood.links, queuesService);
+    this.#served = new NamedChannels(components.neighbourhood.channels, queuesService);
     this.directory = new QueueDirectory(components.self.nodeId, components.queues);
     const clientFor = (queue: OtherQueue): QueueClient => this.#clientFor(queue);
     const withOthers = { ...components, directory: this.directory, clientFor };
@@ -134,7 +134,7 @@ export class QueueSharing {
   /** See `DemandHostEvents`. */
   announceShutdown(demand: string): void {
     for (const channel of this.#channels.get(demand)?.keys() ?? []) {
-      this.#components.neighbourhood.links.send(channel, encodeResponse(0n, ending));
+      this.#components.neighbourhood.channels.send(channel, encodeResponse(0n, ending));
     }
   }
 
@@ -171,16 +171,16 @@ export class QueueSharing {
     }
   }
 
-  #accept(demand: string, channel: LinkId, pod: LinkPeer): LinkOwner {
+  #accept(demand: string, channel: ChannelId, pod: ChannelPeer): ChannelHandler {
     const { neighbourhood, wallClock, logger } = this.#components;
     const components = {
-      channels: neighbourhood.links,
+      channels: neighbourhood.channels,
       wallClock,
       logger,
       directory: this.directory,
     };
     const responder = new QueueResponder({ demand, pod }, this.#demands, components);
-    const links = this.#channels.get(demand) ?? new Map<LinkId, NodeId>();
+    const links = this.#channels.get(demand) ?? new Map<ChannelId, NodeId>();
     this.#channels.set(demand, links.set(channel, pod.nodeId));
     return {
       onMessage: (from, message) => {
@@ -210,7 +210,7 @@ export class QueueSharing {
     const { nodeId, demand } = queue;
     const client = new QueueClient(
       queue,
-      { ...components, links: neighbourhood.links },
+      { ...components, channels: neighbourhood.channels },
       {
         stopping: () => this.#demands.hosts.get(demand)?.podStopping(nodeId),
         lost: () => this.#demands.hosts.get(demand)?.podLost(nodeId),

@@ -1,4 +1,4 @@
-import type { ByteLane } from "../../../sidecar/peers/transport/index.ts";
+import type { ByteStream } from "../../../sidecar/peers/transport/index.ts";
 import { type BenchPems, factoryOf } from "./bench-credentials.ts";
 import { FrameReader, FrameWriter } from "./length-frames.ts";
 import type { EchoSystem } from "./system.ts";
@@ -9,7 +9,7 @@ export function carrierSystem(pems: BenchPems): EchoSystem {
     async serve() {
       const factory = await factoryOf(pems, "server");
       const listener = await factory.listen({ host: "127.0.0.1", port: 0 }, (carrier) => {
-        carrier.onLane((lane) => {
+        carrier.onStream((lane) => {
           const writer = writerTo(lane);
           const reader = new FrameReader((message) => {
             writer.send(message);
@@ -25,7 +25,7 @@ export function carrierSystem(pems: BenchPems): EchoSystem {
       const factory = await factoryOf(pems, "client");
       const target = { nodeId: "server", host: "127.0.0.1", port };
       const carrier = await factory.dial(target, AbortSignal.timeout(5_000));
-      const lane = carrier.openLane();
+      const lane = carrier.openStream();
       const writer = writerTo(lane);
       return {
         send: (message) => {
@@ -47,9 +47,9 @@ export function carrierSystem(pems: BenchPems): EchoSystem {
   };
 }
 
-function writerTo(lane: ByteLane): FrameWriter {
+function writerTo(lane: ByteStream): FrameWriter {
   const write = (bytes: Buffer) => {
     lane.write(bytes);
   };
-  return new FrameWriter(write, true, lane.headerRoomBytes);
+  return new FrameWriter(write, true, lane.headroomBytes);
 }

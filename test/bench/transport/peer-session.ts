@@ -1,15 +1,18 @@
 import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
-import { type CarrierFactory, CarrierTransport } from "../../../sidecar/peers/transport/index.ts";
+import {
+  type RawConnectionFactory,
+  ConnectionManager,
+} from "../../../sidecar/peers/transport/index.ts";
 import { type BenchPems, factoryOf } from "./bench-credentials.ts";
 import type { EchoSystem } from "./system.ts";
 
-/** What is measured: a channel of a lane of a PeerSession, everything on, as the node uses it. */
+/** What is measured: a channel of a lane of a PeerConnection, everything on, as the node uses it. */
 export function peerSessionSystem(pems: BenchPems): EchoSystem {
   return {
     async serve() {
       const transport = transportOf("server", await factoryOf(pems, "server"));
-      transport.onSession((session) => {
-        session.onLane((lane) => {
+      transport.onConnection((session) => {
+        session.onStream((lane) => {
           lane.onMessage((channel, message) => {
             lane.send(channel, message);
           });
@@ -21,7 +24,7 @@ export function peerSessionSystem(pems: BenchPems): EchoSystem {
     async connect(port) {
       const transport = transportOf("client", await factoryOf(pems, "client"));
       const session = await transport.dial({ nodeId: "server", host: "127.0.0.1", port });
-      const lane = session.openLane();
+      const lane = session.openStream();
       const channel = lane.openChannel();
       return {
         send: (message) => {
@@ -40,8 +43,8 @@ export function peerSessionSystem(pems: BenchPems): EchoSystem {
   };
 }
 
-function transportOf(nodeId: string, factory: CarrierFactory): CarrierTransport {
+function transportOf(nodeId: string, factory: RawConnectionFactory): ConnectionManager {
   const components = { factory, clock: realClock, timers: realTimers, logger: silentLogger };
   const local = { clusterId: "test", namespace: "test", nodeId, incarnation: Date.now() };
-  return new CarrierTransport(components, { local });
+  return new ConnectionManager(components, { local });
 }

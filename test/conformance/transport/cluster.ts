@@ -1,12 +1,12 @@
 /** A few nodes on one harness, with what their sessions told them written down. */
 import { silentLogger } from "../../../runtime/index.ts";
 import {
-  type Carrier,
-  CarrierTransport,
+  type RawConnection,
+  ConnectionManager,
   type DialTarget,
-  type Lane,
-  type PeerSession,
-  type SessionEnd,
+  type DataStream,
+  type PeerConnection,
+  type ConnectionEnd,
   type TransportOptions,
 } from "../../../sidecar/peers/transport/index.ts";
 import type { HarnessNode, TransportHarness } from "./harness.ts";
@@ -14,11 +14,11 @@ import type { HarnessNode, TransportHarness } from "./harness.ts";
 /** A node that listens. */
 export interface TestNode {
   readonly nodeId: string;
-  readonly transport: CarrierTransport;
+  readonly transport: ConnectionManager;
   /** Sessions that others dialled, oldest first. */
-  readonly accepted: PeerSession[];
+  readonly accepted: PeerConnection[];
   /** Ends of all sessions, accepted and dialled through `Cluster.dial`. */
-  readonly ends: SessionEnd[];
+  readonly ends: ConnectionEnd[];
   readonly address: { readonly host: string; readonly port: number };
 }
 
@@ -35,7 +35,7 @@ export type NodeOptions = Partial<Omit<TransportOptions, "local">> & {
 export class Cluster {
   readonly harness: TransportHarness;
   readonly nodes: TestNode[] = [];
-  readonly #strangers: Carrier[] = [];
+  readonly #strangers: RawConnection[] = [];
 
   constructor(harness: TransportHarness) {
     this.harness = harness;
@@ -43,18 +43,18 @@ export class Cluster {
 
   async node(nodeId: string, options: NodeOptions = {}): Promise<TestNode> {
     const { clusterId = "test", namespace = "default", incarnation = 1, claims, ...rest } = options;
-    const { clock, timers, turns, listenHost } = this.harness;
+    const { clock, timers, ticks, listenHost } = this.harness;
     const name = { clusterId, namespace, nodeId };
     const factory = await this.harness.factoryOf(name);
-    const transport = new CarrierTransport(
-      { factory, clock, timers, turns, logger: silentLogger },
+    const transport = new ConnectionManager(
+      { factory, clock, timers, ticks, logger: silentLogger },
       { ...rest, local: { ...name, incarnation, ...claims } },
     );
-    const accepted: PeerSession[] = [];
-    const ends: SessionEnd[] = [];
-    transport.onSession((session) => {
-      accepted.push(session);
-      session.onClosed((end) => ends.push(end));
+    const accepted: PeerConnection[] = [];
+    const ends: ConnectionEnd[] = [];
+    transport.onConnection((connection) => {
+      accepted.push(connection);
+      connection.onClosed((end) => ends.push(end));
     });
     const address = await transport.listen({ host: listenHost, port: 0 });
     const node = { nodeId, transport, accepted, ends, address };
@@ -63,11 +63,11 @@ export class Cluster {
   }
 
   /** Dials and waits for the session. */
-  async dial(from: TestNode, to: TestNode, nodeId = to.nodeId): Promise<PeerSession> {
+  async dial(from: TestNode, to: TestNode, nodeId = to.nodeId): Promise<PeerConnection> {
     const target = await this.target(from, to, nodeId);
-    const session = await this.settle(from.transport.dial(target));
-    session.onClosed((end) => from.ends.push(end));
-    return session;
+    const connection = await this.settle(from.transport.dial(target));
+    connection.onClosed((end) => from.ends.push(end));
+    return connection;
   }
 
   async target(from: TestNode, to: TestNode, nodeId = to.nodeId): Promise<DialTarget> {
@@ -102,35 +102,35 @@ export class Cluster {
     const b = await this.node("b", options);
     const dialled = await this.dial(a, b);
     await this.harness.until(() => b.accepted.length === 1, 5_000, "b accepts");
-    return this.lanes(a, b, dialled);
+    return this.openStreams(a, b, dialled);
   }
 
   /** Opens a lane on a session of a to b. */
-  async lanes(a: TestNode, b: TestNode, dialled: PeerSession): Promise<Pair> {
+  async openStreams(a: TestNode, b: TestNode, dialled: PeerConnection): Promise<Pair> {
     const accepted = b.accepted.at(-1);
     if (accepted === undefined) throw new Error("b has accepted nothing");
-    const arrived: Lane[] = [];
-    accepted.onLane((lane) => arrived.push(lane));
-    const lane = dialled.openLane();
+    const arrived: DataStream[] = [];
+    accepted.onStream((stream) => arrived.push(stream));
+    const stream = dialled.openStream();
     // A stream may show only once something was written on it.
-    lane.send(0, new Uint8Array(0));
+    stream.send(0, new Uint8Array(0));
     await this.harness.until(() => arrived.length === 1, 5_000, "the lane arrives");
     const [other] = arrived;
     if (other === undefined) throw new Error("no lane");
-    return { a, b, dialled, accepted, near: lane, far: other };
+    return { a, b, dialled, accepted, near: stream, far: other };
   }
 
-  /** A bare carrier to a node, for what no PeerSession would send. */
-  async stranger(to: TestNode, nodeId = "z"): Promise<Carrier> {
+  /** A bare carrier to a node, for what no PeerConnection would send. */
+  async stranger(to: TestNode, nodeId = "z"): Promise<RawConnection> {
     const factory = await this.harness.factoryOf({
       clusterId: "test",
       namespace: "default",
       nodeId,
     });
     const target = await this.harness.route(nodeId, { nodeId: to.nodeId, ...to.address });
-    const carrier = await this.settle(factory.dial(target, new AbortController().signal));
-    this.#strangers.push(carrier);
-    return carrier;
+    const raw = await this.settle(factory.dial(target, new AbortController().signal));
+    this.#strangers.push(raw);
+    return raw;
   }
 
   async close(): Promise<void> {
@@ -146,18 +146,18 @@ export interface Pair {
   readonly a: TestNode;
   readonly b: TestNode;
   /** The session as a has it; a dialled. */
-  readonly dialled: PeerSession;
-  readonly accepted: PeerSession;
+  readonly dialled: PeerConnection;
+  readonly accepted: PeerConnection;
   /** The lane at a. */
-  readonly near: Lane;
+  readonly near: DataStream;
   /** The lane at b. */
-  readonly far: Lane;
+  readonly far: DataStream;
 }
 
 /** What a lane received: channel and bytes, copied. */
-export function record(lane: Lane): { channel: number; message: Uint8Array }[] {
+export function record(stream: DataStream): { channel: number; message: Uint8Array }[] {
   const messages: { channel: number; message: Uint8Array }[] = [];
-  lane.onMessage((channel, message) => {
+  stream.onMessage((channel, message) => {
     messages.push({ channel, message: message.slice() });
   });
   return messages;

@@ -19,7 +19,7 @@ export function describeCredit(create: HarnessFactory): void {
       const channel = near.openChannel();
       near.send(channel, new Uint8Array(1));
       await c.harness.until(() => received === 1, 2_000, "the channel is there");
-      far.hold(channel);
+      far.pause(channel);
       const before = accepted.stats.receivedBytes;
       const count = 5_000;
       for (let i = 0; i < count; i++) near.send(channel, patterned(1_000, i));
@@ -40,7 +40,7 @@ export function describeCredit(create: HarnessFactory): void {
       const free = near.openChannel();
       near.send(held, new Uint8Array(1));
       await c.harness.until(() => atFar.length === 2, 2_000, "the channel is there");
-      far.hold(held);
+      far.pause(held);
       for (let i = 0; i < 1_000; i++) near.send(held, new Uint8Array(1_000));
       for (let i = 0; i < 1_000; i++) near.send(free, new Uint8Array(1_000));
       await c.harness.until(() => atFar.length === 1_002, 5_000, "the free one goes on");
@@ -51,7 +51,7 @@ export function describeCredit(create: HarnessFactory): void {
       const { near, far } = await c.pair();
       const atFar = record(far);
       await c.harness.until(() => atFar.length === 1, 2_000, "the lane is there");
-      far.hold(0);
+      far.pause(0);
       const count = 2 * Math.ceil(windowBytes / frameCostBytes);
       for (let i = 0; i < count; i++) near.send(0, new Uint8Array(0));
       await c.harness.elapse(200);
@@ -66,7 +66,7 @@ export function describeCredit(create: HarnessFactory): void {
       far.onMessage((channel, message) => {
         if (message.length === 0) return;
         seen.push(message[0] ?? -1);
-        far.hold(channel);
+        far.pause(channel);
         c.harness.timers.after(1, () => far.resume(channel));
       });
       for (let i = 0; i < 50; i++) near.send(0, Uint8Array.of(i));
@@ -82,7 +82,7 @@ export function describeCredit(create: HarnessFactory): void {
       const channel = near.openChannel();
       near.send(channel, new Uint8Array(1));
       await c.harness.until(() => events.length === 2, 2_000, "the channel is there");
-      far.hold(channel);
+      far.pause(channel);
       near.send(channel, new Uint8Array(2));
       near.closeChannel(channel);
       await c.harness.elapse(50);
@@ -94,7 +94,7 @@ export function describeCredit(create: HarnessFactory): void {
     test("a peer that reads nothing loses its connection after the send timeout", async ({ c }) => {
       const { near, far, a } = await c.pair({ limits: { sendTimeoutMs: 200 } });
       record(far);
-      far.holdAll();
+      far.pauseAll();
       near.send(near.openChannel(), new Uint8Array(2 * windowBytes));
       await c.harness.until(() => a.ends.length > 0, 5_000, "the connection ends");
       expect(a.ends).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
@@ -107,7 +107,7 @@ export function describeCredit(create: HarnessFactory): void {
       far.onMessage((from) => {
         if (from !== channel) return;
         received += 1;
-        far.hold(channel);
+        far.pause(channel);
         c.harness.timers.after(50, () => far.resume(channel));
       });
       for (let count = 0; count < 30; count++) near.send(channel, new Uint8Array(windowBytes));
@@ -119,7 +119,8 @@ export function describeCredit(create: HarnessFactory): void {
       const b = await c.node("b", { receiveBudgetBytes: 1_000_000 });
       const senders = [await c.node("a"), await c.node("d")];
       const pairs = [];
-      for (const sender of senders) pairs.push(await c.lanes(sender, b, await c.dial(sender, b)));
+      for (const sender of senders)
+        pairs.push(await c.openStreams(sender, b, await c.dial(sender, b)));
       const { receiveBudget } = b.transport;
       const message = patterned(700_000, 1);
       let arrived = 0;

@@ -1,7 +1,11 @@
 /** What the suite needs of an implementation: carriers, their time, and ways to break a path. */
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Timers } from "../../../runtime/index.ts";
-import type { CarrierFactory, DialTarget, Turns } from "../../../sidecar/peers/transport/index.ts";
+import type {
+  RawConnectionFactory,
+  DialTarget,
+  TickScheduler,
+} from "../../../sidecar/peers/transport/index.ts";
 
 /** Who a node's certificate says it is. */
 export interface HarnessNode {
@@ -14,11 +18,11 @@ export interface HarnessNode {
 export interface TransportHarness {
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly turns: Turns;
+  readonly ticks: TickScheduler;
   /** Where nodes listen; port 0. */
   readonly listenHost: string;
   /** @returns a factory with credentials of this node; all nodes of a test share one authority. */
-  factoryOf(node: HarnessNode): Promise<CarrierFactory>;
+  factoryOf(node: HarnessNode): Promise<RawConnectionFactory>;
   /**
    * @returns where `from` has to dial so that `cut` and `freeze` of the pair work: the address
    *   itself, or that of a proxy in between.

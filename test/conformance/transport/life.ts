@@ -41,7 +41,7 @@ export function describeLife(create: HarnessFactory): void {
       expect(late).toEqual(b.ends);
       dialled.close("IDLE", "again");
       expect(a.ends).toHaveLength(1);
-      expect(() => dialled.openLane()).toThrow(expect.objectContaining({ code: "CLOSED" }));
+      expect(() => dialled.openStream()).toThrow(expect.objectContaining({ code: "CLOSED" }));
       expect(() => near.openChannel()).toThrow(expect.objectContaining({ code: "CLOSED" }));
     });
 
@@ -86,20 +86,20 @@ export function describeLife(create: HarnessFactory): void {
           bugs -= 1;
           if (bugs >= 0) throw new Error("a bug");
         };
-        b.transport.onSession((session) => {
+        b.transport.onConnection((connection) => {
           if (which === "of sessions") bug();
-          if (which === "of lanes") session.onLane(bug);
-          if (which === "of the end") session.onClosed(bug);
-          b.accepted.push(session);
-          session.onClosed((end) => b.ends.push(end));
+          if (which === "of lanes") connection.onStream(bug);
+          if (which === "of the end") connection.onClosed(bug);
+          b.accepted.push(connection);
+          connection.onClosed((end) => b.ends.push(end));
         });
         const dialled = await c.dial(a, b);
-        if (which === "of lanes") dialled.openLane().send(0, new Uint8Array(1));
+        if (which === "of lanes") dialled.openStream().send(0, new Uint8Array(1));
         if (which === "of the end") dialled.close("IDLE", "nothing to do");
         await c.harness.until(() => a.ends.length === 1, 2_000, "the session ends");
         const code = which === "of the end" ? "IDLE" : "INTERNAL";
         expect(a.ends).toMatchObject([{ code, clean: true }]);
-        await c.harness.until(() => b.transport.sessions().length === 0, 2_000, "b knows");
+        await c.harness.until(() => b.transport.connections().length === 0, 2_000, "b knows");
         // What listens beside the one that threw is told all the same.
         if (which !== "of sessions") expect(b.ends).toMatchObject([{ code, clean: true }]);
         expect(await c.dial(a, b)).not.toBe(dialled);

@@ -1,19 +1,19 @@
 import fc from "fast-check";
 import { describe, expect } from "vitest";
 import { frameType } from "../../../sidecar/peers/transport/frames/frame.ts";
-import { encodeHello } from "../../../sidecar/peers/transport/frames/session-messages.ts";
-import { SessionOffer } from "../../../sidecar/peers/transport/frames/session-offer.ts";
-import type { ByteLane, Carrier } from "../../../sidecar/peers/transport/index.ts";
+import { encodeHello } from "../../../sidecar/peers/transport/frames/control-messages.ts";
+import { FeatureOffer } from "../../../sidecar/peers/transport/frames/feature-offer.ts";
+import type { ByteStream, RawConnection } from "../../../sidecar/peers/transport/index.ts";
 import type { Cluster, TestNode } from "./cluster.ts";
 import type { HarnessFactory } from "./suite.ts";
 import { clusterTest } from "./cluster-test.ts";
 
 /** Writes as the contract of a byte lane asks: with room before the view. */
-function write(lane: ByteLane, bytes: Uint8Array): void {
-  const room = lane.headerRoomBytes;
+function write(stream: ByteStream, bytes: Uint8Array): void {
+  const room = stream.headroomBytes;
   const buffer = new Uint8Array(room + bytes.length);
   buffer.set(bytes, room);
-  lane.write(buffer.subarray(room));
+  stream.write(buffer.subarray(room));
 }
 
 function frame(type: number, channel: number, body: Uint8Array = new Uint8Array(0)): Uint8Array {
@@ -36,8 +36,8 @@ function concat(...parts: readonly Uint8Array[]): Uint8Array {
   return new Uint8Array(Buffer.concat(parts));
 }
 
-const offer = new SessionOffer();
-const agreed = offer.agree(offer.blob);
+const offer = new FeatureOffer();
+const agreed = offer.agree(offer.preface);
 const shared = agreed.ok ? agreed.agreed.shared : [];
 
 function helloOf(nodeId: string): Uint8Array {
@@ -46,21 +46,24 @@ function helloOf(nodeId: string): Uint8Array {
 }
 
 /** A carrier whose owner speaks bytes, with an open session. */
-async function openStranger(c: Cluster, to: TestNode): Promise<[Carrier, ByteLane, string[]]> {
-  const carrier = await c.stranger(to);
-  const [control, closes] = watch(carrier);
-  write(control, concat(prefixed(offer.blob), helloOf("z")));
+async function openStranger(
+  c: Cluster,
+  to: TestNode,
+): Promise<[RawConnection, ByteStream, string[]]> {
+  const raw = await c.stranger(to);
+  const [signalling, closes] = watch(raw);
+  write(signalling, concat(prefixed(offer.preface), helloOf("z")));
   await c.harness.until(() => to.accepted.length > 0, 2_000, "the session opens");
-  return [carrier, control, closes];
+  return [raw, signalling, closes];
 }
 
 /** A control lane of a carrier, and why the carrier closed. */
-export function watch(carrier: Carrier): [ByteLane, string[]] {
+export function watch(raw: RawConnection): [ByteStream, string[]] {
   const closes: string[] = [];
-  carrier.onClose(({ reason }) => closes.push(reason));
-  const control = carrier.openLane();
-  control.onBytes(() => {});
-  return [control, closes];
+  raw.onClose(({ reason }) => closes.push(reason));
+  const signalling = raw.openStream();
+  signalling.onBytes(() => {});
+  return [signalling, closes];
 }
 
 /** What a peer writes on the control lane instead of a right opening. */
@@ -68,12 +71,15 @@ const badOpenings: readonly [string, Uint8Array][] = [
   ["an opening that is too long", Uint8Array.of(0xff, 0xff, 0xff, 0x7f)],
   ["an empty opening", prefixed(new Uint8Array(0))],
   ["an opening that is nonsense", prefixed(Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8, 9))],
-  ["a HELLO that cannot be read", concat(prefixed(offer.blob), frame(1, 0, Uint8Array.of(0xff)))],
-  ["a ping before HELLO", concat(prefixed(offer.blob), frame(3, 0, new Uint8Array(4)))],
-  ["an unknown frame", concat(prefixed(offer.blob), frame(99, 0))],
-  ["a data frame on the control lane", concat(prefixed(offer.blob), frame(18, 1))],
-  ["a frame of no bytes", concat(prefixed(offer.blob), new Uint8Array(4))],
-  ["a frame above the bound", concat(prefixed(offer.blob), Uint8Array.of(0, 0, 2, 0, 1))],
+  [
+    "a HELLO that cannot be read",
+    concat(prefixed(offer.preface), frame(1, 0, Uint8Array.of(0xff))),
+  ],
+  ["a ping before HELLO", concat(prefixed(offer.preface), frame(3, 0, new Uint8Array(4)))],
+  ["an unknown frame", concat(prefixed(offer.preface), frame(99, 0))],
+  ["a data frame on the control lane", concat(prefixed(offer.preface), frame(18, 1))],
+  ["a frame of no bytes", concat(prefixed(offer.preface), new Uint8Array(4))],
+  ["a frame above the bound", concat(prefixed(offer.preface), Uint8Array.of(0, 0, 2, 0, 1))],
 ];
 
 /** What a peer writes on a data lane of an open session. */
@@ -123,8 +129,8 @@ export function describeMalformed(create: HarnessFactory): void {
     for (const [what, bytes] of badOpenings) {
       test(`${what} ends the connection, and the node goes on`, async ({ c }) => {
         const b = await c.node("b");
-        const [control, closes] = watch(await c.stranger(b));
-        write(control, bytes);
+        const [signalling, closes] = watch(await c.stranger(b));
+        write(signalling, bytes);
         await c.harness.until(() => closes.length === 1, 2_000, "the connection ends");
         expect(b.accepted).toEqual([]);
         expect(await c.dial(await c.node("a"), b)).toBeDefined();
@@ -133,16 +139,16 @@ export function describeMalformed(create: HarnessFactory): void {
 
     test("a HELLO with another result: NEGOTIATION_MISMATCH", async ({ c }) => {
       const b = await c.node("b");
-      const [control, closes] = watch(await c.stranger(b));
+      const [signalling, closes] = watch(await c.stranger(b));
       const name = { clusterId: "test", namespace: "default", nodeId: "z", incarnation: 1 };
       const negotiated = shared.map(({ name: capability }) => ({
         name: capability,
         value: Uint8Array.of(9, 9, 9, 9),
       }));
       const goodbyes: string[] = [];
-      control.onBytes((chunk) => goodbyes.push(Buffer.from(chunk).toString("latin1")));
-      write(control, prefixed(offer.blob));
-      write(control, frame(frameType.hello, 0, encodeHello({ ...name, negotiated })));
+      signalling.onBytes((chunk) => goodbyes.push(Buffer.from(chunk).toString("latin1")));
+      write(signalling, prefixed(offer.preface));
+      write(signalling, frame(frameType.hello, 0, encodeHello({ ...name, negotiated })));
       await c.harness.until(() => closes.length === 1, 2_000, "the connection ends");
       expect(goodbyes.join("")).toContain("NEGOTIATION_MISMATCH");
     });
@@ -150,9 +156,9 @@ export function describeMalformed(create: HarnessFactory): void {
     for (const [what, code, bytes] of badFrames) {
       test(`${what} on a data lane: ${code}`, async ({ c }) => {
         const b = await c.node("b");
-        const [carrier] = await openStranger(c, b);
-        b.accepted[0]?.onLane((lane) => lane.onMessage(() => {}));
-        write(carrier.openLane(), bytes);
+        const [raw] = await openStranger(c, b);
+        b.accepted[0]?.onStream((stream) => stream.onMessage(() => {}));
+        write(raw.openStream(), bytes);
         await c.harness.until(() => b.ends.length === 1, 2_000, "the session ends");
         expect(b.ends).toMatchObject([{ code }]);
       });
@@ -160,17 +166,17 @@ export function describeMalformed(create: HarnessFactory): void {
 
     test("more than credit was given for: LIMIT_EXCEEDED", async ({ c }) => {
       const b = await c.node("b");
-      const [carrier] = await openStranger(c, b);
-      const lane = carrier.openLane();
+      const [raw] = await openStranger(c, b);
+      const stream = raw.openStream();
       // Nobody listens at b, so nothing is consumed.
-      for (let i = 0; i < 5; i++) write(lane, frame(18, 0, new Uint8Array(100)));
+      for (let i = 0; i < 5; i++) write(stream, frame(18, 0, new Uint8Array(100)));
       await c.harness.elapse(20);
       expect(b.ends).toEqual([]);
       for (let i = 0; i < 5; i++) {
         const big = new Uint8Array(6 + 65_536);
         new DataView(big.buffer).setUint32(0, 2 + 65_536, true);
         big[4] = frameType.message;
-        write(lane, big);
+        write(stream, big);
       }
       await c.harness.until(() => b.ends.length === 1, 2_000, "the session ends");
       expect(b.ends).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
@@ -178,18 +184,18 @@ export function describeMalformed(create: HarnessFactory): void {
 
     test("more lanes than the bound: LIMIT_EXCEEDED", async ({ c }) => {
       const b = await c.node("b");
-      const [carrier] = await openStranger(c, b);
-      for (let i = 0; i < 9; i++) write(carrier.openLane(), frame(18, 0));
+      const [raw] = await openStranger(c, b);
+      for (let i = 0; i < 9; i++) write(raw.openStream(), frame(18, 0));
       await c.harness.until(() => b.ends.length === 1, 2_000, "the session ends");
       expect(b.ends).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
     });
 
     test("a data lane before HELLO: MALFORMED", async ({ c }) => {
       const b = await c.node("b");
-      const carrier = await c.stranger(b);
-      const [control, closes] = watch(carrier);
-      write(control, prefixed(offer.blob));
-      write(carrier.openLane(), frame(18, 0));
+      const raw = await c.stranger(b);
+      const [signalling, closes] = watch(raw);
+      write(signalling, prefixed(offer.preface));
+      write(raw.openStream(), frame(18, 0));
       await c.harness.until(() => closes.length === 1, 2_000, "the connection ends");
       expect(b.accepted).toEqual([]);
     });
@@ -211,14 +217,14 @@ export function describeMalformed(create: HarnessFactory): void {
         fc.asyncProperty(edits, async (changes) => {
           b.accepted.length = 0;
           b.ends.length = 0;
-          const [carrier] = await openStranger(c, b);
-          b.accepted[0]?.onLane((lane) => lane.onMessage(() => {}));
+          const [raw] = await openStranger(c, b);
+          b.accepted[0]?.onStream((stream) => stream.onMessage(() => {}));
           const bytes = right.slice();
           for (const [place, byte] of changes) bytes[place] = byte;
-          write(carrier.openLane(), bytes);
+          write(raw.openStream(), bytes);
           await c.harness.elapse(10);
           for (const { code } of b.ends) expect(codes).toContain(code);
-          carrier.close("next");
+          raw.close("next");
           await c.harness.until(() => b.ends.length === 1, 2_000, "the session ends");
         }),
         { numRuns: 40 },
@@ -228,11 +234,12 @@ export function describeMalformed(create: HarnessFactory): void {
 
     test("a flood of pings gets answers, and the session goes on", async ({ c }) => {
       const b = await c.node("b");
-      const [carrier, control] = await openStranger(c, b);
-      for (let i = 0; i < 5_000; i++) write(control, frame(frameType.ping, 0, new Uint8Array(4)));
+      const [raw, signalling] = await openStranger(c, b);
+      for (let i = 0; i < 5_000; i++)
+        write(signalling, frame(frameType.ping, 0, new Uint8Array(4)));
       await c.harness.elapse(50);
       expect(b.ends).toEqual([]);
-      carrier.close("over");
+      raw.close("over");
     });
 
     test("any bytes on either lane end the session with a code or leave it be", async ({ c }) => {
@@ -241,11 +248,11 @@ export function describeMalformed(create: HarnessFactory): void {
         fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), fc.boolean(), async (bytes, onData) => {
           b.accepted.length = 0;
           b.ends.length = 0;
-          const [carrier, control] = await openStranger(c, b);
-          write(onData ? carrier.openLane() : control, bytes);
+          const [raw, signalling] = await openStranger(c, b);
+          write(onData ? raw.openStream() : signalling, bytes);
           await c.harness.elapse(10);
           for (const end of b.ends) expect(end.code).toMatch(/^[A-Z_]+$/);
-          carrier.close("next");
+          raw.close("next");
           await c.harness.until(() => b.ends.length === 1, 2_000, "the session ends");
         }),
         { numRuns: 40 },

@@ -14,7 +14,7 @@ export function createMemoryHarness(
   return {
     clock: time,
     timers: time,
-    turns: time,
+    ticks: time,
     listenHost: "memory",
     factoryOf: async (node) => network.factoryOf(node),
     route: async (_from, target) => target,

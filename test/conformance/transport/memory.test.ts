@@ -4,5 +4,5 @@ import { describeTransport } from "./suite.ts";
 describeTransport("memory", () => createMemoryHarness());
 // Chunks that cut every frame, and room before each write, as real carriers have them.
 describeTransport("memory in small pieces", () =>
-  createMemoryHarness({ chunkBytes: 701, headerRoomBytes: 16 }),
+  createMemoryHarness({ chunkBytes: 701, headroomBytes: 16 }),
 );

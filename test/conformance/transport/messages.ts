@@ -133,11 +133,13 @@ export function describeMessages(create: HarnessFactory): void {
 
     test("only the dialler opens lanes, and at most 8", async ({ c }) => {
       const { dialled, accepted } = await c.pair();
-      expect(() => accepted.openLane()).toThrow(
+      expect(() => accepted.openStream()).toThrow(
         expect.objectContaining({ code: "ACCEPTOR_OPENS_LANE" }),
       );
-      for (let i = 0; i < 7; i++) dialled.openLane();
-      expect(() => dialled.openLane()).toThrow(expect.objectContaining({ code: "TOO_MANY_LANES" }));
+      for (let i = 0; i < 7; i++) dialled.openStream();
+      expect(() => dialled.openStream()).toThrow(
+        expect.objectContaining({ code: "TOO_MANY_LANES" }),
+      );
     });
 
     test("the session counts what it carries", async ({ c }) => {
@@ -148,7 +150,7 @@ export function describeMessages(create: HarnessFactory): void {
       await c.harness.until(() => atFar.length === 2, 2_000, "it arrives");
       expect(accepted.stats.receivedBytes - before.receivedBytes).toBeGreaterThanOrEqual(10_000);
       expect(dialled.stats.sentBytes).toBeGreaterThanOrEqual(10_000);
-      expect(accepted.stats.laneCount).toBe(1);
+      expect(accepted.stats.streamCount).toBe(1);
     });
   });
 }

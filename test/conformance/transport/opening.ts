@@ -9,20 +9,20 @@ export function describeOpening(create: HarnessFactory): void {
     test("both sides know who the other is", async ({ c }) => {
       const a = await c.node("a", { incarnation: 7 });
       const b = await c.node("b", { incarnation: 9 });
-      const session = await c.dial(a, b);
+      const connection = await c.dial(a, b);
       await c.harness.until(() => b.accepted.length === 1, 1_000, "b accepts");
-      expect(session.dialled).toBe(true);
-      expect(session.peer).toMatchObject({
+      expect(connection.dialled).toBe(true);
+      expect(connection.peer).toMatchObject({
         clusterId: "test",
         namespace: "default",
         nodeId: "b",
         incarnation: 9,
       });
-      expect(session.peer.fingerprint).toMatch(/^[0-9a-f]{64}$/);
+      expect(connection.peer.fingerprint).toMatch(/^[0-9a-f]{64}$/);
       expect(b.accepted[0]?.dialled).toBe(false);
       expect(b.accepted[0]?.peer).toMatchObject({ nodeId: "a", incarnation: 7 });
-      expect(a.transport.sessions()).toEqual([session]);
-      expect(b.transport.sessions()).toEqual([b.accepted[0]]);
+      expect(a.transport.connections()).toEqual([connection]);
+      expect(b.transport.connections()).toEqual([b.accepted[0]]);
     });
 
     test("a dial that is repeated gives the session that there is", async ({ c }) => {
@@ -57,14 +57,14 @@ export function describeOpening(create: HarnessFactory): void {
         const b = await c.node("b");
         expect(await c.refusal(a.transport.dial(await c.target(a, b)))).toBe("IDENTITY_MISMATCH");
         expect(b.accepted).toEqual([]);
-        expect(b.transport.sessions()).toEqual([]);
+        expect(b.transport.connections()).toEqual([]);
       });
 
       test(`an acceptor whose HELLO names another ${field} than its certificate`, async ({ c }) => {
         const a = await c.node("a");
         const b = await c.node("b", { claims });
         expect(await c.refusal(a.transport.dial(await c.target(a, b)))).toBe("IDENTITY_MISMATCH");
-        expect(a.transport.sessions()).toEqual([]);
+        expect(a.transport.connections()).toEqual([]);
       });
     }
 
@@ -79,18 +79,18 @@ export function describeOpening(create: HarnessFactory): void {
       const a = await c.node("a", { offer: { framing: [1] } });
       const b = await c.node("b", { offer: { framing: [2] } });
       expect(await c.refusal(a.transport.dial(await c.target(a, b)))).toBe("NO_COMMON_VALUE");
-      expect(b.transport.sessions()).toEqual([]);
+      expect(b.transport.connections()).toEqual([]);
     });
 
     test("nodes of different versions meet at what both have", async ({ c }) => {
       const a = await c.node("a", { offer: { framing: [1, 2], maxFrame: [262_144, 524_288] } });
       const b = await c.node("b", { offer: { framing: [1] } });
-      const session = await c.dial(a, b);
-      expect(session.peer.nodeId).toBe("b");
+      const connection = await c.dial(a, b);
+      expect(connection.peer.nodeId).toBe("b");
     });
 
     test("more connections than the bound are refused", async ({ c }) => {
-      const b = await c.node("b", { maxSessions: 1 });
+      const b = await c.node("b", { maxConnections: 1 });
       const a = await c.node("a");
       await c.dial(a, b);
       const d = await c.node("d");

@@ -1,16 +1,16 @@
 import { describe, expect } from "vitest";
 import { realTimers, silentLogger } from "../../../runtime/index.ts";
-import { type LinkOwner, Links } from "../../../sidecar/peers/links.ts";
-import type { PeerSession } from "../../../sidecar/peers/transport/index.ts";
+import { type ChannelHandler, Channels } from "../../../sidecar/peers/channels.ts";
+import type { PeerConnection } from "../../../sidecar/peers/transport/index.ts";
 import { clusterTest } from "./cluster-test.ts";
 import type { Cluster, TestNode } from "./cluster.ts";
 import type { HarnessFactory } from "./suite.ts";
 
 /** One side of a service: what came, and whether its link was lost. */
-class Told implements LinkOwner {
+class Recorder implements ChannelHandler {
   readonly messages: string[] = [];
   isLost = false;
-  onMessage(_link: number, message: Uint8Array): void {
+  onMessage(_channel: number, message: Uint8Array): void {
     this.messages.push(Buffer.from(message).toString());
   }
   onLost(): void {
@@ -19,28 +19,32 @@ class Told implements LinkOwner {
 }
 
 /** The links of a node over one session, and what each of its services was told. */
-function linksOver({ nodeId }: TestNode, session: PeerSession, services: readonly string[]) {
+function channelsOver(
+  { nodeId }: TestNode,
+  connection: PeerConnection,
+  services: readonly string[],
+) {
   const events = { announcement: () => undefined, ready: () => undefined };
-  const links = new Links({ nodeId, incarnation: 1 }, events, {
+  const channels = new Channels({ nodeId, incarnation: 1 }, events, {
     timers: realTimers,
     logger: silentLogger,
   });
-  const told = new Map(services.map((service) => [service, new Told()]));
-  for (const [service, owner] of told) links.serve(service, () => owner);
-  links.attach(session);
-  return { links, told };
+  const recorders = new Map(services.map((service) => [service, new Recorder()]));
+  for (const [service, handler] of recorders) channels.serve(service, () => handler);
+  channels.attach(connection);
+  return { links: channels, told: recorders };
 }
 
 async function connected(c: Cluster, framing: readonly number[]) {
   const a = await c.node("a");
   const b = await c.node("b", { offer: { framing } });
-  const session = await c.dial(a, b);
+  const connection = await c.dial(a, b);
   await c.harness.until(() => b.accepted.length === 1, 5_000, "b accepts");
   const [accepted] = b.accepted;
   if (accepted === undefined) throw new Error("b has accepted nothing");
   return {
-    near: linksOver(a, session, ["work"]),
-    far: linksOver(b, accepted, ["work", "echo"]),
+    near: channelsOver(a, connection, ["work"]),
+    far: channelsOver(b, accepted, ["work", "echo"]),
     ends: a.ends,
   };
 }
@@ -53,11 +57,11 @@ export function describeServices(create: HarnessFactory): void {
       c,
     }) => {
       const { near, far, ends } = await connected(c, [2, 3]);
-      const say = (service: string): Told => {
-        const owner = new Told();
-        const link = near.links.open("b", service, owner);
-        near.links.send(link ?? 0, Buffer.from(`to ${service}`));
-        return owner;
+      const say = (service: string): Recorder => {
+        const handler = new Recorder();
+        const channel = near.links.open("b", service, handler);
+        near.links.send(channel ?? 0, Buffer.from(`to ${service}`));
+        return handler;
       };
       const unknown = say("ring");
       say("echo");
@@ -74,9 +78,9 @@ export function describeServices(create: HarnessFactory): void {
 
     test("with a node of before, which knows no names, there is work alone", async ({ c }) => {
       const { near, far, ends } = await connected(c, [2]);
-      expect(near.links.open("b", "echo", new Told())).toBeUndefined();
-      const link = near.links.open("b", "work", new Told());
-      near.links.send(link ?? 0, Buffer.from("hello"));
+      expect(near.links.open("b", "echo", new Recorder())).toBeUndefined();
+      const channel = near.links.open("b", "work", new Recorder());
+      near.links.send(channel ?? 0, Buffer.from("hello"));
       const { messages = [] } = far.told.get("work") ?? {};
       await c.harness.until(() => messages.length === 1, 5_000, "the message arrives");
       expect(ends).toEqual([]);

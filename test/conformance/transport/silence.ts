@@ -33,7 +33,7 @@ export function describeSilence(create: HarnessFactory): void {
       // b itself would not dial; a twin does, and waits in vain for the session that stays.
       const twin = await c.node("b");
       expect(await c.refusal(twin.transport.dial(await c.target(twin, a)))).toBe("DIAL_FAILED");
-      expect(a.transport.sessions()).toEqual([first]);
+      expect(a.transport.connections()).toEqual([first]);
     });
 
     test("an older incarnation is refused", async ({ c }) => {
@@ -43,7 +43,7 @@ export function describeSilence(create: HarnessFactory): void {
       const ghost = await c.node("b", { incarnation: 1 });
       const refusal = await c.refusal(ghost.transport.dial(await c.target(ghost, a)));
       expect(refusal).toBe("DIAL_FAILED");
-      expect(a.transport.sessions()).toEqual([kept]);
+      expect(a.transport.connections()).toEqual([kept]);
       expect(a.accepted).toEqual([]);
     });
 
@@ -53,9 +53,9 @@ export function describeSilence(create: HarnessFactory): void {
       await c.harness.until(() => a.ends.length === 1, 4_500, "a notices");
       c.harness.thaw("a", "b");
       await c.dial(a, b);
-      await c.harness.until(() => b.transport.sessions().length === 1, 2_000, "b has it");
+      await c.harness.until(() => b.transport.connections().length === 1, 2_000, "b has it");
       await c.harness.until(() => b.ends.length === 1, 2_000, "the old one ended");
-      expect(b.transport.sessions()).toEqual([b.accepted.at(-1)]);
+      expect(b.transport.connections()).toEqual([b.accepted.at(-1)]);
     });
 
     test("an idle session stays open", async ({ c }) => {
@@ -72,7 +72,7 @@ export function describeSilence(create: HarnessFactory): void {
       expect(c.harness.clock.nowMs() - startedMs).toBeLessThanOrEqual(4_000);
       expect(a.ends).toMatchObject([{ code: "HEARTBEAT_TIMEOUT", clean: false }]);
       expect(b.ends).toMatchObject([{ code: "HEARTBEAT_TIMEOUT", clean: false }]);
-      expect(a.transport.sessions()).toEqual([]);
+      expect(a.transport.connections()).toEqual([]);
     });
 
     test("closing a transport whose peer is frozen takes at most 2 s", async ({ c }) => {

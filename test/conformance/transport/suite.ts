@@ -4,7 +4,7 @@ import { describeCredit } from "./credit.ts";
 import { describeLife } from "./life.ts";
 import { describeMalformed } from "./malformed.ts";
 import { describeMessages } from "./messages.ts";
-import { describeOneSession } from "./one-session.ts";
+import { describeDuplicates } from "./duplicates.ts";
 import { describeOpening } from "./opening.ts";
 import { describeServices } from "./services.ts";
 import { describeSilence } from "./silence.ts";
@@ -20,7 +20,7 @@ export function describeTransport(name: string, create: HarnessFactory): void {
     describeCredit(create);
     describeServices(create);
     describeLife(create);
-    describeOneSession(create);
+    describeDuplicates(create);
     // Both wait more than they work: their tests run side by side.
     describeSilence(create);
     describeMalformed(create);

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
-import { realTurns } from "../../../sidecar/peers/transport/index.ts";
+import { realTickScheduler } from "../../../sidecar/peers/transport/index.ts";
 import { createWebTransportFactory } from "../../../sidecar/peers/transport/webtransport/index.ts";
 import { createTestCluster, type TestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -18,7 +18,7 @@ export function createWebTransportHarness(): TransportHarness {
   return {
     clock: realClock,
     timers: realTimers,
-    turns: realTurns,
+    ticks: realTickScheduler,
     listenHost: "127.0.0.1",
     factoryOf: async (node) => {
       authority ??= createTestCluster();

@@ -1,6 +1,10 @@
 /** Two carriers over loopback that lead to each other, for tests of the carrier itself. */
 import { silentLogger } from "../../../runtime/index.ts";
-import type { ByteLane, Carrier, CarrierListener } from "../../../sidecar/peers/transport/index.ts";
+import type {
+  ByteStream,
+  RawConnection,
+  RawListener,
+} from "../../../sidecar/peers/transport/index.ts";
 import {
   createWebTransportFactory,
   type WebTransportFactory,
@@ -28,23 +32,23 @@ export async function factoryIn(
 
 /** `near` dialled `far`, through a proxy. */
 export class CarrierPair {
-  readonly near: Carrier;
-  readonly listener: CarrierListener;
+  readonly near: RawConnection;
+  readonly listener: RawListener;
   readonly acceptor: WebTransportFactory;
   readonly #cluster: TestCluster;
   readonly #dialler: WebTransportFactory;
   readonly #proxy: TcpProxy;
-  readonly #accepted: Carrier[];
-  readonly #lanes: ByteLane[];
+  readonly #accepted: RawConnection[];
+  readonly #lanes: ByteStream[];
 
   private constructor(parts: {
-    near: Carrier;
-    listener: CarrierListener;
+    near: RawConnection;
+    listener: RawListener;
     factories: readonly [WebTransportFactory, WebTransportFactory];
     cluster: TestCluster;
     proxy: TcpProxy;
-    accepted: Carrier[];
-    lanes: ByteLane[];
+    accepted: RawConnection[];
+    lanes: ByteStream[];
   }) {
     this.near = parts.near;
     this.listener = parts.listener;
@@ -59,11 +63,11 @@ export class CarrierPair {
   static async open(): Promise<CarrierPair> {
     const cluster = await createTestCluster();
     const factories = [await factoryIn(cluster, "far"), await factoryIn(cluster, "near")] as const;
-    const accepted: Carrier[] = [];
-    const lanes: ByteLane[] = [];
+    const accepted: RawConnection[] = [];
+    const lanes: ByteStream[] = [];
     const listener = await factories[0].listen({ host: "127.0.0.1", port: 0 }, (carrier) => {
       if (accepted.length === 0) {
-        carrier.onLane((lane) => {
+        carrier.onStream((lane) => {
           lanes.push(lane);
         });
       }
@@ -77,18 +81,18 @@ export class CarrierPair {
   }
 
   /** The accepting end of `near`. */
-  get far(): Carrier {
+  get far(): RawConnection {
     const [far] = this.#accepted;
     if (far === undefined) throw new Error("nothing was accepted");
     return far;
   }
 
   /** The accepting end of whoever came last. */
-  readonly lastAccepted = async (): Promise<Carrier> =>
+  readonly lastAccepted = async (): Promise<RawConnection> =>
     eventually(() => (this.#accepted.length > 1 ? this.#accepted.at(-1) : undefined));
 
   /** Lanes that `near` opened, once there is one. */
-  readonly lanes = async (): Promise<readonly ByteLane[]> =>
+  readonly lanes = async (): Promise<readonly ByteStream[]> =>
     eventually(() => (this.#lanes.length > 0 ? this.#lanes : undefined));
 
   /** What a raw peer needs to be taken for node `raw`. */
@@ -101,7 +105,7 @@ export class CarrierPair {
   }
 
   /** Dials the listener once more. */
-  async dialAgain(): Promise<Carrier> {
+  async dialAgain(): Promise<RawConnection> {
     const target = { nodeId: "far", host: "127.0.0.1", port: this.listener.address.port };
     return this.#dialler.dial(target, AbortSignal.timeout(5_000));
   }

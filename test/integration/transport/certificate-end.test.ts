@@ -5,7 +5,7 @@ import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { expect, it, onTestFinished } from "vitest";
 import { type IssuedCertificate, issueLeaf } from "../../../runtime/certificate.ts";
 import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
-import { CarrierTransport, type SessionEnd } from "../../../sidecar/peers/transport/index.ts";
+import { ConnectionManager, type ConnectionEnd } from "../../../sidecar/peers/transport/index.ts";
 import { createWebTransportFactory } from "../../../sidecar/peers/transport/webtransport/index.ts";
 import { createTestCluster, type TestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -19,7 +19,7 @@ async function node(cluster: TestCluster, nodeId: string, leaf: IssuedCertificat
     },
     logger: silentLogger,
   });
-  const transport = new CarrierTransport(
+  const transport = new ConnectionManager(
     { factory, clock: realClock, timers: realTimers, logger: silentLogger },
     { local: { clusterId: "test", namespace: "test", nodeId, incarnation: 1 } },
   );
@@ -51,8 +51,8 @@ it("a certificate that has ended keeps no session, and is not taken by TLS resum
   const short = await issueLeaf(cluster.authority, { name, ...validity });
   const endsAtMs = new X509Certificate(short.certificatePem).validToDate.getTime();
   const far = await node(cluster, "far", await cluster.leaf("far"));
-  const ends: SessionEnd[] = [];
-  far.onSession((session) => {
+  const ends: ConnectionEnd[] = [];
+  far.onConnection((session) => {
     session.onClosed((end) => ends.push(end));
   });
   const address = await far.listen({ host: "127.0.0.1", port: 0 });
@@ -68,11 +68,11 @@ it("a certificate that has ended keeps no session, and is not taken by TLS resum
   };
   const before = await connection(options);
   await eventually(() => before.socket.bytesRead > 0);
-  expect(far.sessions()).toHaveLength(1);
+  expect(far.connections()).toHaveLength(1);
 
   await eventually(() => ends.length === 1);
   expect(ends).toMatchObject([{ code: "CERTIFICATE_ENDED" }]);
-  expect(far.sessions()).toEqual([]);
+  expect(far.connections()).toEqual([]);
   await eventually(() => Date.now() > endsAtMs + 1_000);
   const session = before.ticket() ?? before.socket.getSession();
   const again = await connection({ ...options, ...(session === undefined ? {} : { session }) });

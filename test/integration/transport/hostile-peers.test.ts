@@ -11,7 +11,10 @@ import {
   capsuleType,
   encodeCapsule,
 } from "../../../sidecar/peers/transport/webtransport/capsule.ts";
-import { maxOfNode, maxOpening } from "../../../sidecar/peers/transport/webtransport/limits.ts";
+import {
+  maxConnectionsPerNode,
+  maxOpening,
+} from "../../../sidecar/peers/transport/webtransport/limits.ts";
 import { maxRequests } from "../../../runtime/listener/index.ts";
 import { answeredRequests } from "../../support/answered-requests.ts";
 import { createTestCluster } from "../../support/certificates.ts";
@@ -35,7 +38,7 @@ beforeAll(async () => {
 
 afterEach(async () => {
   // Whatever happened, the listener goes on and the session beside it is untouched.
-  const lane = pair.near.openLane();
+  const lane = pair.near.openStream();
   lane.write(new Uint8Array(64).subarray(32));
   await eventually(() => lane.bufferedBytes === 0);
   (await pair.dialAgain()).close("still there");
@@ -298,8 +301,8 @@ describe("a peer with a valid certificate", () => {
       connectTls({ port, host: "127.0.0.1", ...shown, rejectUnauthorized: false }),
     );
     for (const socket of sockets) socket.on("error", () => undefined).resume();
-    await eventually(() => sockets.filter(({ closed }) => !closed).length <= maxOfNode);
-    expect(refused() - before).toBeGreaterThanOrEqual(sockets.length - maxOfNode);
+    await eventually(() => sockets.filter(({ closed }) => !closed).length <= maxConnectionsPerNode);
+    expect(refused() - before).toBeGreaterThanOrEqual(sockets.length - maxConnectionsPerNode);
     for (const socket of sockets) socket.destroy();
   });
 });

@@ -8,7 +8,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import type { CertificateName } from "../../../runtime/certificate-name.ts";
 import type { IssuedCertificate } from "../../../runtime/certificate.ts";
 import { silentLogger } from "../../../runtime/index.ts";
-import type { Carrier, CarrierListener } from "../../../sidecar/peers/transport/index.ts";
+import type { RawConnection, RawListener } from "../../../sidecar/peers/transport/index.ts";
 import {
   type CredentialOptions,
   createWebTransportFactory,
@@ -37,15 +37,15 @@ function credentials(leaf: IssuedCertificate, ...authorities: TestCluster[]): Cr
 /** A listening node, what it accepted and what it refused. */
 interface Server {
   readonly factory: WebTransportFactory;
-  readonly listener: CarrierListener;
-  readonly accepted: Carrier[];
+  readonly listener: RawListener;
+  readonly accepted: RawConnection[];
   readonly refused: Refusal[];
   readonly logged: object[];
   readonly port: number;
 }
 
 async function serve(options: CredentialOptions): Promise<Server> {
-  const [accepted, refused, logged]: [Carrier[], Refusal[], object[]] = [[], [], []];
+  const [accepted, refused, logged]: [RawConnection[], Refusal[], object[]] = [[], [], []];
   const factory = await createWebTransportFactory({
     credentials: options,
     logger: { ...silentLogger, warn: (fields) => logged.push(fields) },
@@ -61,7 +61,11 @@ async function serve(options: CredentialOptions): Promise<Server> {
   return { factory, listener, accepted, refused, logged, port: listener.address.port };
 }
 
-async function dial(options: CredentialOptions, port: number, nodeId = "far"): Promise<Carrier> {
+async function dial(
+  options: CredentialOptions,
+  port: number,
+  nodeId = "far",
+): Promise<RawConnection> {
   const factory = await createWebTransportFactory({ credentials: options, logger: silentLogger });
   const target = { nodeId, host: "127.0.0.1", port };
   const carrier = await factory.dial(target, AbortSignal.timeout(5_000));
@@ -206,7 +210,7 @@ describe("updateCredentials", () => {
     expect(after.peer.fingerprint).toBe(server.factory.identity.fingerprint);
     const old = credentials(await cluster.leaf("near"), cluster, other);
     await expect(dial(old, server.port)).rejects.toMatchObject({ code: "DIAL_FAILED" });
-    const lane = before.openLane();
+    const lane = before.openStream();
     lane.write(new Uint8Array(64).subarray(32));
     await eventually(() => lane.bufferedBytes === 0);
     expect(closed).toBe(false);

@@ -9,12 +9,12 @@ import { Duplex } from "node:stream";
 import type { ReadableStreamDefaultReader } from "node:stream/web";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterEach, describe, expect, it, vi } from "vitest";
-import type { Carrier } from "../../../sidecar/peers/transport/index.ts";
+import type { RawConnection } from "../../../sidecar/peers/transport/index.ts";
 import {
   encodeCapsule,
   capsuleType,
 } from "../../../sidecar/peers/transport/webtransport/capsule.ts";
-import { laneWindowBytes } from "../../../sidecar/peers/transport/webtransport/limits.ts";
+import { streamWindowBytes } from "../../../sidecar/peers/transport/webtransport/limits.ts";
 import {
   type BareOptions,
   type BareServer,
@@ -139,8 +139,8 @@ describe("the allowance of streams", () => {
 
   it("never binds ours: a session has 64 lanes at most, of 65,536", async () => {
     const { near } = await ours();
-    for (let index = 0; index < 64; index += 1) near.openLane();
-    expect(() => near.openLane()).toThrow(expect.objectContaining({ code: "TOO_MANY_LANES" }));
+    for (let index = 0; index < 64; index += 1) near.openStream();
+    expect(() => near.openStream()).toThrow(expect.objectContaining({ code: "TOO_MANY_LANES" }));
   });
 });
 
@@ -156,7 +156,7 @@ describe("an ended stream", () => {
     const raw = await openRawPeer(await pair.rawOptions());
     const accepted = await pair.lastAccepted();
     let [opened, ended] = [0, 0];
-    accepted.onLane((lane) => {
+    accepted.onStream((lane) => {
       opened += 1;
       lane.onEnd(() => {
         ended += 1;
@@ -186,7 +186,7 @@ describe("default windows without a request callback", () => {
 
   it("do not exist in ours: 32 MiB pass, more than both windows", async () => {
     const { near, lanes } = await ours();
-    const lane = near.openLane();
+    const lane = near.openStream();
     let bytes = 0;
     void lanes().then(([far]) => {
       far?.onBytes((chunk) => {
@@ -224,10 +224,10 @@ describe("bytes that nobody reads", () => {
 
   it("stop at exactly the window in ours", async () => {
     const { near, lanes } = await ours();
-    const lane = near.openLane();
+    const lane = near.openStream();
     for (let index = 0; index < 96; index += 1) lane.write(withRoom(64 * 1024));
     const [far] = await lanes();
-    const restBytes = 96 * 64 * 1024 - laneWindowBytes;
+    const restBytes = 96 * 64 * 1024 - streamWindowBytes;
     await eventually(() => lane.bufferedBytes === restBytes, { what: "the window is used up" });
     await delay(200);
     expect(lane.bufferedBytes).toBe(restBytes);
@@ -253,7 +253,9 @@ describe("the first stream that the server opens", () => {
 
   it("does not exist in ours: only the dialler opens lanes", async () => {
     const { far } = await ours();
-    expect(() => far.openLane()).toThrow(expect.objectContaining({ code: "ACCEPTOR_OPENS_LANE" }));
+    expect(() => far.openStream()).toThrow(
+      expect.objectContaining({ code: "ACCEPTOR_OPENS_LANE" }),
+    );
   });
 });
 
@@ -267,7 +269,7 @@ describe("a write", () => {
 
   it("is one in ours, header and payload together", async () => {
     const { near, lanes } = await ours();
-    const lane = near.openLane();
+    const lane = near.openStream();
     await lanes();
     const count = countStreamWrites();
     lane.write(withRoom(100));
@@ -303,12 +305,12 @@ describe("a buffer that is reused after its write", () => {
 
   it("cannot be: a lane owns what it is given, and its header goes where nothing else stands", async () => {
     const { near, lanes } = await ours();
-    const lane = near.openLane();
+    const lane = near.openStream();
     const [far] = await lanes();
     const received: Uint8Array[] = [];
     far?.onBytes((chunk) => received.push(Uint8Array.from(chunk)));
     // One slab, cut into neighbours with room between them, all written in one turn.
-    const room = lane.headerRoomBytes;
+    const room = lane.headroomBytes;
     const slab = new Uint8Array(64 * (room + 1_000));
     for (let index = 0; index < 64; index += 1) {
       const begin = index * (room + 1_000) + room;
@@ -358,7 +360,7 @@ describe("a read into a buffer of the reader's own (BYOB)", () => {
   it("is never asked for by ours: bytes come without a reader of the package", async () => {
     const reader = vi.spyOn(ReadableStream.prototype, "getReader");
     const { near, lanes } = await ours();
-    const lane = near.openLane();
+    const lane = near.openStream();
     const [far] = await lanes();
     const received = new Promise<number>((resolve) => {
       far?.onBytes((chunk) => {
@@ -388,7 +390,7 @@ describe("an aborted stream", () => {
     const raw = await openRawPeer(await pair.rawOptions());
     const accepted = await pair.lastAccepted();
     const lane = await new Promise<{ onEnd(listener: () => void): void }>((resolve) => {
-      accepted.onLane(resolve);
+      accepted.onStream(resolve);
       raw.stream.write(encodeCapsule(capsuleType.streamData, [1]));
     });
     const ended = new Promise<void>((resolve) => {
@@ -460,7 +462,7 @@ describe("stopServer", () => {
   it("leaves carriers open in ours, as the port says, and takes no new one", async () => {
     const pair = await ours();
     await pair.listener.close();
-    const lane = pair.near.openLane();
+    const lane = pair.near.openStream();
     const [far] = await pair.lanes();
     const chunk = new Promise((resolve) => {
       far?.onBytes((bytes) => {
@@ -473,7 +475,7 @@ describe("stopServer", () => {
   });
 });
 
-function endOf(carrier: Carrier): Promise<{ readonly reason: string }> {
+function endOf(carrier: RawConnection): Promise<{ readonly reason: string }> {
   return new Promise((resolve) => {
     carrier.onClose(resolve);
   });

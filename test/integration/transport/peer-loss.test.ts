@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
-import { CarrierTransport, type PeerSession } from "../../../sidecar/peers/transport/index.ts";
+import { ConnectionManager, type PeerConnection } from "../../../sidecar/peers/transport/index.ts";
 import { createTestCluster, type TestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
 import { factoryIn } from "./carrier-pair.ts";
@@ -12,13 +12,13 @@ import { factoryIn } from "./carrier-pair.ts";
 const script = fileURLToPath(new URL("./probes/peer-process.ts", import.meta.url));
 
 let cluster: TestCluster;
-let near: CarrierTransport;
+let near: ConnectionManager;
 let nearPort: number;
 let peer: ChildProcess | undefined;
 
 beforeEach(async () => {
   cluster = await createTestCluster();
-  near = new CarrierTransport(
+  near = new ConnectionManager(
     {
       factory: await factoryIn(cluster, "near"),
       clock: realClock,
@@ -48,17 +48,17 @@ async function startPeer(...args: string[]): Promise<number> {
 }
 
 /** A session with the peer's process, dialled by us or by it. */
-async function openSession(dialled: boolean): Promise<PeerSession> {
+async function openSession(dialled: boolean): Promise<PeerConnection> {
   if (dialled) {
     const port = await startPeer();
     return near.dial({ nodeId: "far", host: "127.0.0.1", port });
   }
   await startPeer(String(nearPort));
-  return eventually(() => near.sessions()[0]);
+  return eventually(() => near.connections()[0]);
 }
 
 /** @returns how long it took to notice, and what was said. */
-async function timeToEnd(session: PeerSession, signal: NodeJS.Signals) {
+async function timeToEnd(session: PeerConnection, signal: NodeJS.Signals) {
   const startedMs = performance.now();
   const end = new Promise<{ code: string; clean: boolean }>((resolve) => {
     session.onClosed(resolve);

@@ -12,7 +12,7 @@ test("memory that is reused once a lane says that it is written arrives as it wa
     pair.close();
   });
   const { near, lanes } = pair;
-  const lane = near.openLane();
+  const lane = near.openStream();
   const [far] = await lanes();
   // Above the lane's window of 4 MiB: each write waits for it and goes out in parts.
   const sizeBytes = 6 * 1024 * 1024;

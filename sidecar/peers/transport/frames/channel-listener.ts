@@ -1,4 +1,4 @@
-import type { WireBreach } from "./wire-breach.ts";
+import type { ProtocolViolation } from "./protocol-violation.ts";
 
 /** The callbacks of a `ChannelMux`. It is one long-lived object, so messages allocate nothing. */
 export interface ChannelListener {
@@ -9,5 +9,5 @@ export interface ChannelListener {
   /** There is output. Call `pump` and flush the writer at the end of the tick. */
   onPending(): void;
   /** The connection must be closed. The mux has already stopped. */
-  onBreach(breach: WireBreach): void;
+  onViolation(violation: ProtocolViolation): void;
 }

@@ -1,12 +1,12 @@
 import type { ByteBudget, ByteHolder } from "../../../../runtime/byte-budget.ts";
 import { Channel, type OutgoingMessage } from "./channel.ts";
-import { firstService, serviceName, serviceOf } from "./service-name.ts";
+import { defaultService, encodeServiceName, decodeServiceName } from "./service-name.ts";
 import type { ChannelListener } from "./channel-listener.ts";
 import { ChannelReceiver } from "./channel-receiver.ts";
 import { frameType, readVarint, varintSize } from "./frame.ts";
 import type { FrameSink } from "./frame-decoder.ts";
 import type { FrameWriter } from "./frame-writer.ts";
-import { limitExceeded, malformed, type WireBreach } from "./wire-breach.ts";
+import { limitExceeded, malformed, type ProtocolViolation } from "./protocol-violation.ts";
 import type { WireLimits } from "./wire-limits.ts";
 
 export interface ChannelMuxOptions {
@@ -21,7 +21,7 @@ export interface ChannelMuxOptions {
 
 /**
  * Multiplexes channels over one byte stream, each with its own order and its own credit.
- * session-protocol.ts explains multiplexing, flow control and the memory limits.
+ * connection-protocol.ts explains multiplexing, flow control and the memory limits.
  *
  * This class opens and closes channels and sends. `ChannelReceiver` is the receiving half. Neither
  * does I/O: frames come in through `onFrame` and go to a `FrameWriter`, which the caller flushes.
@@ -40,9 +40,9 @@ export class ChannelMux implements FrameSink {
   readonly #lazy = new Set<Channel>();
   /** Bytes of the lazy messages that are encoded and not sent yet. */
   #lazyBytes = 0;
-  #last: Channel | undefined;
-  #nextOwn: number;
-  #highestOfPeer = 0;
+  #lastUsed: Channel | undefined;
+  #nextOwnId: number;
+  #highestPeerId = 0;
   #ownCount = 0;
   #peerCount = 0;
   #queuedBytes = 0;
@@ -55,7 +55,7 @@ export class ChannelMux implements FrameSink {
     this.#writer = options.writer;
     this.#memory = options.sendBudget.open();
     this.#listener = options.listener;
-    this.#nextOwn = options.dialled ? 1 : 2;
+    this.#nextOwnId = options.dialled ? 1 : 2;
     this.#channels.set(0, new Channel(0, { own: false, service: "" }, this.#limits.windowBytes));
     this.#receiver = new ChannelReceiver({
       limits: options.limits,
@@ -63,7 +63,7 @@ export class ChannelMux implements FrameSink {
       writer: options.writer,
       listener: options.listener,
       onDrained: (channel) => {
-        this.#forget(channel);
+        this.#remove(channel);
         this.#listener.onChannelClosed(channel.id);
       },
     });
@@ -85,17 +85,17 @@ export class ChannelMux implements FrameSink {
   }
 
   /** @returns the number of the new channel, or undefined if this side has reached its limit. */
-  openChannel(service = firstService): number | undefined {
+  openChannel(service = defaultService): number | undefined {
     if (this.#stopped || this.#ownCount >= this.#limits.maxChannels) return undefined;
-    const id = this.#nextOwn;
+    const id = this.#nextOwnId;
     if (id > 0xffff_fffd) return undefined;
-    this.#nextOwn += 2;
+    this.#nextOwnId += 2;
     this.#ownCount += 1;
     this.#channels.set(id, new Channel(id, { own: true, service }, this.#limits.windowBytes));
     this.#writer.frame(
       frameType.open,
       id,
-      this.#limits.framing < 3 ? noBytes : serviceName(service),
+      this.#limits.framing < 3 ? noBytes : encodeServiceName(service),
     );
     this.#listener.onPending();
     return id;
@@ -112,7 +112,7 @@ export class ChannelMux implements FrameSink {
     if (channel === undefined || channel.closing || id === 0 || this.#stopped) return;
     this.#receiver.discard(channel);
     if (channel.peerClosed) {
-      this.#forget(channel);
+      this.#remove(channel);
     } else if (channel.queue.empty) {
       this.#sendClose(channel);
     } else {
@@ -126,15 +126,15 @@ export class ChannelMux implements FrameSink {
    * @returns false if the channel has overflowed or the mux has stopped.
    */
   send(id: number, message: OutgoingMessage): boolean {
-    const last = this.#last;
+    const last = this.#lastUsed;
     const channel = last !== undefined && last.id === id ? last : this.#lookup(id);
     if (channel === undefined || channel.closing || channel.peerClosed) return !this.#stopped;
     if (channel.overflowed) return false;
     if (typeof message === "function") return this.#enqueue(channel, message, 0);
     const size = message.length;
     const charge = size + this.#limits.frameCostBytes;
-    if (charge <= channel.credit && size <= this.#limits.segmentBytes && channel.queue.empty) {
-      channel.credit -= charge;
+    if (charge <= channel.sendCredit && size <= this.#limits.segmentBytes && channel.queue.empty) {
+      channel.sendCredit -= charge;
       this.#writer.frame(frameType.message, id, message);
       this.#listener.onPending();
       return true;
@@ -142,26 +142,27 @@ export class ChannelMux implements FrameSink {
     // Copy a small view of a large buffer, so that the queue does not retain the whole buffer.
     const isPart = size < message.buffer.byteLength / 2;
     return (
-      this.#allows(size) && this.#enqueue(channel, isPart ? new Uint8Array(message) : message, size)
+      this.#checkSize(size) &&
+      this.#enqueue(channel, isPart ? new Uint8Array(message) : message, size)
     );
   }
 
   /** See `DataStream.pause`. */
-  hold(id: number): void {
+  pause(id: number): void {
     const channel = this.#channels.get(id);
-    if (channel !== undefined) channel.held = true;
+    if (channel !== undefined) channel.paused = true;
   }
 
   /** See `DataStream.resume`. */
   resume(id: number): void {
     const channel = this.#channels.get(id);
-    if (channel === undefined || !channel.held) return;
-    channel.held = false;
+    if (channel === undefined || !channel.paused) return;
+    channel.paused = false;
     this.#receiver.drain(channel);
   }
 
   /** See `DataStream.pauseAll`. */
-  holdAll(): void {
+  pauseAll(): void {
     this.#receiver.paused = true;
   }
 
@@ -193,7 +194,7 @@ export class ChannelMux implements FrameSink {
       this.#ready = this.#spare;
       for (const channel of round) {
         channel.ready = false;
-        this.#writeTurn(channel);
+        this.#writeQuantum(channel);
         if (isOverflowDue(channel)) {
           this.#sendClose(channel);
           overflowed.push(channel.id);
@@ -212,18 +213,18 @@ export class ChannelMux implements FrameSink {
     this.#stopped = true;
     this.#receiver.close();
     for (const channel of this.#channels.values()) {
-      channel.gone = true;
+      channel.removed = true;
       this.#dropQueue(channel);
     }
     this.#channels.clear();
-    this.#last = undefined;
+    this.#lastUsed = undefined;
     this.#ready = [];
   }
 
   /** Handles a received frame. @returns false to stop reading. */
   onFrame(type: number, id: number, body: Uint8Array): boolean {
     if (this.#stopped) return false;
-    const last = this.#last;
+    const last = this.#lastUsed;
     const channel = last !== undefined && last.id === id ? last : this.#lookup(id);
     if (channel === undefined) return this.#checked(this.#onUnknown(type, id, body));
     if (channel.peerClosed) {
@@ -247,81 +248,84 @@ export class ChannelMux implements FrameSink {
     }
   }
 
-  #checked(breach: WireBreach | undefined): boolean {
-    if (breach !== undefined) this.#breach(breach);
+  #checked(violation: ProtocolViolation | undefined): boolean {
+    if (violation !== undefined) this.#violate(violation);
     return !this.#stopped;
   }
 
-  #breach(breach: WireBreach): void {
+  #violate(violation: ProtocolViolation): void {
     if (this.#stopped) return;
     this.stop();
-    this.#listener.onBreach(breach);
+    this.#listener.onViolation(violation);
   }
 
   #lookup(id: number): Channel | undefined {
     const channel = this.#channels.get(id);
-    if (channel !== undefined) this.#last = channel;
+    if (channel !== undefined) this.#lastUsed = channel;
     return channel;
   }
 
   /** Handles a frame for a channel that is not open: a new one, a closed one, or an invalid one. */
-  #onUnknown(type: number, id: number, body: Uint8Array): WireBreach | undefined {
-    const own = id % 2 === this.#nextOwn % 2;
+  #onUnknown(type: number, id: number, body: Uint8Array): ProtocolViolation | undefined {
+    const own = id % 2 === this.#nextOwnId % 2;
     if (type === frameType.open) return this.#onOpen(id, own, body);
     if (type < frameType.open || type > frameType.credit) {
       return malformed(`frame type ${type} is not known on a data lane`);
     }
-    const over = own ? id < this.#nextOwn : id <= this.#highestOfPeer;
-    return over ? undefined : malformed(`a frame of type ${type} is for unopened channel ${id}`);
+    const wasClosed = own ? id < this.#nextOwnId : id <= this.#highestPeerId;
+    return wasClosed
+      ? undefined
+      : malformed(`a frame of type ${type} is for unopened channel ${id}`);
   }
 
-  #onOpen(id: number, own: boolean, body: Uint8Array): WireBreach | undefined {
-    const service = this.#limits.framing < 3 && body.length === 0 ? firstService : serviceOf(body);
-    if (own || id <= this.#highestOfPeer || service === undefined) {
+  #onOpen(id: number, own: boolean, body: Uint8Array): ProtocolViolation | undefined {
+    const service =
+      this.#limits.framing < 3 && body.length === 0 ? defaultService : decodeServiceName(body);
+    if (own || id <= this.#highestPeerId || service === undefined) {
       return malformed(`the peer may not open channel ${id}`);
     }
     if (this.#peerCount >= this.#limits.maxChannels) {
       return limitExceeded(`the peer opened more than ${this.#limits.maxChannels} channels`);
     }
-    this.#highestOfPeer = id;
+    this.#highestPeerId = id;
     this.#peerCount += 1;
     this.#channels.set(id, new Channel(id, { own: false, service }, this.#limits.windowBytes));
     return undefined;
   }
 
-  #onCredit(channel: Channel, body: Uint8Array): WireBreach | undefined {
+  #onCredit(channel: Channel, body: Uint8Array): ProtocolViolation | undefined {
     const bytes = readVarint(body, 0, body.length);
-    const sizeRight = bytes > 0 && body.length === varintSize(bytes);
+    const isWellFormed = bytes > 0 && body.length === varintSize(bytes);
     // More than a window means that the peer returned credit for bytes that were never sent.
-    if (!sizeRight || channel.credit + bytes > this.#limits.windowBytes) {
+    if (!isWellFormed || channel.sendCredit + bytes > this.#limits.windowBytes) {
       return malformed(`channel ${channel.id}: a credit of ${bytes} bytes is malformed or too big`);
     }
-    channel.credit += bytes;
+    channel.sendCredit += bytes;
     if (this.#markReady(channel)) this.#listener.onPending();
     return undefined;
   }
 
-  #onClose(channel: Channel, body: Uint8Array): WireBreach | undefined {
+  #onClose(channel: Channel, body: Uint8Array): ProtocolViolation | undefined {
     if (body.length > 0 || channel.id === 0 || channel.assembly !== undefined) {
       return malformed(`channel ${channel.id} cannot end here`);
     }
     if (channel.closing) {
-      this.#forget(channel);
+      this.#remove(channel);
       return undefined;
     }
     channel.peerClosed = true;
     // The peer may open another channel now, even if messages of this one are still buffered.
-    this.#uncount(channel);
+    this.#releaseSlot(channel);
     this.#dropQueue(channel);
     this.#receiver.drain(channel);
     return undefined;
   }
 
   /** @returns false, after reporting a violation, if the message is too large. */
-  #allows(sizeBytes: number): boolean {
+  #checkSize(sizeBytes: number): boolean {
     const { maxMessageBytes } = this.#limits;
     if (sizeBytes <= maxMessageBytes) return true;
-    this.#breach(limitExceeded(`a message has ${sizeBytes} bytes; allowed: ${maxMessageBytes}`));
+    this.#violate(limitExceeded(`a message has ${sizeBytes} bytes; allowed: ${maxMessageBytes}`));
     return false;
   }
 
@@ -345,7 +349,7 @@ export class ChannelMux implements FrameSink {
       const encode = channel.queue.peek();
       if (typeof encode !== "function") continue;
       const message = encode();
-      if (!this.#allows(message.length)) return;
+      if (!this.#checkSize(message.length)) return;
       channel.queue.replaceFirst(message);
       channel.lazyBytes = message.length;
       this.#lazyBytes += message.length;
@@ -362,7 +366,7 @@ export class ChannelMux implements FrameSink {
 
   #overflow(channel: Channel): void {
     if (channel.id === 0) {
-      this.#breach(
+      this.#violate(
         limitExceeded(`${this.#queuedBytes} bytes wait for a peer that reads too slowly`),
       );
       return;
@@ -381,12 +385,12 @@ export class ChannelMux implements FrameSink {
   /** Schedules a channel if its next frame can be sent. @returns whether `pump` has work. */
   #markReady(channel: Channel): boolean {
     if (channel.ready) return true;
-    if (channel.gone) return false;
+    if (channel.removed) return false;
     if (typeof channel.queue.peek() === "function") {
       this.#lazy.add(channel);
       return true;
     }
-    if (!isOverflowDue(channel) && this.#nextCharge(channel) > channel.credit) return false;
+    if (!isOverflowDue(channel) && this.#nextCharge(channel) > channel.sendCredit) return false;
     channel.ready = true;
     this.#ready.push(channel);
     return true;
@@ -396,20 +400,20 @@ export class ChannelMux implements FrameSink {
   #nextCharge(channel: Channel): number {
     const message = channel.queue.peek();
     if (typeof message !== "object") return Infinity;
-    const rest = message.length - channel.sentOfFirst;
+    const rest = message.length - channel.headOffset;
     return Math.min(rest, this.#limits.segmentBytes) + this.#limits.frameCostBytes;
   }
 
   /** Writes one segment, or several small messages that add up to about one segment. */
-  #writeTurn(channel: Channel): void {
+  #writeQuantum(channel: Channel): void {
     let budget = this.#limits.segmentBytes;
     while (budget > 0) {
       const message = channel.queue.peek();
       const charge = this.#nextCharge(channel);
-      if (typeof message !== "object" || charge > channel.credit) return;
+      if (typeof message !== "object" || charge > channel.sendCredit) return;
       this.#writeNext(channel, message);
       this.#dequeuedFrames += 1;
-      channel.credit -= charge;
+      channel.sendCredit -= charge;
       budget -= charge;
       if (channel.queue.empty && channel.closing) {
         this.#sendClose(channel);
@@ -420,7 +424,7 @@ export class ChannelMux implements FrameSink {
 
   #writeNext(channel: Channel, message: Uint8Array): void {
     const { segmentBytes, queuedCostBytes } = this.#limits;
-    const start = channel.sentOfFirst;
+    const start = channel.headOffset;
     const end = Math.min(start + segmentBytes, message.length);
     if (message.length <= segmentBytes) {
       this.#writer.frame(frameType.message, channel.id, message);
@@ -430,10 +434,10 @@ export class ChannelMux implements FrameSink {
       this.#writer.frame(frameType.next, channel.id, message.subarray(start, end));
     }
     if (end < message.length) {
-      channel.sentOfFirst = end;
+      channel.headOffset = end;
       return;
     }
-    channel.sentOfFirst = 0;
+    channel.headOffset = 0;
     channel.queue.shift();
     this.#account(channel, -(message.length - channel.lazyBytes + queuedCostBytes));
     this.#releaseLazy(channel);
@@ -441,30 +445,30 @@ export class ChannelMux implements FrameSink {
 
   #sendClose(channel: Channel): void {
     this.#writer.frame(frameType.close, channel.id, noBytes);
-    this.#forget(channel);
+    this.#remove(channel);
     this.#listener.onPending();
   }
 
-  #forget(channel: Channel): void {
-    if (channel.gone) return;
-    channel.gone = true;
+  #remove(channel: Channel): void {
+    if (channel.removed) return;
+    channel.removed = true;
     this.#dropQueue(channel);
     this.#receiver.discard(channel);
     this.#channels.delete(channel.id);
-    if (this.#last === channel) this.#last = undefined;
-    this.#uncount(channel);
+    if (this.#lastUsed === channel) this.#lastUsed = undefined;
+    this.#releaseSlot(channel);
   }
 
-  #uncount(channel: Channel): void {
-    if (!channel.counted) return;
-    channel.counted = false;
+  #releaseSlot(channel: Channel): void {
+    if (!channel.holdsSlot) return;
+    channel.holdsSlot = false;
     if (channel.own) this.#ownCount -= 1;
     else this.#peerCount -= 1;
   }
 
   #dropQueue(channel: Channel): void {
     channel.queue.clear();
-    channel.sentOfFirst = 0;
+    channel.headOffset = 0;
     this.#account(channel, -channel.queuedBytes);
     this.#lazy.delete(channel);
     this.#releaseLazy(channel);
@@ -472,8 +476,8 @@ export class ChannelMux implements FrameSink {
 }
 
 /** Whether an overflowed channel has sent all that it accepted, and is to be closed now. */
-function isOverflowDue({ overflowed, queue, gone, peerClosed }: Channel): boolean {
-  return overflowed && queue.empty && !gone && !peerClosed;
+function isOverflowDue({ overflowed, queue, removed, peerClosed }: Channel): boolean {
+  return overflowed && queue.empty && !removed && !peerClosed;
 }
 
 const noBytes = new Uint8Array(0);

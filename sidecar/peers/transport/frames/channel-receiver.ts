@@ -3,7 +3,7 @@ import type { Assembly, Channel } from "./channel.ts";
 import type { ChannelListener } from "./channel-listener.ts";
 import { frameType, readVarint, varintSize } from "./frame.ts";
 import type { FrameWriter } from "./frame-writer.ts";
-import { limitExceeded, malformed, type WireBreach } from "./wire-breach.ts";
+import { limitExceeded, malformed, type ProtocolViolation } from "./protocol-violation.ts";
 import type { WireLimits } from "./wire-limits.ts";
 
 export interface ChannelReceiverOptions {
@@ -43,35 +43,35 @@ export class ChannelReceiver {
   }
 
   /** Handles a frame with a complete message. */
-  onMessage(channel: Channel, body: Uint8Array): WireBreach | undefined {
+  onMessage(channel: Channel, body: Uint8Array): ProtocolViolation | undefined {
     if (channel.closing) return undefined;
     const charge = body.length + this.#limits.frameCostBytes;
-    if (charge > channel.allowance) return overCredit(channel);
-    channel.allowance -= charge;
+    if (charge > channel.receiveCredit) return overCredit(channel);
+    channel.receiveCredit -= charge;
     if (channel.assembly !== undefined) {
       return malformed(`channel ${channel.id}: a message began before the last one was complete`);
     }
     if (body.length > this.#limits.maxMessageBytes) return this.#tooLarge(body.length);
-    if (this.#delivers(channel) && channel.waiting.empty) {
+    if (this.#canDeliver(channel) && channel.inbox.empty) {
       this.#listener.onMessage(channel.id, body);
       channel.consumed += charge;
-      this.#grant(channel);
+      this.#grantCredit(channel);
       return undefined;
     }
     // The view is valid only during the call, so buffer a copy.
-    channel.waiting.push({ message: body.slice(), charge, reservedBytes: 0 });
+    channel.inbox.push({ message: body.slice(), charge, reservedBytes: 0 });
     return undefined;
   }
 
   /** Handles the first segment of a message. */
-  onFirst(channel: Channel, body: Uint8Array): WireBreach | undefined {
+  onFirst(channel: Channel, body: Uint8Array): ProtocolViolation | undefined {
     if (channel.closing) return undefined;
     const total = readVarint(body, 0, body.length);
     const partStart = total < 0 ? 0 : varintSize(total);
     const partBytes = body.length - partStart;
     const charge = partBytes + this.#limits.frameCostBytes;
-    if (charge > channel.allowance) return overCredit(channel);
-    channel.allowance -= charge;
+    if (charge > channel.receiveCredit) return overCredit(channel);
+    channel.receiveCredit -= charge;
     if (total < 0 || partBytes === 0 || partBytes >= total || channel.assembly !== undefined) {
       return malformed(`channel ${channel.id}: the first segment of a message is not valid`);
     }
@@ -83,16 +83,16 @@ export class ChannelReceiver {
     channel.assembly = { totalBytes: total, bytes, filled: partBytes, reservation: undefined };
     if (!fits) void this.#awaitMemory(channel, channel.assembly);
     channel.consumed += charge;
-    this.#grant(channel);
+    this.#grantCredit(channel);
     return undefined;
   }
 
   /** Handles a later segment of a message. */
-  onNext(channel: Channel, body: Uint8Array): WireBreach | undefined {
+  onNext(channel: Channel, body: Uint8Array): ProtocolViolation | undefined {
     if (channel.closing) return undefined;
     const charge = body.length + this.#limits.frameCostBytes;
-    if (charge > channel.allowance) return overCredit(channel);
-    channel.allowance -= charge;
+    if (charge > channel.receiveCredit) return overCredit(channel);
+    channel.receiveCredit -= charge;
     const assembly = channel.assembly;
     const rest = assembly === undefined ? 0 : assembly.totalBytes - assembly.filled;
     if (assembly === undefined || body.length === 0 || body.length > rest) {
@@ -106,10 +106,10 @@ export class ChannelReceiver {
     if (body.length === rest) {
       channel.assembly = undefined;
       const reservedBytes = this.#reservedBytes(assembly);
-      channel.waiting.push({ message: assembly.bytes, charge: 0, reservedBytes });
+      channel.inbox.push({ message: assembly.bytes, charge: 0, reservedBytes });
       this.drain(channel);
     }
-    this.#grant(channel);
+    this.#grantCredit(channel);
     return undefined;
   }
 
@@ -118,18 +118,18 @@ export class ChannelReceiver {
     if (channel.delivering) return;
     channel.delivering = true;
     try {
-      this.#deliverWaiting(channel);
+      this.#deliverInbox(channel);
     } finally {
       channel.delivering = false;
     }
-    if (channel.gone) return;
-    this.#grant(channel);
-    if (channel.peerClosed && this.started && channel.waiting.empty) this.#onDrained(channel);
+    if (channel.removed) return;
+    this.#grantCredit(channel);
+    if (channel.peerClosed && this.started && channel.inbox.empty) this.#onDrained(channel);
   }
 
   /** Drops the buffered messages and the partly received one. */
   discard(channel: Channel): void {
-    for (let next = channel.waiting.shift(); next !== undefined; next = channel.waiting.shift()) {
+    for (let next = channel.inbox.shift(); next !== undefined; next = channel.inbox.shift()) {
       this.#memory.release(next.reservedBytes);
     }
     const { assembly } = channel;
@@ -144,14 +144,14 @@ export class ChannelReceiver {
     this.#memory.close();
   }
 
-  #delivers(channel: Channel): boolean {
-    return this.started && !this.paused && !channel.held;
+  #canDeliver(channel: Channel): boolean {
+    return this.started && !this.paused && !channel.paused;
   }
 
-  #deliverWaiting(channel: Channel): void {
+  #deliverInbox(channel: Channel): void {
     // Checked for each message, because the listener may pause or close the channel.
-    while (this.#delivers(channel) && !channel.gone && !channel.closing) {
-      const next = channel.waiting.shift();
+    while (this.#canDeliver(channel) && !channel.removed && !channel.closing) {
+      const next = channel.inbox.shift();
       if (next === undefined) return;
       this.#memory.release(next.reservedBytes);
       channel.consumed += next.charge;
@@ -160,13 +160,13 @@ export class ChannelReceiver {
   }
 
   /** Returns credit when half a window has been consumed: one small frame for each 128 KiB. */
-  #grant(channel: Channel): void {
+  #grantCredit(channel: Channel): void {
     const due = 2 * channel.consumed >= this.#limits.windowBytes;
-    if (!due || !this.#delivers(channel) || channel.gone) return;
+    if (!due || !this.#canDeliver(channel) || channel.removed) return;
     if (channel.peerClosed || channel.closing) return;
     if (channel.assembly?.reservation !== undefined) return;
     this.#writer.number(frameType.credit, channel.id, channel.consumed);
-    channel.allowance += channel.consumed;
+    channel.receiveCredit += channel.consumed;
     channel.consumed = 0;
     this.#listener.onPending();
   }
@@ -183,21 +183,21 @@ export class ChannelReceiver {
     assembly.bytes = allocate(assembly.totalBytes);
     assembly.bytes.set(received);
     assembly.reservation = undefined;
-    this.#grant(channel);
+    this.#grantCredit(channel);
   }
 
   #reservedBytes({ bytes }: Assembly): number {
     return bytes.length > this.#limits.windowBytes ? bytes.length : 0;
   }
 
-  #tooLarge(sizeBytes: number): WireBreach {
+  #tooLarge(sizeBytes: number): ProtocolViolation {
     return limitExceeded(
       `a message has ${sizeBytes} bytes; allowed: ${this.#limits.maxMessageBytes}`,
     );
   }
 }
 
-function overCredit(channel: Channel): WireBreach {
+function overCredit(channel: Channel): ProtocolViolation {
   return limitExceeded(`channel ${channel.id}: the peer sent more than its credit allows`);
 }
 

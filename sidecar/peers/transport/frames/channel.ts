@@ -4,7 +4,7 @@ import { MessageQueue } from "./message-queue.ts";
 export type OutgoingMessage = Uint8Array | (() => Uint8Array);
 
 /** A message that was received but not delivered yet. */
-export interface WaitingMessage {
+export interface ReceivedMessage {
   readonly message: Uint8Array;
   /** The credit that its delivery returns. 0 if its segments have already returned it. */
   readonly charge: number;
@@ -32,11 +32,11 @@ export class Channel {
   readonly own: boolean;
   readonly service: string;
   /** The bytes that this side may still send. */
-  credit: number;
+  sendCredit: number;
   /** Messages that wait for credit. */
   readonly queue = new MessageQueue<OutgoingMessage>();
   /** How many bytes of the oldest queued message have been sent. */
-  sentOfFirst = 0;
+  headOffset = 0;
   /** What the queue counts for in the send budget. */
   queuedBytes = 0;
   /** Whether the channel is in the list of channels that can send. */
@@ -48,12 +48,12 @@ export class Channel {
   /** The size of the oldest queued message if it was encoded lazily, otherwise 0. */
   lazyBytes = 0;
   /** The bytes that the peer may still send. */
-  allowance: number;
+  receiveCredit: number;
   /** Bytes that were consumed but not yet returned as credit. */
   consumed = 0;
-  held = false;
+  paused = false;
   /** Messages that were received but not delivered yet. */
-  readonly waiting = new MessageQueue<WaitingMessage>();
+  readonly inbox = new MessageQueue<ReceivedMessage>();
   /** Guards the delivery loop against reentry. */
   delivering = false;
   /** Closed by the peer. The listener is notified when the inbox is empty. */
@@ -61,9 +61,9 @@ export class Channel {
   /** The message whose segments are arriving. */
   assembly: Assembly | undefined;
   /** Whether the channel counts towards `maxChannels`. Channel 0 never does. */
-  counted: boolean;
+  holdsSlot: boolean;
   /** Removed from the mux: nothing is sent, delivered or granted any more. */
-  gone = false;
+  removed = false;
 
   constructor(
     id: number,
@@ -73,8 +73,8 @@ export class Channel {
     this.id = id;
     this.own = own;
     this.service = service;
-    this.counted = id !== 0;
-    this.credit = windowBytes;
-    this.allowance = windowBytes;
+    this.holdsSlot = id !== 0;
+    this.sendCredit = windowBytes;
+    this.receiveCredit = windowBytes;
   }
 }

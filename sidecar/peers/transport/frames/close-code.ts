@@ -1,7 +1,7 @@
 /**
  * Why a peer connection ends. GOODBYE frames carry one of these codes, and any other is malformed.
  */
-export const sessionCloseCodes = [
+export const closeCodes = [
   /** The node is stopping. */
   "SHUTDOWN",
   /** The node is shutting down. It takes no new work and hands over its items. */
@@ -34,10 +34,10 @@ export const sessionCloseCodes = [
   "TRANSPORT_LOST",
 ] as const;
 
-export type SessionCloseCode = (typeof sessionCloseCodes)[number];
+export type CloseCode = (typeof closeCodes)[number];
 
-const known: ReadonlySet<string> = new Set(sessionCloseCodes);
+const known: ReadonlySet<string> = new Set(closeCodes);
 
-export function isSessionCloseCode(word: string): word is SessionCloseCode {
-  return known.has(word);
+export function isCloseCode(code: string): code is CloseCode {
+  return known.has(code);
 }

@@ -1,5 +1,5 @@
 import { lengthBytes, readU32, readVarint, varintSize } from "./frame.ts";
-import { limitExceeded, malformed, type WireBreach } from "./wire-breach.ts";
+import { limitExceeded, malformed, type ProtocolViolation } from "./protocol-violation.ts";
 
 /** Receives frames. It is an object and not a closure, so that chunks allocate nothing. */
 export interface FrameSink {
@@ -47,42 +47,42 @@ export class FrameDecoder {
    * Decodes the next chunk. Invalid input never throws.
    * @returns the violation that must close the connection, if there is one.
    */
-  push(chunk: Uint8Array): WireBreach | undefined {
+  push(chunk: Uint8Array): ProtocolViolation | undefined {
     let at = 0;
     const end = chunk.length;
     while (at < end && !this.#stopped) {
       if (this.#partial !== undefined) {
         at = this.#fillPartial(this.#partial, chunk, at);
-        const breach = this.#finishPartial(this.#partial);
-        if (breach !== undefined) return this.#stop(breach);
+        const violation = this.#finishPartial(this.#partial);
+        if (violation !== undefined) return this.#stop(violation);
         continue;
       }
       if (this.#lengthFilled > 0 || end - at < lengthBytes) {
         at = this.#fillLength(chunk, at);
         if (this.#lengthFilled < lengthBytes) return undefined;
         this.#lengthFilled = 0;
-        const breach = this.#begin(readU32(this.#length, 0));
-        if (breach !== undefined) return this.#stop(breach);
+        const violation = this.#beginPartial(readU32(this.#length, 0));
+        if (violation !== undefined) return this.#stop(violation);
         continue;
       }
       const size = readU32(chunk, at);
       const next = at + lengthBytes + size;
       if (next > end) {
-        const breach = this.#begin(size);
-        if (breach !== undefined) return this.#stop(breach);
+        const violation = this.#beginPartial(size);
+        if (violation !== undefined) return this.#stop(violation);
         at += lengthBytes;
         continue;
       }
-      const breach = this.#frame(chunk, at + lengthBytes, size);
-      if (breach !== undefined) return this.#stop(breach);
+      const violation = this.#frame(chunk, at + lengthBytes, size);
+      if (violation !== undefined) return this.#stop(violation);
       at = next;
     }
     return undefined;
   }
 
-  #stop(breach: WireBreach): WireBreach {
+  #stop(violation: ProtocolViolation): ProtocolViolation {
     this.#stopped = true;
-    return breach;
+    return violation;
   }
 
   #fillLength(chunk: Uint8Array, from: number): number {
@@ -94,15 +94,15 @@ export class FrameDecoder {
   }
 
   /** Allocates the buffer for a frame that has not arrived completely. */
-  #begin(size: number): WireBreach | undefined {
-    const breach = this.#sizeBreach(size);
-    if (breach !== undefined) return breach;
-    this.#partial = this.#take(size);
+  #beginPartial(size: number): ProtocolViolation | undefined {
+    const violation = this.#checkSize(size);
+    if (violation !== undefined) return violation;
+    this.#partial = this.#allocate(size);
     this.#partialFilled = 0;
     return undefined;
   }
 
-  #take(sizeBytes: number): Uint8Array {
+  #allocate(sizeBytes: number): Uint8Array {
     if (sizeBytes > maxScratchBytes) return Buffer.allocUnsafeSlow(sizeBytes);
     if (this.#scratch.length < sizeBytes) this.#scratch = Buffer.allocUnsafeSlow(sizeBytes);
     return this.#scratch.subarray(0, sizeBytes);
@@ -115,22 +115,22 @@ export class FrameDecoder {
     return from + take;
   }
 
-  #finishPartial(partial: Uint8Array): WireBreach | undefined {
+  #finishPartial(partial: Uint8Array): ProtocolViolation | undefined {
     if (this.#partialFilled < partial.length) return undefined;
     this.#partial = undefined;
     return this.#frame(partial, 0, partial.length);
   }
 
-  #sizeBreach(size: number): WireBreach | undefined {
+  #checkSize(size: number): ProtocolViolation | undefined {
     if (size > this.#maxFrameBytes) {
       return limitExceeded(`a frame has ${size} bytes; allowed: ${this.#maxFrameBytes}`);
     }
     return size < 2 ? malformed(`a frame has ${size} bytes; it needs at least 2`) : undefined;
   }
 
-  #frame(source: Uint8Array, start: number, size: number): WireBreach | undefined {
-    const sizeBreach = this.#sizeBreach(size);
-    if (sizeBreach !== undefined) return sizeBreach;
+  #frame(source: Uint8Array, start: number, size: number): ProtocolViolation | undefined {
+    const sizeViolation = this.#checkSize(size);
+    if (sizeViolation !== undefined) return sizeViolation;
     const end = start + size;
     const first = source[start + 1] ?? 0;
     // Almost every channel number fits into one byte.

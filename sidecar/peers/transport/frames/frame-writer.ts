@@ -4,7 +4,7 @@ import type { Slab, SlabPool } from "./slab-pool.ts";
 export interface FrameWriterOptions {
   readonly slabs: SlabPool;
   /** Bytes to leave free before each batch, for the transport's own header. */
-  readonly headerRoomBytes: number;
+  readonly headroomBytes: number;
   /**
    * Gets each batch. It owns the view and its headroom until it calls `written`, like
    * `ByteStream.write`.
@@ -21,7 +21,7 @@ const overheadBytes = 1 + 5 + 5;
  */
 export class FrameWriter {
   readonly #slabs: SlabPool;
-  readonly #headerRoomBytes: number;
+  readonly #headroomBytes: number;
   readonly #out: FrameWriterOptions["out"];
   #slab: Slab | undefined;
   #batchStart = 0;
@@ -29,7 +29,7 @@ export class FrameWriter {
 
   constructor(options: FrameWriterOptions) {
     this.#slabs = options.slabs;
-    this.#headerRoomBytes = options.headerRoomBytes;
+    this.#headroomBytes = options.headroomBytes;
     this.#out = options.out;
   }
 
@@ -45,7 +45,7 @@ export class FrameWriter {
 
   /** Writes a frame. `body` is copied. */
   frame(type: number, channel: number, body: Uint8Array): void {
-    const slab = this.#room(lengthBytes + overheadBytes + body.length);
+    const slab = this.#reserve(lengthBytes + overheadBytes + body.length);
     const start = slab.used;
     const bytes = slab.bytes;
     bytes[start + lengthBytes] = type;
@@ -58,7 +58,7 @@ export class FrameWriter {
 
   /** Writes a frame whose body is one varint. */
   number(type: number, channel: number, value: number): void {
-    const slab = this.#room(lengthBytes + overheadBytes);
+    const slab = this.#reserve(lengthBytes + overheadBytes);
     const start = slab.used;
     slab.bytes[start + lengthBytes] = type;
     const at = writeVarint(slab.bytes, start + lengthBytes + 1, channel);
@@ -67,7 +67,7 @@ export class FrameWriter {
 
   /** Writes the first segment of a message of `totalBytes`. `part` is copied. */
   first(channel: number, totalBytes: number, part: Uint8Array): void {
-    const slab = this.#room(lengthBytes + overheadBytes + part.length);
+    const slab = this.#reserve(lengthBytes + overheadBytes + part.length);
     const start = slab.used;
     slab.bytes[start + lengthBytes] = frameType.first;
     let at = writeVarint(slab.bytes, start + lengthBytes + 1, channel);
@@ -78,7 +78,7 @@ export class FrameWriter {
 
   /** Writes bytes without framing, for the preface. */
   raw(bytes: Uint8Array): void {
-    const slab = this.#room(bytes.length);
+    const slab = this.#reserve(bytes.length);
     slab.bytes.set(bytes, slab.used);
     slab.used += bytes.length;
     this.#writtenBytes += bytes.length;
@@ -100,14 +100,14 @@ export class FrameWriter {
   }
 
   /** @returns a slab with enough free space. Flushes the current batch if its slab is too full. */
-  #room(sizeBytes: number): Slab {
+  #reserve(sizeBytes: number): Slab {
     const open = this.#slab;
     if (open !== undefined) {
       if (open.freeBytes >= sizeBytes) return open;
       this.flush();
     }
-    const slab = this.#slabs.acquire(this.#headerRoomBytes + sizeBytes);
-    slab.used += this.#headerRoomBytes;
+    const slab = this.#slabs.acquire(this.#headroomBytes + sizeBytes);
+    slab.used += this.#headroomBytes;
     this.#batchStart = slab.used;
     this.#slab = slab;
     return slab;

@@ -68,8 +68,8 @@ export function readVarint(source: Uint8Array, position: number, end: number): n
     const byte = source[at] ?? 0;
     value += (byte & 0x7f) * factor;
     if (byte < 0x80) {
-      const spelledLonger = byte === 0 && i > 0;
-      return spelledLonger || value > 0xffff_ffff ? -1 : value;
+      const isOverlong = byte === 0 && i > 0;
+      return isOverlong || value > 0xffff_ffff ? -1 : value;
     }
     factor *= 128;
   }

@@ -1,4 +1,4 @@
-export interface SessionTiming {
+export interface ConnectionTiming {
   /** The time from connecting to the end of the handshake. @default 5,000 */
   readonly openTimeoutMs: number;
   /** The interval between pings. @default 1,000 */
@@ -11,7 +11,7 @@ export interface SessionTiming {
   readonly lingerMs: number;
 }
 
-export const sessionTiming: SessionTiming = {
+export const connectionTiming: ConnectionTiming = {
   openTimeoutMs: 5_000,
   heartbeatMs: 1_000,
   deadAfterMs: 3_000,
@@ -22,7 +22,7 @@ export const sessionTiming: SessionTiming = {
 /** The weight of a new round-trip sample, as in TCP (RFC 6298, section 2). */
 const rttWeight = 1 / 8;
 /** How many unanswered pings are remembered. At one a second, pongs count for up to 8 s. */
-const pingsKept = 8;
+const maxPendingPings = 8;
 
 /**
  * The failure detector and round-trip estimator of an open connection. Any data from the peer shows
@@ -30,17 +30,17 @@ const pingsKept = 8;
  * a round trip.
  */
 export class Liveness {
-  readonly #timing: SessionTiming;
+  readonly #timing: ConnectionTiming;
   readonly #sentAtMs: (number | undefined)[] = [];
-  #lastHeardMs: number;
+  #lastActivityMs: number;
   #nextPingMs: number;
   #graceUntilMs = 0;
   #pingNumber = 0;
   #rttMs: number | undefined;
 
-  constructor(timing: SessionTiming, nowMs: number) {
+  constructor(timing: ConnectionTiming, nowMs: number) {
     this.#timing = timing;
-    this.#lastHeardMs = nowMs;
+    this.#lastActivityMs = nowMs;
     this.#nextPingMs = nowMs;
   }
 
@@ -50,8 +50,8 @@ export class Liveness {
   }
 
   /** Records that data has arrived. */
-  heard(nowMs: number): void {
-    this.#lastHeardMs = nowMs;
+  markAlive(nowMs: number): void {
+    this.#lastActivityMs = nowMs;
   }
 
   /** When `isDead` or `duePing` may change. */
@@ -60,7 +60,7 @@ export class Liveness {
   }
 
   /** Whether the peer has been silent for too long. */
-  dead(nowMs: number): boolean {
+  isDead(nowMs: number): boolean {
     // After a stall of this process, the peer's data may be unread. Allow one more heartbeat.
     const stalled = nowMs - this.nextDeadlineMs() > this.#timing.stallMs;
     if (stalled) this.#graceUntilMs = nowMs + this.#timing.heartbeatMs;
@@ -72,16 +72,16 @@ export class Liveness {
     if (nowMs < this.#nextPingMs) return undefined;
     this.#nextPingMs = nowMs + this.#timing.heartbeatMs;
     this.#pingNumber = (this.#pingNumber + 1) % 2 ** 32;
-    this.#sentAtMs[this.#pingNumber % pingsKept] = nowMs;
+    this.#sentAtMs[this.#pingNumber % maxPendingPings] = nowMs;
     return this.#pingNumber;
   }
 
   /** Records a pong. It is ignored if its ping was never sent or has already been answered. */
-  answered(pingNumber: number, nowMs: number): void {
+  onPong(pingNumber: number, nowMs: number): void {
     const age = (this.#pingNumber - pingNumber + 2 ** 32) % 2 ** 32;
-    const slot = pingNumber % pingsKept;
+    const slot = pingNumber % maxPendingPings;
     const sentAtMs = this.#sentAtMs[slot];
-    if (age >= pingsKept || sentAtMs === undefined) return;
+    if (age >= maxPendingPings || sentAtMs === undefined) return;
     this.#sentAtMs[slot] = undefined;
     const sampleMs = Math.max(0, nowMs - sentAtMs);
     const before = this.#rttMs ?? sampleMs;
@@ -89,6 +89,6 @@ export class Liveness {
   }
 
   #deadAtMs(): number {
-    return Math.max(this.#lastHeardMs + this.#timing.deadAfterMs, this.#graceUntilMs);
+    return Math.max(this.#lastActivityMs + this.#timing.deadAfterMs, this.#graceUntilMs);
   }
 }

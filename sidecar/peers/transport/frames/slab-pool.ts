@@ -11,9 +11,9 @@ export class Slab {
   /** The offset of the first free byte. */
   used = 0;
   /** `lent` to a writer, `pooled`, or `full` and waiting until its batches are written. */
-  place: "lent" | "open" | "full" = "lent";
+  state: "lent" | "pooled" | "full" = "lent";
   readonly #onIdle: (slab: Slab) => void;
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor(sizeBytes: number, onIdle: (slab: Slab) => void) {
     this.bytes = Buffer.allocUnsafeSlow(sizeBytes);
@@ -26,12 +26,12 @@ export class Slab {
 
   /** Whether none of its batches is in flight. */
   get idle(): boolean {
-    return this.#underWay === 0;
+    return this.#inFlight === 0;
   }
 
   /** Records that a batch was passed to the transport. */
   sent(): void {
-    this.#underWay += 1;
+    this.#inFlight += 1;
   }
 
   /**
@@ -40,18 +40,18 @@ export class Slab {
    */
   readonly written = (error?: Error | null): void => {
     if (error !== undefined && error !== null) return;
-    this.#underWay -= 1;
-    if (this.#underWay === 0) this.#onIdle(this);
+    this.#inFlight -= 1;
+    if (this.#inFlight === 0) this.#onIdle(this);
   };
 }
 
 /** The maximum number of slabs in the pool. */
-const maxOpen = 16;
+const maxPooled = 16;
 
 /** The slabs that have free space. */
 export class SlabPool {
   readonly #slabBytes: number;
-  readonly #open: Slab[] = [];
+  readonly #pooled: Slab[] = [];
 
   /** @param slabBytes The size of a slab. Larger frames get larger slabs, which are not pooled. */
   constructor(slabBytes = 64 * 1024) {
@@ -60,33 +60,33 @@ export class SlabPool {
 
   /** @returns a slab with at least `minBytes` free. The caller owns it until `release`. */
   acquire(minBytes: number): Slab {
-    const slab = this.#open.pop();
-    if (slab === undefined) return this.#make(minBytes);
-    slab.place = slab.freeBytes >= minBytes ? "lent" : "full";
-    return slab.place === "lent" ? slab : this.#make(minBytes);
+    const slab = this.#pooled.pop();
+    if (slab === undefined) return this.#allocate(minBytes);
+    slab.state = slab.freeBytes >= minBytes ? "lent" : "full";
+    return slab.state === "lent" ? slab : this.#allocate(minBytes);
   }
 
   /** Returns a slab. One with less than an eighth free waits until its batches are written. */
   release(slab: Slab): void {
     if (slab.idle) slab.used = 0;
-    slab.place = "full";
-    if (slab.freeBytes >= this.#slabBytes / 8) this.#keep(slab);
+    slab.state = "full";
+    if (slab.freeBytes >= this.#slabBytes / 8) this.#pool(slab);
   }
 
   readonly #onIdle = (slab: Slab): void => {
-    if (slab.place === "lent") return;
+    if (slab.state === "lent") return;
     slab.used = 0;
-    if (slab.place === "full") this.#keep(slab);
+    if (slab.state === "full") this.#pool(slab);
   };
 
-  #make(minBytes: number): Slab {
+  #allocate(minBytes: number): Slab {
     return new Slab(Math.max(this.#slabBytes, minBytes), this.#onIdle);
   }
 
   /** Pools a slab of the usual size if there is space. Others are left to the garbage collector. */
-  #keep(slab: Slab): void {
-    if (slab.bytes.length !== this.#slabBytes || this.#open.length >= maxOpen) return;
-    slab.place = "open";
-    this.#open.push(slab);
+  #pool(slab: Slab): void {
+    if (slab.bytes.length !== this.#slabBytes || this.#pooled.length >= maxPooled) return;
+    slab.state = "pooled";
+    this.#pooled.push(slab);
   }
 }

@@ -47,7 +47,7 @@ export const receiveBudgetBytes = 64 * 1024 * 1024;
 export const sendBudgetBytes = 256 * 1024 * 1024;
 
 /** The largest frame on the signalling stream. It is enough for HELLO and GOODBYE. */
-export const openingFrameBytes = 64 * 1024;
+export const maxControlFrameBytes = 64 * 1024;
 
 /**
  * Checks that the limits are consistent with each other.

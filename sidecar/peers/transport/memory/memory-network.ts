@@ -1,8 +1,13 @@
 import type { Timers } from "../../../../runtime/index.ts";
-import type { CarrierFactory, CarrierListener, Carrier, CertificateIdentity } from "../carrier.ts";
+import type {
+  RawConnectionFactory,
+  RawListener,
+  RawConnection,
+  CertificateIdentity,
+} from "../raw-connection.ts";
 import type { DialTarget } from "../ports.ts";
 import { TransportError } from "../transport-error.ts";
-import { MemoryLink } from "./memory-link.ts";
+import { MemoryPipe } from "./memory-pipe.ts";
 
 export interface MemoryNetworkOptions {
   readonly timers: Timers;
@@ -11,9 +16,9 @@ export interface MemoryNetworkOptions {
   /** The largest chunk that is delivered at once. @default 64 KiB */
   readonly chunkBytes?: number;
   /** See `ByteStream.headroomBytes`. @default 0 */
-  readonly headerRoomBytes?: number;
+  readonly headroomBytes?: number;
   /** The time until a node's certificate expires. @default Infinity */
-  readonly certificateLastsMs?: (nodeId: string) => number;
+  readonly certificateTtlMs?: (nodeId: string) => number;
 }
 
 /** The identity that a node's certificate would contain. */
@@ -21,7 +26,7 @@ export type MemoryNode = Omit<CertificateIdentity, "fingerprint">;
 
 interface Listening {
   readonly node: MemoryNode;
-  readonly accept: (carrier: Carrier) => void;
+  readonly accept: (connection: RawConnection) => void;
 }
 
 /**
@@ -32,7 +37,7 @@ interface Listening {
 export class MemoryNetwork {
   readonly #options: Required<MemoryNetworkOptions>;
   readonly #listening = new Map<string, Listening>();
-  readonly #links = new Set<MemoryLink>();
+  readonly #pipes = new Set<MemoryPipe>();
   readonly #unreachable = new Set<string>();
   #nextPort = 40_000;
 
@@ -40,13 +45,13 @@ export class MemoryNetwork {
     this.#options = {
       delayMs: () => 0,
       chunkBytes: 64 * 1024,
-      headerRoomBytes: 0,
-      certificateLastsMs: () => Infinity,
+      headroomBytes: 0,
+      certificateTtlMs: () => Infinity,
       ...options,
     };
   }
 
-  factoryOf(node: MemoryNode): CarrierFactory {
+  factoryOf(node: MemoryNode): RawConnectionFactory {
     return {
       listen: (address, accept) => this.#listen(node, address, accept),
       dial: (target, signal) => this.#dial(node, target, signal),
@@ -55,7 +60,7 @@ export class MemoryNetwork {
 
   /** Ends every connection between two nodes, as a killed process or a reset does. */
   cut(nodeId: string, otherId: string): void {
-    for (const link of this.#between(nodeId, otherId)) link.cut("the link was cut");
+    for (const pipe of this.#between(nodeId, otherId)) pipe.cut("the link was cut");
   }
 
   /**
@@ -71,19 +76,19 @@ export class MemoryNetwork {
   heal(nodeId: string, otherId: string): void {
     this.#unreachable.delete(pathOf(nodeId, otherId));
     this.#unreachable.delete(pathOf(otherId, nodeId));
-    for (const link of this.#between(nodeId, otherId)) link.healed();
+    for (const pipe of this.#between(nodeId, otherId)) pipe.healed();
   }
 
   /** The number of open connections. */
-  get linkCount(): number {
-    return this.#links.size;
+  get connectionCount(): number {
+    return this.#pipes.size;
   }
 
   async #listen(
     node: MemoryNode,
     address: { readonly host: string; readonly port: number },
-    accept: (carrier: Carrier) => void,
-  ): Promise<CarrierListener> {
+    accept: (connection: RawConnection) => void,
+  ): Promise<RawListener> {
     const port = address.port === 0 ? this.#nextPort++ : address.port;
     const key = `${address.host}:${port}`;
     if (this.#listening.has(key)) {
@@ -98,8 +103,8 @@ export class MemoryNetwork {
     };
   }
 
-  #dial(node: MemoryNode, target: DialTarget, signal: AbortSignal): Promise<Carrier> {
-    const { promise, resolve, reject } = Promise.withResolvers<Carrier>();
+  #dial(node: MemoryNode, target: DialTarget, signal: AbortSignal): Promise<RawConnection> {
+    const { promise, resolve, reject } = Promise.withResolvers<RawConnection>();
     const where = `node ${target.nodeId} at ${target.host}:${target.port}`;
     signal.addEventListener("abort", () => {
       reject(new TransportError("DIAL_FAILED", `${where}: given up`));
@@ -108,7 +113,7 @@ export class MemoryNetwork {
     const to = listening?.node.nodeId ?? target.nodeId;
     const roundTripMs = this.#delayMs(node.nodeId, to) + this.#delayMs(to, node.nodeId);
     // During a partition nobody answers, so only the caller's timeout ends the dial.
-    if (!this.#passes(node.nodeId, to) || !this.#passes(to, node.nodeId)) return promise;
+    if (!this.#isReachable(node.nodeId, to) || !this.#isReachable(to, node.nodeId)) return promise;
     this.#options.timers.after(roundTripMs, () => {
       if (signal.aborted) return;
       const now = this.#listening.get(`${target.host}:${target.port}`);
@@ -124,40 +129,40 @@ export class MemoryNetwork {
     return promise;
   }
 
-  #connect(dialler: MemoryNode, listening: Listening, target: DialTarget): Carrier {
+  #connect(dialler: MemoryNode, listening: Listening, target: DialTarget): RawConnection {
     const acceptor = listening.node;
-    const { certificateLastsMs } = this.#options;
-    const link = new MemoryLink({
+    const { certificateTtlMs } = this.#options;
+    const pipe = new MemoryPipe({
       timers: this.#options.timers,
       chunkBytes: this.#options.chunkBytes,
-      headerRoomBytes: this.#options.headerRoomBytes,
+      headroomBytes: this.#options.headroomBytes,
       dialler: { ...certificateOf(dialler), address: `${dialler.nodeId}:0` },
       acceptor: { ...certificateOf(acceptor), address: `${target.host}:${target.port}` },
-      certificatesLastMs: Math.min(
-        certificateLastsMs(dialler.nodeId),
-        certificateLastsMs(acceptor.nodeId),
+      certificateTtlMs: Math.min(
+        certificateTtlMs(dialler.nodeId),
+        certificateTtlMs(acceptor.nodeId),
       ),
       delayMs: (from, to) => this.#delayMs(from, to),
-      passes: (from, to) => this.#passes(from, to),
-      onGone: (gone) => {
-        this.#links.delete(gone);
+      isReachable: (from, to) => this.#isReachable(from, to),
+      onClosed: (closed) => {
+        this.#pipes.delete(closed);
       },
     });
-    this.#links.add(link);
-    listening.accept(link.acceptor);
-    return link.dialler;
+    this.#pipes.add(pipe);
+    listening.accept(pipe.acceptor);
+    return pipe.dialler;
   }
 
   #delayMs(from: string, to: string): number {
     return this.#options.delayMs(from, to);
   }
 
-  #passes(from: string, to: string): boolean {
+  #isReachable(from: string, to: string): boolean {
     return !this.#unreachable.has(pathOf(from, to));
   }
 
-  #between(nodeId: string, otherId: string): MemoryLink[] {
-    return [...this.#links].filter((link) => link.joins(nodeId, otherId));
+  #between(nodeId: string, otherId: string): MemoryPipe[] {
+    return [...this.#pipes].filter((pipe) => pipe.joins(nodeId, otherId));
   }
 }
 

@@ -55,14 +55,14 @@ export function varintBytes(value: number): number {
  */
 export function writeVarint(target: Uint8Array, offset: number, value: number): number {
   const bytes = varintBytes(value);
-  const mark = bytes === 1 ? 0 : bytes === 2 ? 0x40 : bytes === 4 ? 0x80 : 0xc0;
+  const prefix = bytes === 1 ? 0 : bytes === 2 ? 0x40 : bytes === 4 ? 0x80 : 0xc0;
   let rest = value;
   for (let at = offset + bytes - 1; at >= offset; at -= 1) {
     target[at] = rest & 0xff;
     // A shift would truncate values above 2^31.
     rest = Math.floor(rest / 256);
   }
-  target[offset] = (target[offset] ?? 0) | mark;
+  target[offset] = (target[offset] ?? 0) | prefix;
   return offset + bytes;
 }
 
@@ -160,14 +160,14 @@ export class CapsuleReader {
       this.#partialBytes = chunk.length - offset;
       return chunk.length;
     }
-    const had = this.#partialBytes;
-    const take = Math.min(maxHeaderBytes - had, chunk.length - offset);
-    this.#partial.set(chunk.subarray(offset, offset + take), had);
-    if (this.#readHeader(this.#partial, 0, had + take)) {
+    const buffered = this.#partialBytes;
+    const take = Math.min(maxHeaderBytes - buffered, chunk.length - offset);
+    this.#partial.set(chunk.subarray(offset, offset + take), buffered);
+    if (this.#readHeader(this.#partial, 0, buffered + take)) {
       this.#partialBytes = 0;
-      return this.#beginCapsule(offset + this.#cursor - had);
+      return this.#beginCapsule(offset + this.#cursor - buffered);
     }
-    this.#partialBytes = had + take;
+    this.#partialBytes = buffered + take;
     return offset + take;
   }
 
@@ -212,7 +212,7 @@ export class CapsuleReader {
       return true;
     }
     this.#remaining = length;
-    if (!isKept(type)) {
+    if (!isControlCapsule(type)) {
       this.#state = "skip";
       return true;
     }
@@ -272,7 +272,7 @@ export class CapsuleReader {
   }
 }
 
-function isKept(type: number): boolean {
+function isControlCapsule(type: number): boolean {
   return (
     type === capsuleType.maxData ||
     type === capsuleType.maxStreamData ||

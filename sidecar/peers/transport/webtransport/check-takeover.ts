@@ -4,18 +4,18 @@ import { DirectSession } from "./direct-session.ts";
 import { assertShape } from "./package-shape.ts";
 
 /** Internal modules of the package, which its entry point does not export. */
-export interface InsideModules {
+export interface InternalModules {
   /** lib/client.js */
   readonly client: unknown;
   /** lib/session.js */
-  readonly face: unknown;
+  readonly facade: unknown;
   /** lib/http2/session.js */
   readonly session: unknown;
   /** lib/http2/node/capsuleparser.js */
   readonly parser: unknown;
 }
 
-interface Maker {
+interface Constructible {
   readonly make: new (options: object) => object;
 }
 
@@ -24,13 +24,13 @@ interface Maker {
  * HTTP/2 stream, takes the session over, and opens a stream.
  * @throws {TransportError} `PACKAGE_CHANGED` with the version and the missing part.
  */
-export function checkTakeover(modules: InsideModules): void {
+export function checkTakeover(modules: InternalModules): void {
   const client = classOf(modules.client, "HttpClient");
   assertShape<{ onClientWebTransportSupport: unknown }>(client.make.prototype, "HttpClient", {
     onClientWebTransportSupport: "function",
   });
-  const face = classOf(modules.face, "HttpWTSession");
-  assertShape<{ setSessionObj: unknown }>(face.make.prototype, "HttpWTSession", {
+  const facade = classOf(modules.facade, "HttpWTSession");
+  assertShape<{ setSessionObj: unknown }>(facade.make.prototype, "HttpWTSession", {
     setSessionObj: "function",
   });
   const stream = new PassThrough();
@@ -61,15 +61,15 @@ export function checkTakeover(modules: InsideModules): void {
     initialUnidirectionalSendStreams: 2,
     initialUnidirectionalReceiveStreams: 2,
   });
-  const { ready, closed } = rejectionsOf(new face.make({ object, parentobj: {} }));
+  const { ready, closed } = rejectionsOf(new facade.make({ object, parentobj: {} }));
   ready.catch(() => undefined);
   closed.catch(() => undefined);
   const direct = new DirectSession(object, true, {
-    lane: () => undefined,
+    stream: () => undefined,
     fault: () => undefined,
     peerClosed: () => undefined,
   });
-  const { id } = direct.openLane();
+  const { id } = direct.openStream();
   direct.end();
   stream.removeAllListeners();
   // The package opens a stream with a capsule of type 0x190b4d3b (no FIN), length 1, stream id 1.
@@ -82,22 +82,22 @@ export function checkTakeover(modules: InsideModules): void {
   }
 }
 
-function classOf(module: unknown, name: string): Maker {
+function classOf(module: unknown, name: string): Constructible {
   const make: unknown =
     typeof module === "object" && module !== null ? Reflect.get(module, name) : undefined;
   const found = { make };
-  assertShape<Maker>(found, name, { make: "function" });
+  assertShape<Constructible>(found, name, { make: "function" });
   return found;
 }
 
-function rejectionsOf(face: unknown): {
+function rejectionsOf(facade: unknown): {
   readonly ready: Promise<unknown>;
   readonly closed: Promise<unknown>;
 } {
   assertShape<{ readonly ready: Promise<unknown>; readonly closed: Promise<unknown> }>(
-    face,
+    facade,
     "HttpWTSession",
     { ready: "object", closed: "object" },
   );
-  return face;
+  return facade;
 }

@@ -7,7 +7,7 @@ import {
 } from "../../../../runtime/certificate-name.ts";
 import { selfSigned } from "../../../../runtime/certificate.ts";
 import { splitCertificates } from "../../../../runtime/pem.ts";
-import type { CertificateIdentity } from "../carrier.ts";
+import type { CertificateIdentity } from "../raw-connection.ts";
 import { TransportError } from "../transport-error.ts";
 import { errorMessage } from "../../../../runtime/error-message.ts";
 
@@ -53,10 +53,10 @@ export async function readCredentials(options: CredentialOptions): Promise<Crede
   const noCa = options.noCa === true;
   const cert = await readPem(options.certificate, "certificate");
   const key = await readPem(options.privateKey, "private key");
-  const texts = noCa
+  const pems = noCa
     ? []
     : await Promise.all(options.authorities.map((source) => readPem(source, "authority")));
-  const authorities = texts.flatMap(splitCertificates);
+  const authorities = pems.flatMap(splitCertificates);
   if (!noCa && authorities.length === 0) {
     throw new TransportError("BAD_CREDENTIALS", "the PEM of the authority has no certificate");
   }

@@ -1,6 +1,6 @@
 import type { ClientHttp2Session } from "node:http2";
 import type { ConnectionOptions, PeerCertificate, TLSSocket } from "node:tls";
-import type { CertificateIdentity } from "../carrier.ts";
+import type { CertificateIdentity } from "../raw-connection.ts";
 import type { DialTarget } from "../ports.ts";
 import { TransportError } from "../transport-error.ts";
 import type { Credentials } from "./credentials.ts";
@@ -9,13 +9,13 @@ import type { WebTransportPackage } from "./load-package.ts";
 import {
   assertShape,
   type ClientInner,
-  type ClientSessionFace,
+  type ClientSessionFacade,
   type ClientTransport,
   type HttpClient,
 } from "./package-shape.ts";
-import { commonLifeMs, hasCertificate, identityOf, nameDifference } from "./peer-certificate.ts";
+import { commonTtlMs, hasCertificate, identityOf, identityMismatch } from "./peer-certificate.ts";
 import { withTlsConnect } from "./tls-connect.ts";
-import { WebTransportCarrier } from "./webtransport-carrier.ts";
+import { WebTransportConnection } from "./webtransport-connection.ts";
 import { errorMessage } from "../../../../runtime/error-message.ts";
 import { destroyOnError } from "../../../../runtime/destroy-on-error.ts";
 
@@ -35,7 +35,7 @@ export async function dialPeer(
   components: DialComponents,
   target: DialTarget,
   signal: AbortSignal,
-): Promise<WebTransportCarrier> {
+): Promise<WebTransportConnection> {
   const attempt = new DialAttempt(components, target);
   return attempt.run(signal);
 }
@@ -49,10 +49,10 @@ class DialAttempt {
   #client: HttpClient | undefined;
   #http2Session: ClientHttp2Session | undefined;
   #peer: CertificateIdentity | undefined;
-  #certificatesLastMs = 0;
-  #carrier: WebTransportCarrier | undefined;
+  #certificateTtlMs = 0;
+  #connection: WebTransportConnection | undefined;
   #settled = false;
-  #resolve: (carrier: WebTransportCarrier) => void = () => undefined;
+  #resolve: (connection: WebTransportConnection) => void = () => undefined;
   #reject: (error: TransportError) => void = () => undefined;
 
   constructor(components: DialComponents, target: DialTarget) {
@@ -62,14 +62,14 @@ class DialAttempt {
     this.#address = `${host}:${target.port}`;
   }
 
-  async run(signal: AbortSignal): Promise<WebTransportCarrier> {
+  async run(signal: AbortSignal): Promise<WebTransportConnection> {
     const abort = () => {
       this.#fail("DIAL_FAILED", `${this.#where()}: the connection did not open in time`);
     };
     const timer = setTimeout(abort, openTimeoutMs);
     signal.addEventListener("abort", abort, { once: true });
     try {
-      return await new Promise<WebTransportCarrier>((resolve, reject) => {
+      return await new Promise<WebTransportConnection>((resolve, reject) => {
         this.#resolve = resolve;
         this.#reject = reject;
         if (signal.aborted) abort();
@@ -97,8 +97,8 @@ class DialAttempt {
       this.#takeOver(made);
     } catch (cause) {
       const code = cause instanceof TransportError ? cause.code : "DIAL_FAILED";
-      const text = errorMessage(cause);
-      this.#fail(code, `${this.#where()}: ${text}`, cause);
+      const message = errorMessage(cause);
+      this.#fail(code, `${this.#where()}: ${message}`, cause);
     }
   }
 
@@ -129,14 +129,14 @@ class DialAttempt {
     if (noCa) {
       // This runs before the package's own listener, which refuses unauthorized certificates.
       socket.on("secureConnect", () => {
-        const difference = this.#nameDifference(socket.getPeerCertificate());
-        if (difference === undefined) {
+        const mismatch = this.#identityMismatch(socket.getPeerCertificate());
+        if (mismatch === undefined) {
           socket.authorized = true;
           return;
         }
         // Deferred, because the package's listener runs next and throws on a destroyed session.
         process.nextTick(() => {
-          this.#fail("IDENTITY_MISMATCH", `${this.#where()}: ${difference}`);
+          this.#fail("IDENTITY_MISMATCH", `${this.#where()}: ${mismatch}`);
         });
       });
     }
@@ -145,23 +145,23 @@ class DialAttempt {
 
   /** @returns an error that fails the TLS handshake if the certificate names another node. */
   #checkPeer(certificate: PeerCertificate): Error | undefined {
-    const difference = this.#nameDifference(certificate);
-    if (difference === undefined) return undefined;
-    this.#fail("IDENTITY_MISMATCH", `${this.#where()}: ${difference}`);
-    return new Error(difference);
+    const mismatch = this.#identityMismatch(certificate);
+    if (mismatch === undefined) return undefined;
+    this.#fail("IDENTITY_MISMATCH", `${this.#where()}: ${mismatch}`);
+    return new Error(mismatch);
   }
 
   /** Stores the peer's identity. @returns how it differs from the node that was dialled. */
-  #nameDifference(certificate: PeerCertificate): string | undefined {
+  #identityMismatch(certificate: PeerCertificate): string | undefined {
     const peer = hasCertificate(certificate) ? identityOf(certificate) : undefined;
     this.#peer = peer;
-    this.#certificatesLastMs = commonLifeMs(this.#components.credentials, certificate);
-    return nameDifference(peer, this.#components.credentials.identity, this.#target.nodeId);
+    this.#certificateTtlMs = commonTtlMs(this.#components.credentials, certificate);
+    return identityMismatch(peer, this.#components.credentials.identity, this.#target.nodeId);
   }
 
   #takeOver(made: ClientTransport): void {
-    const face = clientFace(made.sessionint);
-    const client = face.parentobj;
+    const facade = clientFacade(made.sessionint);
+    const client = facade.parentobj;
     assertShape<HttpClient>(client, "a client", {
       transportInt: "object",
       onClientWebTransportSupport: "function",
@@ -177,8 +177,8 @@ class DialAttempt {
     http2Session.once("connect", () => {
       if (!http2Session.destroyed) http2Session.setLocalWindowSize(http2WindowBytes);
     });
-    const setSessionObj = face.setSessionObj.bind(face);
-    face.setSessionObj = (native, reliable) => {
+    const setSessionObj = facade.setSessionObj.bind(facade);
+    facade.setSessionObj = (native, reliable) => {
       setSessionObj(native, reliable);
       this.#adopt(native, http2Session);
     };
@@ -187,8 +187,8 @@ class DialAttempt {
         this.#succeed();
       },
       (cause: unknown) => {
-        const text = errorMessage(cause);
-        this.#fail("DIAL_FAILED", `${this.#where()}: ${text}`, cause);
+        const message = errorMessage(cause);
+        this.#fail("DIAL_FAILED", `${this.#where()}: ${message}`, cause);
       },
     );
   }
@@ -201,11 +201,11 @@ class DialAttempt {
       return;
     }
     const remoteAddress = `${socket.remoteAddress ?? this.#target.host}:${this.#target.port}`;
-    this.#carrier = new WebTransportCarrier({
+    this.#connection = new WebTransportConnection({
       native,
       dialled: true,
       peer,
-      certificatesLastMs: this.#certificatesLastMs,
+      certificateTtlMs: this.#certificateTtlMs,
       remoteAddress,
       http2Session,
       socket,
@@ -216,14 +216,14 @@ class DialAttempt {
   }
 
   #succeed(): void {
-    const carrier = this.#carrier;
-    if (carrier === undefined) {
+    const connection = this.#connection;
+    if (connection === undefined) {
       this.#fail("PACKAGE_CHANGED", "the session was ready before it was handed over");
       return;
     }
     if (this.#settled) return;
     this.#settled = true;
-    this.#resolve(carrier);
+    this.#resolve(connection);
   }
 
   /** Fails the dial and releases its timers and sockets. Only the first call has an effect. */
@@ -242,8 +242,8 @@ class DialAttempt {
   }
 }
 
-function clientFace(face: unknown): ClientSessionFace {
-  assertShape<ClientSessionFace>(face, "a client session", {
+function clientFacade(facade: unknown): ClientSessionFacade {
+  assertShape<ClientSessionFacade>(facade, "a client session", {
     ready: "object",
     closed: "object",
     draining: "object",
@@ -252,5 +252,5 @@ function clientFace(face: unknown): ClientSessionFace {
     parentobj: "object",
     setSessionObj: "function",
   });
-  return face;
+  return facade;
 }

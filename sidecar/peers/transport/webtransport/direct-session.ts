@@ -19,7 +19,7 @@ import {
   encodeCapsule,
   writeDataHeader,
 } from "./capsule.ts";
-import { DirectLane, type LaneSession, type Waiting } from "./direct-lane.ts";
+import { DirectStream, type StreamSession, type PendingWrite } from "./direct-stream.ts";
 import { FlowWindow } from "./flow-window.ts";
 import {
   assertShape,
@@ -28,21 +28,21 @@ import {
   type FlowController,
   type NativeSession,
   type NativeStream,
-  type SessionFace,
+  type SessionFacade,
 } from "./package-shape.ts";
 
 /** The maximum number of streams in a session. A peer that opens more is disconnected. */
-export const maxLanes = 64;
+export const maxStreams = 64;
 
 /** With more than this buffered in the HTTP/2 stream, each stream queues its own data. */
-const maxStreamBufferedBytes = 1024 * 1024;
+const maxHttp2BufferedBytes = 1024 * 1024;
 
 /** The same for unfinished writes. Each one pins a slab of 64 KiB, however short it is. */
-export const maxStreamWrites = 256;
+export const maxHttp2Writes = 256;
 
 export interface DirectSessionEvents {
   /** The peer opened a stream. */
-  lane(lane: DirectLane): void;
+  stream(stream: DirectStream): void;
   /** The peer violated the protocol. The session must be closed. */
   fault(reason: string): void;
   /** The peer closed the session. The end of the HTTP/2 stream follows. */
@@ -50,19 +50,19 @@ export interface DirectSessionEvents {
 }
 
 /** The streams of one WebTransport session. */
-export class DirectSession implements LaneSession {
+export class DirectSession implements StreamSession {
   readonly #native: NativeSession;
   readonly #parser: CapsuleParser;
-  readonly #stream: CapsuleStream;
+  readonly #http2Stream: CapsuleStream;
   readonly #events: DirectSessionEvents;
   readonly #reader: CapsuleReader;
   readonly #window: FlowWindow;
   readonly #dialled: boolean;
-  readonly #lanes = new Map<number, DirectLane>();
+  readonly #streams = new Map<number, DirectStream>();
   /** Caches the last lookup, because consecutive chunks mostly belong to the same stream. */
-  #lastLane: DirectLane | undefined;
+  #lastStream: DirectStream | undefined;
   /** Set by `onStream` while the package creates a stream for us. */
-  #madeId: number | undefined;
+  #createdId: number | undefined;
   /** The id of the next stream. */
   #nextId = 1;
   /** Writes of stream data that the HTTP/2 stream has not finished. */
@@ -77,7 +77,7 @@ export class DirectSession implements LaneSession {
     assertNativeSession(native);
     this.#native = native;
     this.#parser = native.capsParser;
-    this.#stream = native.capsParser.stream;
+    this.#http2Stream = native.capsParser.stream;
     this.#dialled = dialled;
     this.#events = events;
     this.#window = new FlowWindow(
@@ -89,16 +89,16 @@ export class DirectSession implements LaneSession {
         this.#receive(id, bytes);
       },
       streamEnd: (id) => {
-        this.#endLane(id);
+        this.#endStream(id);
       },
       stopSending: (id) => {
-        this.#endLane(id);
+        this.#endStream(id);
       },
       maxData: (limit) => {
         if (this.#window.raiseSendLimit(limit)) this.#flush();
       },
       maxStreamData: (id, limit) => {
-        if (this.#lanes.get(id)?.window.raiseSendLimit(limit) === true) this.#flush();
+        if (this.#streams.get(id)?.window.raiseSendLimit(limit) === true) this.#flush();
       },
       closeSession: (code, reason) => {
         this.#events.peerClosed(reason);
@@ -111,35 +111,35 @@ export class DirectSession implements LaneSession {
     this.#takeOver();
   }
 
-  get streamBufferedBytes(): number {
-    return this.#stream.writableLength;
+  get http2BufferedBytes(): number {
+    return this.#http2Stream.writableLength;
   }
 
   /**
    * Opens a stream. Only for the dialling side.
    * @throws {TransportError} `CLOSED`, `TOO_MANY_LANES` or `PACKAGE_CHANGED`.
    */
-  openLane(): DirectLane {
+  openStream(): DirectStream {
     if (this.#ended) throw new TransportError("CLOSED", "the connection has ended");
-    if (this.#lanes.size >= maxLanes) {
-      throw new TransportError("TOO_MANY_LANES", `a connection has at most ${maxLanes} lanes`);
+    if (this.#streams.size >= maxStreams) {
+      throw new TransportError("TOO_MANY_LANES", `a connection has at most ${maxStreams} lanes`);
     }
-    this.#madeId = undefined;
+    this.#createdId = undefined;
     this.#native.orderBidiStream({ sendGroup: null, sendOrder: 0, waitUntilAvailable: false });
-    const id = this.#takeMadeId();
+    const id = this.#lastCreatedId();
     if (id === undefined) {
       throw new TransportError("TOO_MANY_LANES", "the peer allows no more streams");
     }
     this.#nextId = id + 4;
-    return this.#addLane(id);
+    return this.#addStream(id);
   }
 
-  sendNow(lane: DirectLane, { bytes, hasRoom, written }: Waiting): number {
-    if (this.#ended || this.#stream.writableLength > maxStreamBufferedBytes) return 0;
-    if (this.#writeCount >= maxStreamWrites) return 0;
-    const taken = Math.min(bytes.length, lane.window.sendableBytes, this.#window.sendableBytes);
+  sendNow(stream: DirectStream, { bytes, hasHeadroom, written }: PendingWrite): number {
+    if (this.#ended || this.#http2Stream.writableLength > maxHttp2BufferedBytes) return 0;
+    if (this.#writeCount >= maxHttp2Writes) return 0;
+    const taken = Math.min(bytes.length, stream.window.sendableBytes, this.#window.sendableBytes);
     if (taken <= 0) return 0;
-    lane.window.addSent(taken);
+    stream.window.addSent(taken);
     this.#window.addSent(taken);
     const all = taken === bytes.length;
     const sent = all ? bytes : bytes.subarray(0, taken);
@@ -148,37 +148,37 @@ export class DirectSession implements LaneSession {
       // Writes finish in order, so the whole view is written when its last part is.
       if (all) written?.(error);
       this.#writeCount -= 1;
-      if (this.#writeCount === maxStreamWrites - 1) this.#flush();
+      if (this.#writeCount === maxHttp2Writes - 1) this.#flush();
     };
-    if (hasRoom) this.#writeInRoom(lane.id, sent, onWritten);
-    else this.#writeBeside(lane.id, sent, onWritten);
+    if (hasHeadroom) this.#writeWithHeadroom(stream.id, sent, onWritten);
+    else this.#writeWithSeparateHeader(stream.id, sent, onWritten);
     return taken;
   }
 
-  consumed(lane: DirectLane, bytes: number): void {
-    const laneLimit = lane.window.addConsumed(bytes);
+  consumed(stream: DirectStream, bytes: number): void {
+    const streamLimit = stream.window.addConsumed(bytes);
     const sessionLimit = this.#window.addConsumed(bytes);
     if (this.#ended) return;
-    if (laneLimit !== undefined) {
-      this.#stream.write(encodeCapsule(capsuleType.maxStreamData, [lane.id, laneLimit]));
+    if (streamLimit !== undefined) {
+      this.#http2Stream.write(encodeCapsule(capsuleType.maxStreamData, [stream.id, streamLimit]));
     }
     if (sessionLimit !== undefined) {
-      this.#stream.write(encodeCapsule(capsuleType.maxData, [sessionLimit]));
+      this.#http2Stream.write(encodeCapsule(capsuleType.maxData, [sessionLimit]));
     }
   }
 
   /** Sets the only listener for the end of the HTTP/2 stream that carries the session. */
-  onStreamClose(listener: (cause: Error | undefined) => void): void {
+  onHttp2Close(listener: (cause: Error | undefined) => void): void {
     let cause: Error | undefined;
-    this.#stream.on("error", (error: Error) => {
+    this.#http2Stream.on("error", (error: Error) => {
       cause = error;
     });
     // A peer that has ended its half sends nothing more, but the package would wait forever.
-    this.#stream.on("end", () => {
+    this.#http2Stream.on("end", () => {
       listener(cause);
-      this.#stream.destroy();
+      this.#http2Stream.destroy();
     });
-    this.#stream.on("close", () => {
+    this.#http2Stream.on("close", () => {
       listener(cause);
     });
   }
@@ -187,7 +187,7 @@ export class DirectSession implements LaneSession {
   close(reason: string): void {
     if (this.#ended) return;
     this.end();
-    if (!this.#stream.destroyed) this.#native.jsobj.close({ closeCode: 0, reason });
+    if (!this.#http2Stream.destroyed) this.#native.jsobj.close({ closeCode: 0, reason });
   }
 
   /** Ends all streams and stops reading. Idempotent. */
@@ -195,15 +195,15 @@ export class DirectSession implements LaneSession {
     if (this.#ended) return;
     this.#ended = true;
     this.#reader.stop();
-    const lanes = [...this.#lanes.values()];
-    this.#lanes.clear();
-    for (const lane of lanes) lane.end();
+    const streams = [...this.#streams.values()];
+    this.#streams.clear();
+    for (const stream of streams) stream.end();
   }
 
   #takeOver(): void {
     this.#native.jsobj.onStream = ({ stream }) => {
       assertShape<NativeStream>(stream, "a stream", { streamid: "bigint" });
-      this.#madeId = Number(stream.streamid);
+      this.#createdId = Number(stream.streamid);
     };
     this.#parser.parseData = (chunk) => {
       this.#reader.push(chunk);
@@ -212,80 +212,84 @@ export class DirectSession implements LaneSession {
       this.#flush();
     };
     // The package reads on `readable`, which is a tick later and copies. `data` is immediate.
-    this.#stream.removeAllListeners("readable");
-    this.#stream.on("data", (chunk: Uint8Array) => {
+    this.#http2Stream.removeAllListeners("readable");
+    this.#http2Stream.on("data", (chunk: Uint8Array) => {
       this.#reader.push(chunk);
     });
-    this.#stream.resume();
+    this.#http2Stream.resume();
   }
 
   /** Sends a capsule in one write, with the header in the headroom before the payload. */
-  #writeInRoom(id: number, bytes: Uint8Array, onWritten: Waiting["written"]): void {
+  #writeWithHeadroom(id: number, bytes: Uint8Array, onWritten: PendingWrite["written"]): void {
     const headerBytes = dataHeaderBytes(id, bytes.length);
     const begin = bytes.byteOffset - headerBytes;
     const capsule = Buffer.from(bytes.buffer, begin, headerBytes + bytes.length);
     writeDataHeader(capsule, 0, { id, payloadBytes: bytes.length });
-    this.#stream.write(capsule, onWritten);
+    this.#http2Stream.write(capsule, onWritten);
   }
 
   /** Sends a capsule whose payload has no headroom: a queued copy, or the rest of a split view. */
-  #writeBeside(id: number, bytes: Uint8Array, onWritten: Waiting["written"]): void {
+  #writeWithSeparateHeader(
+    id: number,
+    bytes: Uint8Array,
+    onWritten: PendingWrite["written"],
+  ): void {
     const header = Buffer.allocUnsafe(dataHeaderBytes(id, bytes.length));
     writeDataHeader(header, 0, { id, payloadBytes: bytes.length });
-    this.#stream.cork();
-    this.#stream.write(header);
-    this.#stream.write(bytes, onWritten);
-    this.#stream.uncork();
+    this.#http2Stream.cork();
+    this.#http2Stream.write(header);
+    this.#http2Stream.write(bytes, onWritten);
+    this.#http2Stream.uncork();
   }
 
   #flush(): void {
     if (this.#ended) return;
-    for (const lane of this.#lanes.values()) {
-      if (lane.hasQueued) lane.flush();
+    for (const stream of this.#streams.values()) {
+      if (stream.hasQueued) stream.flush();
     }
   }
 
   #receive(id: number, bytes: Uint8Array): void {
-    let lane = this.#lastLane;
-    if (lane?.id !== id) {
-      lane = this.#lanes.get(id) ?? this.#acceptLane(id);
-      if (lane === undefined) {
+    let stream = this.#lastStream;
+    if (stream?.id !== id) {
+      stream = this.#streams.get(id) ?? this.#acceptStream(id);
+      if (stream === undefined) {
         this.#skip(bytes.length);
         return;
       }
-      this.#lastLane = lane;
+      this.#lastStream = stream;
     }
     if (bytes.length === 0) return;
-    const inWindows = lane.window.addReceived(bytes.length);
+    const inWindows = stream.window.addReceived(bytes.length);
     if (!this.#window.addReceived(bytes.length) || !inWindows) {
       this.#events.fault(`lane ${id} was sent more bytes than its window allows`);
       return;
     }
-    lane.receive(bytes);
+    stream.receive(bytes);
   }
 
   /** Only the dialler opens streams, in the order of their ids: 1, 5, 9 and so on. */
-  #acceptLane(id: number): DirectLane | undefined {
+  #acceptStream(id: number): DirectStream | undefined {
     // Late data for a stream that has already ended here.
     if (id < this.#nextId && id % 4 === 1) return undefined;
-    if (this.#dialled || id !== this.#nextId || this.#lanes.size >= maxLanes) {
+    if (this.#dialled || id !== this.#nextId || this.#streams.size >= maxStreams) {
       this.#events.fault(
         this.#dialled
           ? `the acceptor opened stream ${id}; only the dialler opens lanes`
-          : `stream ${id} was opened, but ${this.#nextId} is next; allowed: ${maxLanes} lanes`,
+          : `stream ${id} was opened, but ${this.#nextId} is next; allowed: ${maxStreams} lanes`,
       );
       return undefined;
     }
     this.#nextId += 4;
-    this.#madeId = undefined;
+    this.#createdId = undefined;
     this.#parser.newStream(BigInt(id), { sendOrder: 0, sendGroupId: 0n });
-    if (this.#takeMadeId() !== id) {
+    if (this.#lastCreatedId() !== id) {
       this.#events.fault(`stream ${id} is over the limit of streams`);
       return undefined;
     }
-    const lane = this.#addLane(id);
-    this.#events.lane(lane);
-    return lane;
+    const stream = this.#addStream(id);
+    this.#events.stream(stream);
+    return stream;
   }
 
   /** Bytes for an unknown stream still count towards the session's window. */
@@ -293,35 +297,35 @@ export class DirectSession implements LaneSession {
     this.#window.addReceived(bytes);
     const limit = this.#window.addConsumed(bytes);
     if (limit === undefined || this.#ended) return;
-    this.#stream.write(encodeCapsule(capsuleType.maxData, [limit]));
+    this.#http2Stream.write(encodeCapsule(capsuleType.maxData, [limit]));
   }
 
   /**
    * The id that `onStream` has just set. A method, so that the compiler does not narrow the field.
    */
-  #takeMadeId(): number | undefined {
-    return this.#madeId;
+  #lastCreatedId(): number | undefined {
+    return this.#createdId;
   }
 
-  #addLane(id: number): DirectLane {
+  #addStream(id: number): DirectStream {
     const window = new FlowWindow(
       this.#parser.initialStreamSendWindowOffsetBidi,
       this.#parser.initialStreamReceiveWindowOffset,
     );
-    const lane = new DirectLane(id, window, this);
-    this.#lanes.set(id, lane);
-    return lane;
+    const stream = new DirectStream(id, window, this);
+    this.#streams.set(id, stream);
+    return stream;
   }
 
   /** Also removes the stream from two maps of the package, which would keep it until the end. */
-  #endLane(id: number): void {
-    const lane = this.#lanes.get(id);
-    if (lane === undefined) return;
-    this.#lanes.delete(id);
-    if (this.#lastLane === lane) this.#lastLane = undefined;
+  #endStream(id: number): void {
+    const stream = this.#streams.get(id);
+    if (stream === undefined) return;
+    this.#streams.delete(id);
+    if (this.#lastStream === stream) this.#lastStream = undefined;
     this.#parser.wtstreams.delete(BigInt(id));
     this.#parser.scheduler.Unregister(BigInt(id));
-    lane.end();
+    stream.end();
   }
 }
 
@@ -350,7 +354,7 @@ function assertNativeSession(native: unknown): asserts native is NativeSession {
   assertShape<CapsuleParser["scheduler"]>(native.capsParser.scheduler, "a scheduler", {
     Unregister: "function",
   });
-  assertShape<SessionFace>(native.jsobj, "a session", {
+  assertShape<SessionFacade>(native.jsobj, "a session", {
     ready: "object",
     closed: "object",
     draining: "object",

@@ -14,12 +14,12 @@ export const maxOpening = 256;
  * Node reads up to 2 MiB from each in one iteration of the event loop, and small TLS records can
  * make that take a second.
  */
-export const maxOfNode = 4;
+export const maxConnectionsPerNode = 4;
 
 const mebibyte = 1024 * 1024;
 
 /** The receive window of a stream. A power of two, because the package halves and doubles it. */
-export const laneWindowBytes = 4 * mebibyte;
+export const streamWindowBytes = 4 * mebibyte;
 
 /** The receive window of a session, for all its streams. */
 export const sessionWindowBytes = 16 * mebibyte;
@@ -33,8 +33,8 @@ export const http2WindowBytes = mebibyte;
  * finishes after the first of them crashes the process.
  */
 export const packageOptions = {
-  initialStreamFlowControlWindow: laneWindowBytes,
-  streamFlowControlWindowSizeLimit: laneWindowBytes,
+  initialStreamFlowControlWindow: streamWindowBytes,
+  streamFlowControlWindowSizeLimit: streamWindowBytes,
   initialSessionFlowControlWindow: sessionWindowBytes,
   sessionFlowControlWindowSizeLimit: sessionWindowBytes,
   // The package never returns stream credit, so this is high. `maxStreams` is the real limit.

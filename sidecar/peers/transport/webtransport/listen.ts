@@ -9,12 +9,12 @@ import {
   type ListenerOptions,
   type RemoteEnd,
 } from "../../../../runtime/listener/index.ts";
-import type { Carrier, CarrierListener, CertificateIdentity } from "../carrier.ts";
+import type { RawConnection, RawListener, CertificateIdentity } from "../raw-connection.ts";
 import { TransportError } from "../transport-error.ts";
 import type { Credentials } from "./credentials.ts";
 import {
   http2WindowBytes,
-  maxOfNode,
+  maxConnectionsPerNode,
   maxOpening,
   openTimeoutMs,
   packageOptions,
@@ -27,9 +27,9 @@ import {
   type NativeSession,
   type ServerTransport,
 } from "./package-shape.ts";
-import { commonLifeMs, hasCertificate, identityOf, nameDifference } from "./peer-certificate.ts";
+import { commonTtlMs, hasCertificate, identityOf, identityMismatch } from "./peer-certificate.ts";
 import type { RefusalCode, Refusals } from "./refusal.ts";
-import { WebTransportCarrier } from "./webtransport-carrier.ts";
+import { WebTransportConnection } from "./webtransport-connection.ts";
 import { errorMessage } from "../../../../runtime/error-message.ts";
 
 export interface ListenComponents {
@@ -41,10 +41,10 @@ export interface ListenComponents {
 }
 
 /** A peer whose certificate has been verified. */
-interface ProvenPeer {
+interface VerifiedPeer {
   readonly socket: TLSSocket;
   readonly identity: CertificateIdentity;
-  readonly certificatesLastMs: number;
+  readonly certificateTtlMs: number;
   readonly address: string;
   /** Whether it has opened its WebTransport session. Only one is allowed. */
   open: boolean;
@@ -57,7 +57,7 @@ interface ProvenPeer {
 export async function listenForPeers(
   components: ListenComponents,
   address: { readonly host: string; readonly port: number },
-  accept: (carrier: Carrier) => void,
+  accept: (connection: RawConnection) => void,
 ): Promise<WebTransportListener> {
   const listener = new WebTransportListener(components, address, accept);
   await listener.ready();
@@ -65,33 +65,33 @@ export async function listenForPeers(
 }
 
 /** The accepting side: an HTTP/2 server of the package, patched at run time. */
-export class WebTransportListener implements CarrierListener {
+export class WebTransportListener implements RawListener {
   readonly #refusals: Refusals;
-  readonly #accept: (carrier: Carrier) => void;
-  readonly #wanted: { readonly host: string; readonly port: number };
+  readonly #accept: (connection: RawConnection) => void;
+  readonly #requestedAddress: { readonly host: string; readonly port: number };
   readonly #server: HttpServer;
   readonly #inner: Http2SecureServer;
   /** Limits the connections between their first packet and their CONNECT. */
   readonly #openings: ConnectionAdmission;
   readonly #addresses = new WeakMap<Socket, string>();
-  readonly #peers = new WeakMap<Http2Session, ProvenPeer>();
+  readonly #peers = new WeakMap<Http2Session, VerifiedPeer>();
   /** The sockets of each node, oldest first. */
-  readonly #ofNodes = new Map<string, Set<TLSSocket>>();
+  readonly #socketsByNode = new Map<string, Set<TLSSocket>>();
   #credentials: Credentials;
   /** The peer whose `secureConnection` event is being emitted. HTTP/2 creates its session then. */
-  #arriving: ProvenPeer | undefined;
+  #arriving: VerifiedPeer | undefined;
   #closed = false;
 
   /** @throws {TransportError} `PACKAGE_CHANGED`. */
   constructor(
     components: ListenComponents,
     address: { readonly host: string; readonly port: number },
-    accept: (carrier: Carrier) => void,
+    accept: (connection: RawConnection) => void,
   ) {
     this.#refusals = components.refusals;
     this.#credentials = components.credentials;
     this.#accept = accept;
-    this.#wanted = address;
+    this.#requestedAddress = address;
     const { cert, key } = components.credentials.secureContext;
     this.#server = new components.library.Http2Server({
       ...packageOptions,
@@ -113,7 +113,7 @@ export class WebTransportListener implements CarrierListener {
       mayBegin: components.mayBegin,
       wait: { maxMs: openTimeoutMs, timers: realTimers },
       onEvict: (why, end) => {
-        this.#refuseOpening(why, addressOf(end));
+        this.#refuseOpening(why, formatAddress(end));
       },
     });
     this.#watchConnections();
@@ -121,7 +121,7 @@ export class WebTransportListener implements CarrierListener {
   }
 
   get address(): { readonly host: string; readonly port: number } {
-    return this.#server.address() ?? this.#wanted;
+    return this.#server.address() ?? this.#requestedAddress;
   }
 
   /** @throws {TransportError} `LISTEN_FAILED`. */
@@ -129,9 +129,11 @@ export class WebTransportListener implements CarrierListener {
     try {
       await this.#server.ready;
     } catch (cause) {
-      const text = errorMessage(cause);
-      const { host, port } = this.#wanted;
-      throw new TransportError("LISTEN_FAILED", `listening on ${host}:${port}: ${text}`, { cause });
+      const message = errorMessage(cause);
+      const { host, port } = this.#requestedAddress;
+      throw new TransportError("LISTEN_FAILED", `listening on ${host}:${port}: ${message}`, {
+        cause,
+      });
     }
   }
 
@@ -153,7 +155,7 @@ export class WebTransportListener implements CarrierListener {
   #watchConnections(): void {
     const inner = this.#inner;
     inner.prependListener("connection", (socket: Socket) => {
-      this.#addresses.set(socket, addressOf(socket));
+      this.#addresses.set(socket, formatAddress(socket));
       socket.on("error", () => undefined);
     });
     inner.on("tlsClientError", (error: Error & { code?: string }, socket: TLSSocket) => {
@@ -162,27 +164,31 @@ export class WebTransportListener implements CarrierListener {
     inner.prependListener("secureConnection", (socket: TLSSocket) => {
       socket.setNoDelay(true);
       socket.on("error", () => undefined);
-      this.#arriving = this.#provePeer(socket);
+      this.#arriving = this.#verifyPeer(socket);
     });
     // This runs after HTTP/2's own listener, which needs a live socket.
     inner.on("secureConnection", (socket: TLSSocket) => {
       if (this.#arriving === undefined) socket.destroy();
-      else this.#countOfNode(this.#arriving);
+      else this.#limitPerNode(this.#arriving);
       this.#arriving = undefined;
     });
   }
 
   /** Registers the socket. If its node has too many connections, closes the oldest. */
-  #countOfNode({ socket, identity: { nodeId }, address }: ProvenPeer): void {
-    const sockets = this.#ofNodes.get(nodeId) ?? new Set();
-    this.#ofNodes.set(nodeId, sockets.add(socket));
+  #limitPerNode({ socket, identity: { nodeId }, address }: VerifiedPeer): void {
+    const sockets = this.#socketsByNode.get(nodeId) ?? new Set();
+    this.#socketsByNode.set(nodeId, sockets.add(socket));
     socket.once("close", () => {
-      if (sockets.delete(socket) && sockets.size === 0) this.#ofNodes.delete(nodeId);
+      if (sockets.delete(socket) && sockets.size === 0) this.#socketsByNode.delete(nodeId);
     });
     const [oldest] = sockets;
-    if (sockets.size <= maxOfNode || oldest === undefined) return;
+    if (sockets.size <= maxConnectionsPerNode || oldest === undefined) return;
     sockets.delete(oldest);
-    this.#refuse("LIMIT_EXCEEDED", `more than ${maxOfNode} connections of one node`, address);
+    this.#refuse(
+      "LIMIT_EXCEEDED",
+      `more than ${maxConnectionsPerNode} connections of one node`,
+      address,
+    );
     oldest.destroy();
   }
 
@@ -211,8 +217,8 @@ export class WebTransportListener implements CarrierListener {
   }
 
   /** @returns undefined if the peer was refused. */
-  #provePeer(socket: TLSSocket): ProvenPeer | undefined {
-    const address = addressOf(socket);
+  #verifyPeer(socket: TLSSocket): VerifiedPeer | undefined {
+    const address = formatAddress(socket);
     if (socket.alpnProtocol !== "h2") {
       this.#refuse("REQUEST_REFUSED", "the peer did not choose HTTP/2", address);
       return undefined;
@@ -223,13 +229,13 @@ export class WebTransportListener implements CarrierListener {
       return undefined;
     }
     const identity = identityOf(certificate);
-    const difference = nameDifference(identity, this.#credentials.identity);
-    if (identity === undefined || difference !== undefined) {
-      this.#refuse("IDENTITY_MISMATCH", difference ?? "", address);
+    const mismatch = identityMismatch(identity, this.#credentials.identity);
+    if (identity === undefined || mismatch !== undefined) {
+      this.#refuse("IDENTITY_MISMATCH", mismatch ?? "", address);
       return undefined;
     }
-    const certificatesLastMs = commonLifeMs(this.#credentials, certificate);
-    return { socket, identity, certificatesLastMs, address, open: false };
+    const certificateTtlMs = commonTtlMs(this.#credentials, certificate);
+    return { socket, identity, certificateTtlMs, address, open: false };
   }
 
   #adopt(native: unknown): void {
@@ -252,11 +258,11 @@ export class WebTransportListener implements CarrierListener {
     peer.open = true;
     // From here on, `ConnectionManager` limits the number of connections.
     this.#openings.exempt(peer.socket);
-    const carrier = new WebTransportCarrier({
+    const connection = new WebTransportConnection({
       native,
       dialled: false,
       peer: peer.identity,
-      certificatesLastMs: peer.certificatesLastMs,
+      certificateTtlMs: peer.certificateTtlMs,
       remoteAddress: peer.address,
       http2Session,
       socket: peer.socket,
@@ -264,13 +270,13 @@ export class WebTransportListener implements CarrierListener {
         this.#refuse("MALFORMED", reason, peer.address);
       },
     });
-    this.#accept(carrier);
+    this.#accept(connection);
   }
 
   #refuseHandshake(error: Error & { code?: string }, socket: TLSSocket): void {
     // Set if the certificate failed verification. It is typed as an Error, but is really a code.
     const found: unknown = socket.authorizationError;
-    const address = this.#addressOfEnded(socket);
+    const address = this.#addressOfDestroyed(socket);
     if (typeof found === "string" || found instanceof Error) {
       const reason = `its certificate was refused: ${typeof found === "string" ? found : found.message}`;
       this.#refuse("CERTIFICATE_REFUSED", reason, address);
@@ -282,10 +288,10 @@ export class WebTransportListener implements CarrierListener {
   }
 
   /** A destroyed TLS socket has no remote address, so use the one saved for its TCP socket. */
-  #addressOfEnded(socket: TLSSocket): string {
-    const beneath: unknown = Reflect.get(socket, "_parent");
-    const known = beneath instanceof Socket ? this.#addresses.get(beneath) : undefined;
-    return known ?? addressOf(socket);
+  #addressOfDestroyed(socket: TLSSocket): string {
+    const tcpSocket: unknown = Reflect.get(socket, "_parent");
+    const known = tcpSocket instanceof Socket ? this.#addresses.get(tcpSocket) : undefined;
+    return known ?? formatAddress(socket);
   }
 
   #refuseOpening(why: "full" | "late", address: string): void {
@@ -301,6 +307,6 @@ export class WebTransportListener implements CarrierListener {
   }
 }
 
-function addressOf({ remoteAddress = "unknown", remotePort = 0 }: RemoteEnd): string {
+function formatAddress({ remoteAddress = "unknown", remotePort = 0 }: RemoteEnd): string {
   return `${remoteAddress}:${remotePort}`;
 }

@@ -52,7 +52,7 @@ async function loadQuietly(): Promise<WebTransportPackage> {
     });
     // Two of its modules import the HTTP/3 part independently. The second has started by now.
     await loaded.quicheLoaded;
-    await checkInside();
+    await checkInternals();
     return loaded;
   } finally {
     hooks.deregister();
@@ -63,17 +63,17 @@ async function loadQuietly(): Promise<WebTransportPackage> {
  * Takes over a dummy session, so that a missing part is found at start-up and not with the first
  * peer. The package does not export these modules, so they are imported by path.
  */
-async function checkInside(): Promise<void> {
+async function checkInternals(): Promise<void> {
   const manifest = findPackageJSON(packageName, import.meta.url) ?? "";
   const load = async (path: string): Promise<unknown> =>
     import(pathToFileURL(join(dirname(manifest), "lib", path)).href);
-  const [client, face, session, parser] = await Promise.all([
+  const [client, facade, session, parser] = await Promise.all([
     load("client.js"),
     load("session.js"),
     load("http2/session.js"),
     load("http2/node/capsuleparser.js"),
   ]);
-  checkTakeover({ client, face, session, parser });
+  checkTakeover({ client, facade, session, parser });
 }
 
 async function checkVersion(): Promise<void> {

@@ -46,7 +46,7 @@ export interface ClientTransport {
 }
 
 /** `HttpWTSession` (lib/session.js), the package's public session object. */
-export interface SessionFace {
+export interface SessionFacade {
   readonly ready: Promise<unknown>;
   readonly closed: Promise<unknown>;
   readonly draining: Promise<unknown>;
@@ -56,7 +56,7 @@ export interface SessionFace {
 }
 
 /** `HttpWTSession` at the dialling side, before its native session exists. */
-export interface ClientSessionFace extends SessionFace {
+export interface ClientSessionFacade extends SessionFacade {
   readonly parentobj: unknown;
   /** Wrapped on the instance, to get the native session before any of its data is read. */
   setSessionObj(session: unknown, reliable: boolean): void;
@@ -75,7 +75,7 @@ export interface ClientInner {
 
 /** `Http2WebTransportSession` (lib/http2/session.js). */
 export interface NativeSession {
-  readonly jsobj: SessionFace;
+  readonly jsobj: SessionFacade;
   readonly capsParser: CapsuleParser;
   readonly flowController: FlowController;
   orderBidiStream(options: {

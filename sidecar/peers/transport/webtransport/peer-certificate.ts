@@ -1,7 +1,7 @@
 import type { PeerCertificate } from "node:tls";
 import { nameInSubjectAltName } from "../../../../runtime/certificate-name.ts";
 import { realWallClock } from "../../../../runtime/clock.ts";
-import type { CertificateIdentity } from "../carrier.ts";
+import type { CertificateIdentity } from "../raw-connection.ts";
 import { type Credentials, plainFingerprint } from "./credentials.ts";
 
 /**
@@ -19,7 +19,7 @@ export function identityOf(certificate: PeerCertificate): CertificateIdentity | 
 }
 
 /** @returns `RawConnection.certificateTtlMs` for a connection that was made just now. */
-export function commonLifeMs(own: Credentials, peer: PeerCertificate): number {
+export function commonTtlMs(own: Credentials, peer: PeerCertificate): number {
   if (own.noCa) return Infinity;
   return Math.min(own.notAfterMs, Date.parse(peer.valid_to)) - realWallClock.nowEpochMs();
 }
@@ -33,7 +33,7 @@ export function hasCertificate(certificate: PeerCertificate): boolean {
  * Compares the peer's cluster and namespace with ours, and its id with the node that was dialled.
  * @returns a sentence that says what differs, or undefined if nothing does.
  */
-export function nameDifference(
+export function identityMismatch(
   peer: CertificateIdentity | undefined,
   own: CertificateIdentity,
   dialledNodeId?: string,

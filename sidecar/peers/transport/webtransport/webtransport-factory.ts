@@ -1,5 +1,10 @@
 import type { Logger } from "../../../../runtime/logger.ts";
-import type { Carrier, CarrierFactory, CarrierListener, CertificateIdentity } from "../carrier.ts";
+import type {
+  RawConnection,
+  RawConnectionFactory,
+  RawListener,
+  CertificateIdentity,
+} from "../raw-connection.ts";
 import type { DialTarget } from "../ports.ts";
 import { type CredentialOptions, type Credentials, readCredentials } from "./credentials.ts";
 import { dialPeer } from "./dial.ts";
@@ -29,7 +34,7 @@ export async function createWebTransportFactory(
 }
 
 /** Creates raw connections over WebTransport, and holds the node's credentials. */
-export class WebTransportFactory implements CarrierFactory {
+export class WebTransportFactory implements RawConnectionFactory {
   readonly #library: WebTransportPackage;
   readonly #refusals: Refusals;
   readonly #listeners = new Set<WebTransportListener>();
@@ -76,8 +81,8 @@ export class WebTransportFactory implements CarrierFactory {
 
   async listen(
     address: { readonly host: string; readonly port: number },
-    accept: (carrier: Carrier) => void,
-  ): Promise<CarrierListener> {
+    accept: (connection: RawConnection) => void,
+  ): Promise<RawListener> {
     const listener = await listenForPeers(
       {
         ...{ library: this.#library, credentials: this.#credentials },
@@ -96,7 +101,7 @@ export class WebTransportFactory implements CarrierFactory {
     };
   }
 
-  async dial(target: DialTarget, signal: AbortSignal): Promise<Carrier> {
+  async dial(target: DialTarget, signal: AbortSignal): Promise<RawConnection> {
     return dialPeer(
       {
         library: this.#library,

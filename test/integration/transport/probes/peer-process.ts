@@ -3,7 +3,7 @@
  * with a fork's channel. Listens and tells its port; with PORT it dials node `near` there.
  */
 import { realClock, realTimers, silentLogger } from "../../../../runtime/index.ts";
-import { CarrierTransport } from "../../../../sidecar/peers/transport/index.ts";
+import { ConnectionManager } from "../../../../sidecar/peers/transport/index.ts";
 import {
   type CredentialOptions,
   createWebTransportFactory,
@@ -14,7 +14,7 @@ const factory = await createWebTransportFactory({
   credentials: JSON.parse(json) as CredentialOptions,
   logger: silentLogger,
 });
-const transport = new CarrierTransport(
+const transport = new ConnectionManager(
   { factory, clock: realClock, timers: realTimers, logger: silentLogger },
   { local: { clusterId: "test", namespace: "test", nodeId: "far", incarnation: Date.now() } },
 );

@@ -39,7 +39,7 @@ async function ourFactory(cluster: TestCluster, nodeId: string) {
 async function ourListener(cluster: TestCluster) {
   const factory = await ourFactory(cluster, "server");
   const listener = await factory.listen({ host: "127.0.0.1", port: 0 }, (carrier) => {
-    carrier.onLane((lane) => {
+    carrier.onStream((lane) => {
       lane.onBytes(() => undefined);
     });
   });

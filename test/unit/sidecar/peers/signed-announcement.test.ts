@@ -9,7 +9,7 @@ import {
 import { AnnouncementIntake } from "../../../../sidecar/peers/discovery/announcement-intake.ts";
 import {
   announcementKey,
-  openAnnouncement,
+  verifyAnnouncement,
   routeHash,
   signAnnouncement,
 } from "../../../../sidecar/peers/signed-announcement.ts";
@@ -38,27 +38,27 @@ describe("the mark", () => {
   test("is the first 16 bytes of HMAC-SHA256 by the key of the namespace", () => {
     const derived = createHmac("sha256", clusterKey).update("announcement/ns").digest();
     expect(Buffer.from(key.key)).toEqual(derived);
-    const opened = openAnnouncement(packet, key);
+    const opened = verifyAnnouncement(packet, key);
     expect(opened).toMatchObject({ ok: true, announcement: { nodeId: "b" } });
   });
 
   test("by another cluster's key, with this cluster's name, is BAD_MARK", () => {
     const other = announcementKey(new Uint8Array(32).fill(2), "c", "ns");
-    expect(openAnnouncement(signAnnouncement(announcement(), other), key)).toEqual(
+    expect(verifyAnnouncement(signAnnouncement(announcement(), other), key)).toEqual(
       refused("BAD_MARK"),
     );
   });
 
   test("by another namespace's key, with this namespace's name, is BAD_MARK", () => {
     const other = announcementKey(clusterKey, "c", "other");
-    expect(openAnnouncement(signAnnouncement(announcement(), other), key)).toEqual(
+    expect(verifyAnnouncement(signAnnouncement(announcement(), other), key)).toEqual(
       refused("BAD_MARK"),
     );
   });
 
   test.each([0, 15, 17, 32])("of %i bytes is BAD_MARK", (length) => {
     const bytes = signedWith({ mark: new Uint8Array(length) });
-    expect(openAnnouncement(bytes, key)).toEqual(refused("BAD_MARK"));
+    expect(verifyAnnouncement(bytes, key)).toEqual(refused("BAD_MARK"));
   });
 
   test("is checked over the bytes received: any other announcement is BAD_MARK", () => {
@@ -67,34 +67,34 @@ describe("the mark", () => {
       .digest()
       .subarray(0, 16);
     const inner = toBinary(AnnouncementSchema, announcement({ sessionPort: 7001 }));
-    expect(openAnnouncement(signedWith({ inner, mark }), key)).toEqual(refused("BAD_MARK"));
+    expect(verifyAnnouncement(signedWith({ inner, mark }), key)).toEqual(refused("BAD_MARK"));
   });
 });
 
 describe("refused", () => {
   test("1,201 bytes: OVERSIZE, before anything is decoded", () => {
-    expect(openAnnouncement(new Uint8Array(1_201), key)).toEqual(refused("OVERSIZE"));
-    expect(openAnnouncement(new Uint8Array(1_200), key)).toEqual(refused("MALFORMED"));
+    expect(verifyAnnouncement(new Uint8Array(1_201), key)).toEqual(refused("OVERSIZE"));
+    expect(verifyAnnouncement(new Uint8Array(1_200), key)).toEqual(refused("MALFORMED"));
   });
 
   test.each([0, 2, 4_000_000_000])("version %i: UNKNOWN_VERSION", (version) => {
-    expect(openAnnouncement(signedWith({ version }), key)).toEqual(refused("UNKNOWN_VERSION"));
+    expect(verifyAnnouncement(signedWith({ version }), key)).toEqual(refused("UNKNOWN_VERSION"));
   });
 
   test("another cluster, also with a sound mark: OTHER_CLUSTER", () => {
     const bytes = signAnnouncement(announcement({ clusterId: "d" }), key);
-    expect(openAnnouncement(bytes, key)).toEqual(refused("OTHER_CLUSTER"));
+    expect(verifyAnnouncement(bytes, key)).toEqual(refused("OTHER_CLUSTER"));
   });
 
   test("another namespace: OTHER_NAMESPACE", () => {
     const other = announcementKey(clusterKey, "c", "other");
     const bytes = signAnnouncement(announcement({ namespace: "other" }), other);
-    expect(openAnnouncement(bytes, key)).toEqual(refused("OTHER_NAMESPACE"));
+    expect(verifyAnnouncement(bytes, key)).toEqual(refused("OTHER_NAMESPACE"));
   });
 
   test("an address that would have to be looked up", () => {
     const opened = (addresses: string[]) =>
-      openAnnouncement(signAnnouncement(announcement({ addresses }), key), key);
+      verifyAnnouncement(signAnnouncement(announcement({ addresses }), key), key);
     expect(opened(["10.0.0.1", "fe80::1%eth0"]).ok).toBe(true);
     expect(opened(["10.0.0.1", "a.slow.example"])).toEqual(refused("MALFORMED"));
   });
@@ -104,7 +104,7 @@ describe("refused", () => {
     ["a packet of something else", Buffer.from("M-SEARCH * HTTP/1.1"), "UNKNOWN_VERSION"],
     ["an inner message that is none", signedWith({ inner: new Uint8Array([0xff]) }), "MALFORMED"],
   ])("%s", (_, bytes, reason) => {
-    expect(openAnnouncement(bytes, key)).toEqual(refused(reason));
+    expect(verifyAnnouncement(bytes, key)).toEqual(refused(reason));
   });
 });
 
@@ -115,14 +115,14 @@ describe("for any bytes", () => {
   test("nothing is thrown, and nothing unmarked is believed", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 1_300 }), (bytes) => {
-        expect(openAnnouncement(bytes, key).ok).toBe(false);
+        expect(verifyAnnouncement(bytes, key).ok).toBe(false);
       }),
       { numRuns: 2_000 },
     );
   });
 
   test("a sound packet with any byte changed, cut or added is refused or says the same", () => {
-    const original = openAnnouncement(packet, key);
+    const original = verifyAnnouncement(packet, key);
     const edit = fc.tuple(fc.constantFrom("set", "cut", "add"), fc.nat(), fc.nat({ max: 255 }));
     fc.assert(
       fc.property(fc.array(edit, { minLength: 1, maxLength: 4 }), (edits) => {
@@ -131,7 +131,7 @@ describe("for any bytes", () => {
           const where = at % (bytes.length + 1);
           bytes.splice(where, kind === "add" ? 0 : 1, ...(kind === "cut" ? [] : [byte]));
         }
-        const opened = openAnnouncement(new Uint8Array(bytes), key);
+        const opened = verifyAnnouncement(new Uint8Array(bytes), key);
         // Unknown fields of the envelope and doubled ones may be added without harm.
         if (opened.ok) expect(opened).toEqual(original);
       }),
@@ -159,10 +159,10 @@ describe("for any bytes", () => {
     });
     fc.assert(
       fc.property(fields, (any) => {
-        const opened = openAnnouncement(signAnnouncement(announcement(any), key), key);
+        const opened = verifyAnnouncement(signAnnouncement(announcement(any), key), key);
         if (!opened.ok) return;
         const received = { announcement: opened.announcement, fromAddress: "10.0.0.2" };
-        const result = intake().take({ ...received, receivedAtEpochMs: 1_000_000 }, 0);
+        const result = intake().receive({ ...received, receivedAtEpochMs: 1_000_000 }, 0);
         expect(["refused", "heard", "goodbye", "own"]).toContain(result.type);
       }),
       { numRuns: 2_000 },
@@ -173,7 +173,7 @@ describe("for any bytes", () => {
     fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), fc.string(), (sequence, name) => {
         const value = announcement({ sequence, demands: [demand(name)] });
-        const opened = openAnnouncement(signAnnouncement(value, key), key);
+        const opened = verifyAnnouncement(signAnnouncement(value, key), key);
         expect(opened).toEqual({ ok: true, announcement: value });
       }),
     );

@@ -15,7 +15,7 @@ function message(bodyBytes: number): Uint8Array {
 }
 
 function sessionOf({ node }: ClusterNode) {
-  return node.neighbourhood.sessions()[0];
+  return node.neighbourhood.connections()[0];
 }
 
 test.each([

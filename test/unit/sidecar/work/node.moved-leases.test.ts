@@ -13,8 +13,8 @@ test("a demand that says its lease is another one's has no result sent for that 
   const capabilities = [{ name: "echo", concurrency: 4 }];
   const worker = await cluster.start("worker", { capabilities, peers: ["evil", "victim"] });
   await cluster.time.elapse(10_000);
-  const { links } = evil.node.neighbourhood;
-  const sent = vi.spyOn(links, "send");
+  const { channels } = evil.node.neighbourhood;
+  const sent = vi.spyOn(channels, "send");
   const { capabilities: pools } = worker.node;
   const presence = pools.openPresence("echo");
   const id = presence.ok ? presence.value.id : "";
@@ -27,7 +27,7 @@ test("a demand that says its lease is another one's has no result sent for that 
   const leases = [{ from: lease, to: lease }];
   const value = create(MovedSchema, { nodeId: "victim", incarnation, leases });
   const moved = create(ToProviderSchema, { kind: { case: "moved", value } });
-  links.send(sent.mock.lastCall?.[0] ?? 0, encodeToProvider(moved));
+  channels.send(sent.mock.lastCall?.[0] ?? 0, encodeToProvider(moved));
   await cluster.time.elapse(100);
   const ticket = await cluster.add(victim, "echo");
   const own = await cluster.pull(worker, "echo", id);

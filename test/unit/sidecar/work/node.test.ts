@@ -72,7 +72,7 @@ describe("a node", () => {
     const other = create(DemandSummarySchema, { ...summary, routeHash: 1n });
     provider.node.configureControlPeers([{ ...address, demands: [other], incarnation: 1 }]);
     await cluster.time.elapse(5_000);
-    expect(provider.node.neighbourhood.sessions()).toEqual([]);
+    expect(provider.node.neighbourhood.connections()).toEqual([]);
   });
 
   it("keeps a peer that one source forgets while another names it", async () => {

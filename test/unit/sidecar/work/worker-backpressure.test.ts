@@ -31,7 +31,7 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
     return {
       time,
       demands,
-      closeLink: vi.spyOn(neighbourhood.links, "close"),
+      closeLink: vi.spyOn(neighbourhood.channels, "close"),
       done: () => demands.hosts.get("echo")?.view().counts.done,
       async completeAll(this: void): Promise<void> {
         for (const lease of leases) {

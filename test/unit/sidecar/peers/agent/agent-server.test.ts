@@ -104,10 +104,10 @@ test("connections that say nothing keep no sidecar out, and end none", async () 
   await rig.sidecar("second");
   await rig.connected(2);
   expect(first.ups).toBe(1);
-  const { unprovenSockets } = agentLimits;
-  await eventually(() => crowd.openCount <= unprovenSockets);
+  const { unauthenticatedSockets } = agentLimits;
+  await eventually(() => crowd.openCount <= unauthenticatedSockets);
   const refused = await rig.series(refusedSeries("TOO_MANY_SOCKETS"));
-  expect(refused).toBeGreaterThanOrEqual(crowd.size - unprovenSockets);
+  expect(refused).toBeGreaterThanOrEqual(crowd.size - unauthenticatedSockets);
 });
 
 describe("a proved sidecar is cut off, and the others go on", () => {
@@ -165,7 +165,7 @@ test("junk of the network, and what other namespaces announce, reaches no sideca
   const red = await rig.sidecar("a", "red");
   const test = await rig.sidecar("b");
   await rig.connected(2);
-  rig.server.heard(Buffer.alloc(1_200, 1));
+  rig.server.receiveFromNetwork(Buffer.alloc(1_200, 1));
   rig.heard("refund-customers", { clusterId: "elsewhere" });
   rig.heard("refund-customers");
   await eventually(() => test.packets.length > 0);

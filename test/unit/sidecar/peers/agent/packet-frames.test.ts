@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import {
   packetFrame,
   PacketReader,
-  signOfLifeFrame,
+  heartbeatFrame,
 } from "../../../../../sidecar/peers/agent/packet-frames.ts";
 
 function reader() {
@@ -11,7 +11,7 @@ function reader() {
   let signs = 0;
   const engine = new PacketReader({
     packet: (bytes) => packets.push(bytes),
-    signOfLife: () => {
+    heartbeat: () => {
       signs += 1;
     },
   });
@@ -26,7 +26,7 @@ test("what was written is read, however the bytes are cut", () => {
       fc.integer({ min: 1, max: 700 }),
       (all, cut) => {
         const { engine, packets, signs } = reader();
-        const bytes = Buffer.concat([...all.map(packetFrame), signOfLifeFrame()]);
+        const bytes = Buffer.concat([...all.map(packetFrame), heartbeatFrame()]);
         for (let at = 0; at < bytes.length; at += cut) {
           expect(engine.push(bytes.subarray(at, at + cut))).toBeUndefined();
         }

@@ -12,7 +12,7 @@ type Fields = MessageInitShape<typeof AnnouncementSchema>;
 function intake(): (fields?: Fields, nowMs?: number, epochMs?: number) => IntakeResult {
   const taker = new AnnouncementIntake({ nodeId: "a", incarnation: 5, replayWindowMs: 60_000 });
   return (fields = {}, nowMs = 0, receivedAtEpochMs = 1_000_000) =>
-    taker.take(
+    taker.receive(
       { announcement: announcement(fields), fromAddress: "10.0.0.2", receivedAtEpochMs },
       nowMs,
     );

@@ -21,7 +21,7 @@ const greatest = announcedNode({
   nodeId: "i".repeat(63),
   incarnation: Number.MAX_SAFE_INTEGER,
   addresses: Array.from({ length: 8 }, (_, i) => `2001:db8:1111:2222:3333:4444:5555:666${i}`),
-  sessionPort: 65_535,
+  peerPort: 65_535,
   ttlMs: 600_000,
 });
 const greatestDemand = (i: number) =>

@@ -24,11 +24,11 @@ const failed = (nodeId: string, refused = false): DiallerInput => ({
   refused,
 });
 const opened = (nodeId: string, dialled = true): DiallerInput => ({
-  type: "sessionOpened",
+  type: "connectionOpened",
   nodeId,
   dialled,
 });
-const closed = (nodeId: string): DiallerInput => ({ type: "sessionClosed", nodeId });
+const closed = (nodeId: string): DiallerInput => ({ type: "connectionClosed", nodeId });
 
 function dialler(options: DiallerOptions = {}, chance = 0.999): Dialler {
   return new Dialler("a", { next: () => chance }, options);
@@ -275,10 +275,10 @@ test("for any events: bounded dials, one per node, none to itself, none while co
       for (const [next, waitMs] of steps) {
         nowMs += waitMs;
         carryOut(engine.advance(nowMs));
-        if (next.type === "sessionOpened") {
+        if (next.type === "connectionOpened") {
           open.add(next.nodeId);
           running.delete(next.nodeId);
-        } else if (next.type === "sessionClosed") open.delete(next.nodeId);
+        } else if (next.type === "connectionClosed") open.delete(next.nodeId);
         else if (next.type === "dialFailed") running.delete(next.nodeId);
         carryOut(engine.handle(next, nowMs));
         expect(engine.nextDeadlineMs()).toBeGreaterThan(nowMs);

@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type KnownNode,
-  MulticastMeasure,
+  MulticastMeter,
   multicastFindings,
   type MulticastReach,
-  sentenceOfReach,
+  formatReach,
 } from "../../../../../sidecar/peers/discovery/multicast-reach.ts";
 
 const patienceMs = 15_000;
@@ -17,9 +17,9 @@ const kubeNodeOf = (nodeId: string): string | undefined =>
   nodeId.startsWith("?") ? undefined : nodeId.split("-")[0];
 
 function measure() {
-  const engine = new MulticastMeasure(patienceMs);
+  const engine = new MulticastMeter(patienceMs);
   return (neighbours: readonly KnownNode[], nowMs: number, hasInterface = true): MulticastReach =>
-    engine.look({ neighbours, ownKubeNode: "here", kubeNodeOf, hasInterface }, nowMs);
+    engine.measure({ neighbours, ownKubeNode: "here", kubeNodeOf, hasInterface }, nowMs);
 }
 
 /** What is found once everybody had time. */
@@ -77,10 +77,10 @@ describe("what is found of multicast", () => {
   });
 
   test("of an own machine that is not known nothing is said", () => {
-    const engine = new MulticastMeasure(0);
+    const engine = new MulticastMeter(0);
     const neighbours = [heard("-1"), silent("there-1")];
     const look = { neighbours, ownKubeNode: "", kubeNodeOf, hasInterface: true };
-    expect(engine.look(look, 0).finding).toBe("SOME_HEARD");
+    expect(engine.measure(look, 0).finding).toBe("SOME_HEARD");
   });
 });
 
@@ -140,7 +140,7 @@ test("never more are heard than known, and a finding fits its counts", () => {
 
 test("every finding is a sentence, and partial reach says how many of how many", () => {
   for (const finding of multicastFindings) {
-    expect(sentenceOfReach({ finding, heard: 1, known: 3 })).toMatch(/^[a-z0-9].*[a-z]$/);
+    expect(formatReach({ finding, heard: 1, known: 3 })).toMatch(/^[a-z0-9].*[a-z]$/);
   }
-  expect(sentenceOfReach({ finding: "ONLY_SAME_NODE", heard: 1, known: 3 })).toContain("1 of 3");
+  expect(formatReach({ finding: "ONLY_SAME_NODE", heard: 1, known: 3 })).toContain("1 of 3");
 });

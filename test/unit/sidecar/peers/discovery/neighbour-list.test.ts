@@ -24,11 +24,11 @@ const heard = (fields: Partial<Sighting> = {}): NeighbourInput =>
 const fixed = (fields: Partial<Sighting> = {}): NeighbourInput =>
   sighted("static", { endpoints: [at("b.example", 9)], ttlMs: Infinity, ...fields });
 const opened = (incarnation = 1): NeighbourInput => ({
-  type: "sessionOpened",
+  type: "connectionOpened",
   nodeId: "b",
   incarnation,
 });
-const closed: NeighbourInput = { type: "sessionClosed", nodeId: "b" };
+const closed: NeighbourInput = { type: "connectionClosed", nodeId: "b" };
 const left = (incarnation = 1): NeighbourInput => ({
   type: "left",
   source: "multicast",
@@ -56,7 +56,7 @@ describe("sources", () => {
           endpoints: [at("10.0.0.2")],
           demands: [{ name: "x" }],
           sources: ["multicast"],
-          sessionOpen: false,
+          connected: false,
         },
       },
     ]);
@@ -103,7 +103,7 @@ describe("sources", () => {
 
   test("this node itself is never listed", () => {
     const self = listOf(heard({ nodeId: "a" }), fixed({ nodeId: "a" }), {
-      type: "sessionOpened",
+      type: "connectionOpened",
       nodeId: "a",
       incarnation: 1,
     });
@@ -201,7 +201,7 @@ describe("incarnations", () => {
   test("a session of an older one changes nothing once the operator names a newer", () => {
     const list = listOf(sighted("control", { incarnation: 2 }));
     expect(list.handle(opened(1), 0)).toEqual([]);
-    expect(list.neighbour("b")).toMatchObject({ incarnation: 2, sessionOpen: false });
+    expect(list.neighbour("b")).toMatchObject({ incarnation: 2, connected: false });
   });
 
   test("learning it for the first time is no restart", () => {
@@ -270,10 +270,10 @@ describe("expiry", () => {
       demands: [{ name: "x" }],
       endpoints: [at("10.0.0.2")],
       sources: [],
-      sessionOpen: true,
+      connected: true,
     });
     expect(list.handle(closed, 30_000)).toEqual([
-      { type: "vanished", nodeId: "b", reason: "SESSION_CLOSED" },
+      { type: "vanished", nodeId: "b", reason: "CONNECTION_CLOSED" },
     ]);
   });
 
@@ -295,7 +295,7 @@ describe("goodbye and sessions", () => {
   test("goodbye is a hint while a session is open", () => {
     const list = listOf(heard(), opened());
     expect(types(list.handle(left(), 0))).toEqual(["changed"]);
-    expect(list.neighbour("b")?.sessionOpen).toBe(true);
+    expect(list.neighbour("b")?.connected).toBe(true);
   });
 
   test("goodbye of somebody unknown is nothing", () => {
@@ -313,7 +313,7 @@ describe("goodbye and sessions", () => {
     const list = listOf(fixed(), opened(), told);
     expect(list.neighbour("b")).toMatchObject({ demands: [{ name: "x" }] });
     list.handle(closed, 0);
-    expect(list.neighbour("b")).toMatchObject({ sources: ["static"], sessionOpen: false });
+    expect(list.neighbour("b")).toMatchObject({ sources: ["static"], connected: false });
     expect(list.neighbour("b")).not.toHaveProperty("demands");
   });
 
@@ -335,8 +335,8 @@ test("for any inputs: effects tell what the list shows, and nothing outlives its
       ),
     fc.record({ type: fc.constant("left" as const), source, nodeId, incarnation }),
     fc.record({ type: fc.constant("removed" as const), source, nodeId }),
-    fc.record({ type: fc.constant("sessionOpened" as const), nodeId, incarnation }),
-    fc.record({ type: fc.constant("sessionClosed" as const), nodeId }),
+    fc.record({ type: fc.constant("connectionOpened" as const), nodeId, incarnation }),
+    fc.record({ type: fc.constant("connectionClosed" as const), nodeId }),
   );
   fc.assert(
     fc.property(fc.array(fc.tuple(input, fc.nat({ max: 20 })), { maxLength: 60 }), (steps) => {
@@ -355,7 +355,7 @@ test("for any inputs: effects tell what the list shows, and nothing outlives its
         }
         expect(list.neighbours().map((n) => n.nodeId)).toEqual([...told.keys()].toSorted());
         for (const n of list.neighbours()) {
-          expect(n.sources.length > 0 || n.sessionOpen).toBe(true);
+          expect(n.sources.length > 0 || n.connected).toBe(true);
           expect(told.get(n.nodeId)).toMatchObject({ sources: n.sources, endpoints: n.endpoints });
         }
         expect(list.nextDeadlineMs()).toBeGreaterThan(nowMs);

@@ -18,7 +18,7 @@ function relay(...namespaces: string[]): PacketRelay {
 }
 
 const cuts = (effects: readonly RelayEffect[]) =>
-  effects.flatMap((it) => (it.type === "cut" ? [`${it.connection} ${it.reason}`] : []));
+  effects.flatMap((it) => (it.type === "disconnect" ? [`${it.connection} ${it.reason}`] : []));
 
 describe("packets", () => {
   test("of a sidecar go out by multicast, and to the others of its namespace", () => {
@@ -91,7 +91,8 @@ describe("rates", () => {
     const engine = relay("a");
     const hear = (nowMs: number) =>
       engine.handle({ type: "heard", namespace: "a", bytes: packet(1) }, nowMs);
-    for (let n = 0; n < relayLimits.heardBurst; n++) expect(hear(0)[0]?.type).toBe("deliver");
+    for (let n = 0; n < relayLimits.networkPacketBurst; n++)
+      expect(hear(0)[0]?.type).toBe("deliver");
     expect(hear(0)).toEqual([{ type: "dropped", from: "network" }]);
     expect(hear(1)[0]?.type).toBe("deliver");
   });
@@ -142,7 +143,7 @@ describe("connections", () => {
   test("every one hears a sign of life each 10 s; extra calls are harmless", () => {
     const engine = relay("a", "b");
     expect(engine.nextDeadlineMs()).toBe(relayLimits.signOfLifeMs);
-    const sign = { type: "signOfLife", connections: [1, 2] };
+    const sign = { type: "heartbeat", connections: [1, 2] };
     expect(engine.advance(relayLimits.signOfLifeMs)).toEqual([sign]);
     expect(engine.advance(relayLimits.signOfLifeMs)).toEqual([]);
     expect(engine.advance(2 * relayLimits.signOfLifeMs)).toEqual([sign]);
@@ -179,7 +180,7 @@ test("whatever comes: nothing goes back to its sender, across namespaces, or out
           const out = effects.filter(({ type }) => type === "multicast");
           expect(out.length).toBeLessThanOrEqual(each.what === "heard" ? 0 : 1);
           for (const effect of effects) {
-            if (effect.type === "cut") namespaces.delete(effect.connection);
+            if (effect.type === "disconnect") namespaces.delete(effect.connection);
             if (effect.type !== "deliver") continue;
             expect(effect.connections.every((id) => namespaces.has(id))).toBe(true);
             const mine = each.what === "packet" ? namespaces.get(each.id) : "ns0";

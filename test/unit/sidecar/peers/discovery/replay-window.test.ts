@@ -5,22 +5,22 @@ import { ReplayWindow } from "../../../../../sidecar/peers/discovery/replay-wind
 describe("a replay window", () => {
   test("takes each number once, also late ones", () => {
     const window = new ReplayWindow();
-    const answers = [1, 3, 3, 2, 2, 1].map((n) => window.take(n));
+    const answers = [1, 3, 3, 2, 2, 1].map((n) => window.accept(n));
     expect(answers).toEqual(["new", "new", "duplicate", "new", "duplicate", "duplicate"]);
   });
 
   test("calls 256 behind old, and 255 behind new", () => {
     const window = new ReplayWindow();
-    window.take(1000);
-    expect(window.take(744)).toBe("old");
-    expect(window.take(745)).toBe("new");
+    window.accept(1000);
+    expect(window.accept(744)).toBe("old");
+    expect(window.accept(745)).toBe("new");
   });
 
   test("forgets what it jumped over", () => {
     const window = new ReplayWindow();
-    window.take(1);
-    window.take(100_000);
-    expect(window.take(100_000 - 255)).toBe("new");
+    window.accept(1);
+    window.accept(100_000);
+    expect(window.accept(100_000 - 255)).toBe("new");
   });
 
   test("agrees with a set of all numbers seen", () => {
@@ -31,7 +31,7 @@ describe("a replay window", () => {
         let highest = 0;
         for (const n of numbers) {
           const expected = n + 256 <= highest ? "old" : seen.has(n) ? "duplicate" : "new";
-          expect(window.take(n)).toBe(expected);
+          expect(window.accept(n)).toBe(expected);
           seen.add(n);
           highest = Math.max(highest, n);
         }

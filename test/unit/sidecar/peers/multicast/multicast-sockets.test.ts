@@ -50,8 +50,8 @@ describe("multicast sockets", () => {
   test("a packet reaches every member, the sender included", async () => {
     const a = open();
     const b = open(a.port);
-    expect(await a.sockets.use([loopback])).toBe(true);
-    await b.sockets.use([loopback]);
+    expect(await a.sockets.setPaths([loopback])).toBe(true);
+    await b.sockets.setPaths([loopback]);
     await a.sockets.send(bytes("hello"));
     const heard = ["hello from 127.0.0.1"];
     await eventually(() => expect(a.packets).toEqual(heard));
@@ -62,25 +62,25 @@ describe("multicast sockets", () => {
 
   test("the same paths again change nothing, and joining twice is no failure", async () => {
     const { sockets, failures } = open();
-    await sockets.use([loopback]);
-    expect(await sockets.use([loopback])).toBe(false);
+    await sockets.setPaths([loopback]);
+    expect(await sockets.setPaths([loopback])).toBe(false);
     expect(failures).toEqual([]);
     expect(sockets.paths()).toEqual([loopback]);
   });
 
   test("a path that is gone is closed; when it comes back it works again", async () => {
     const { sockets, packets } = open();
-    await sockets.use([loopback]);
-    expect(await sockets.use([])).toBe(true);
+    await sockets.setPaths([loopback]);
+    expect(await sockets.setPaths([])).toBe(true);
     await sockets.send(bytes("lost"));
-    expect(await sockets.use([loopback])).toBe(true);
+    expect(await sockets.setPaths([loopback])).toBe(true);
     await sockets.send(bytes("found"));
     await eventually(() => expect(packets).toEqual(["found from 127.0.0.1"]));
   });
 
   test("an absent interface fails by name and code, and leaves the others alone", async () => {
     const { sockets, failures, packets } = open();
-    await sockets.use([absent, loopback]);
+    await sockets.setPaths([absent, loopback]);
     expect(failures).toMatchObject([
       { operation: "join", code: "ENODEV", interfaceName: "gone0" },
       { operation: "bind", code: "EADDRNOTAVAIL", interfaceName: "gone0" },
@@ -92,7 +92,7 @@ describe("multicast sockets", () => {
 
   test("a packet that the system refuses is a failure, not an end", async () => {
     const { sockets, failures, packets } = open();
-    await sockets.use([loopback]);
+    await sockets.setPaths([loopback]);
     await sockets.send(new Uint8Array(70_000));
     expect(failures).toMatchObject([{ operation: "send", code: "EMSGSIZE", interfaceName: "lo" }]);
     await sockets.send(bytes("after"));
@@ -101,7 +101,7 @@ describe("multicast sockets", () => {
 
   test("a flood waits in bounds: what is beyond them is refused as QUEUE_FULL", async () => {
     const { sockets, failures, sentCount } = open();
-    await sockets.use([loopback]);
+    await sockets.setPaths([loopback]);
     await Promise.all(Array.from({ length: 2_000 }, () => sockets.send(bytes("flood"))));
     expect(sentCount()).toBe(512);
     expect(failures).toHaveLength(2_000 - 512);
@@ -117,7 +117,7 @@ describe("multicast sockets", () => {
       holder.close();
     });
     await new Promise<void>((resolve) => holder.bind(port, group.address, resolve));
-    const error = await sockets.use([loopback]).catch((reason: unknown) => reason);
+    const error = await sockets.setPaths([loopback]).catch((reason: unknown) => reason);
     expect(error).toBeInstanceOf(MulticastError);
     expect(error).toMatchObject({
       code: "BIND_FAILED",
@@ -128,8 +128,8 @@ describe("multicast sockets", () => {
   test("after close nothing is sent, heard or thrown", async () => {
     const a = open();
     const b = open(a.port);
-    await a.sockets.use([loopback]);
-    await b.sockets.use([loopback]);
+    await a.sockets.setPaths([loopback]);
+    await b.sockets.setPaths([loopback]);
     a.sockets.close();
     a.sockets.close();
     await a.sockets.send(bytes("late"));
@@ -141,7 +141,7 @@ describe("multicast sockets", () => {
 
   test("closing while paths are being opened leaves none open", async () => {
     const { sockets } = open();
-    const opening = sockets.use([loopback]);
+    const opening = sockets.setPaths([loopback]);
     sockets.close();
     await opening;
     expect(sockets.paths()).toEqual([]);

@@ -4,11 +4,11 @@ import {
   type AdDecodeError,
   adLimits,
   adValues,
-  type CapabilityAd,
+  type FeatureAd,
   decodeAd,
   encodeAd,
 } from "../../../../../sidecar/peers/negotiation/ad.ts";
-import { CapabilityError } from "../../../../../sidecar/peers/negotiation/capability-error.ts";
+import { FeatureError } from "../../../../../sidecar/peers/negotiation/feature-error.ts";
 
 const ascii = (text: string): number[] => Array.from(text, (c) => c.charCodeAt(0));
 const bytes = (...parts: (number | number[])[]): Uint8Array => new Uint8Array(parts.flat());
@@ -22,7 +22,7 @@ const entry = fc.record({
   values: fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 5 }),
 });
 const entries = fc.uniqueArray(entry, { maxLength: 8, selector: (e) => e.name });
-const ad: fc.Arbitrary<CapabilityAd> = fc.record({ entries });
+const ad: fc.Arbitrary<FeatureAd> = fc.record({ entries });
 
 function errorOf(input: Uint8Array): AdDecodeError {
   const result = decodeAd(input);
@@ -34,7 +34,7 @@ function codeOf(run: () => unknown): string {
   try {
     run();
   } catch (error) {
-    if (error instanceof CapabilityError) return error.code;
+    if (error instanceof FeatureError) return error.code;
     throw error;
   }
   return "nothing thrown";
@@ -55,7 +55,7 @@ describe("golden bytes", () => {
     [0x01, 0x00, 0x00, 0x00, 0xaa],
     [0x00, 0x00, 0x00, 0x00],
   );
-  const value: CapabilityAd = {
+  const value: FeatureAd = {
     entries: [
       { name: "aae", values: [bytes([1, 0, 0, 0])] },
       { name: "framing", values: [bytes(0xaa), bytes()] },
@@ -141,7 +141,7 @@ describe("duplicates", () => {
 });
 
 describe("the encoder is strict", () => {
-  const one = (n: string, ...values: Uint8Array[]): CapabilityAd => ({
+  const one = (n: string, ...values: Uint8Array[]): FeatureAd => ({
     entries: [{ name: n, values }],
   });
 
@@ -157,13 +157,13 @@ describe("the encoder is strict", () => {
       { entries: Array.from({ length: 1025 }, (_, i) => ({ name: `n${i}`, values: [] })) },
     ],
     ["AD_TOO_LARGE", one("a", ...new Array<Uint8Array>(4).fill(new Uint8Array(16_384)))],
-  ] satisfies [string, CapabilityAd][])("%s", (code, value) => {
+  ] satisfies [string, FeatureAd][])("%s", (code, value) => {
     expect(codeOf(() => encodeAd(value))).toBe(code);
   });
 
   test("64 KiB exactly is encoded, one byte more is refused", () => {
     const room = adLimits.maxAdBytes - 8 - (2 + 1 + 2) - 4 * 4 - 3 * 16_384;
-    const fill = (last: number): CapabilityAd =>
+    const fill = (last: number): FeatureAd =>
       one("a", ...[16_384, 16_384, 16_384, last].map((n) => new Uint8Array(n)));
     expect(encodeAd(fill(room)).length).toBe(64 * 1024);
     expect(codeOf(() => encodeAd(fill(room + 1)))).toBe("AD_TOO_LARGE");

@@ -1,30 +1,27 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { CapabilityAd } from "../../../../../sidecar/peers/negotiation/ad.ts";
-import {
-  type Capability,
-  u32Capability,
-} from "../../../../../sidecar/peers/negotiation/capability.ts";
-import { CapabilityError } from "../../../../../sidecar/peers/negotiation/capability-error.ts";
+import type { FeatureAd } from "../../../../../sidecar/peers/negotiation/ad.ts";
+import { type Feature, u32Feature } from "../../../../../sidecar/peers/negotiation/feature.ts";
+import { FeatureError } from "../../../../../sidecar/peers/negotiation/feature-error.ts";
 import {
   Negotiated,
   negotiationMismatch,
 } from "../../../../../sidecar/peers/negotiation/negotiation.ts";
-import { CapabilityRegistry } from "../../../../../sidecar/peers/negotiation/registry.ts";
+import { FeatureRegistry } from "../../../../../sidecar/peers/negotiation/registry.ts";
 
 const u32 = (n: number): Uint8Array => new Uint8Array(new Uint32Array([n]).buffer);
 
-function registryOf(...capabilities: Capability<number>[]): CapabilityRegistry {
-  const registry = new CapabilityRegistry();
+function registryOf(...capabilities: Feature<number>[]): FeatureRegistry {
+  const registry = new FeatureRegistry();
   for (const capability of capabilities) registry.register(capability);
   return registry;
 }
 
-function adOf(...capabilities: Capability<number>[]): CapabilityAd {
+function adOf(...capabilities: Feature<number>[]): FeatureAd {
   return registryOf(...capabilities).advertisement();
 }
 
-function negotiated(registry: CapabilityRegistry, peer: CapabilityAd): Negotiated {
+function negotiated(registry: FeatureRegistry, peer: FeatureAd): Negotiated {
   const result = registry.negotiate(peer);
   if (!result.ok) throw new Error(result.conflicts.map((c) => c.reason).join());
   return result.negotiated;
@@ -34,7 +31,7 @@ function codeOf(run: () => unknown): string {
   try {
     run();
   } catch (error) {
-    if (error instanceof CapabilityError) return error.code;
+    if (error instanceof FeatureError) return error.code;
     throw error;
   }
   return "nothing thrown";
@@ -43,65 +40,61 @@ function codeOf(run: () => unknown): string {
 describe("registration", () => {
   test("entries are sorted by name whatever the order of registration", () => {
     const names = ["framing", "aae", "Z", "max-frame", "a"];
-    const ad = adOf(...names.map((name) => u32Capability(name, [1])));
+    const ad = adOf(...names.map((name) => u32Feature(name, [1])));
     expect(ad.entries.map((e) => e.name)).toEqual(["Z", "a", "aae", "framing", "max-frame"]);
   });
 
   test("values are advertised lowest to highest preference", () => {
-    expect(adOf(u32Capability("a", [1, 2, 9])).entries[0]?.values).toEqual([
-      u32(1),
-      u32(2),
-      u32(9),
-    ]);
+    expect(adOf(u32Feature("a", [1, 2, 9])).entries[0]?.values).toEqual([u32(1), u32(2), u32(9)]);
   });
 
   test("no supported value is refused", () => {
-    const run = (): unknown => registryOf(u32Capability("a", []));
+    const run = (): unknown => registryOf(u32Feature("a", []));
     expect(codeOf(run)).toBe("NO_SUPPORTED_VALUES");
   });
 
   test("a second capability of a name is refused", () => {
-    const run = (): unknown => registryOf(u32Capability("a", [1]), u32Capability("a", [2]));
+    const run = (): unknown => registryOf(u32Feature("a", [1]), u32Feature("a", [2]));
     expect(codeOf(run)).toBe("DUPLICATE_NAME");
   });
 
   test("an empty and a non-ASCII name are refused", () => {
-    expect(codeOf(() => registryOf(u32Capability("", [1])))).toBe("EMPTY_NAME");
-    expect(codeOf(() => registryOf(u32Capability("ä", [1])))).toBe("NON_ASCII_NAME");
+    expect(codeOf(() => registryOf(u32Feature("", [1])))).toBe("EMPTY_NAME");
+    expect(codeOf(() => registryOf(u32Feature("ä", [1])))).toBe("NON_ASCII_NAME");
   });
 
   test("a value that does not survive encode and decode is refused", () => {
-    const broken = { ...u32Capability("a", [1]), decode: () => undefined };
+    const broken = { ...u32Feature("a", [1]), decode: () => undefined };
     expect(codeOf(() => registryOf(broken))).toBe("VALUE_NOT_DECODABLE");
   });
 
   test("a value over 16 KiB is refused", () => {
-    const long = { ...u32Capability("a", [1]), encode: () => new Uint8Array(16_385) };
+    const long = { ...u32Feature("a", [1]), encode: () => new Uint8Array(16_385) };
     expect(codeOf(() => registryOf(long))).toBe("VALUE_TOO_LONG");
   });
 });
 
 describe("before any negotiation", () => {
   test("the floor, the least preferred value, is in force", () => {
-    const a = u32Capability("a", [3, 4]);
-    expect(registryOf(a).floors().get(a)).toBe(3);
-    expect(registryOf(a).floors().shared).toEqual([]);
+    const a = u32Feature("a", [3, 4]);
+    expect(registryOf(a).baselines().get(a)).toBe(3);
+    expect(registryOf(a).baselines().shared).toEqual([]);
   });
 
   test("a capability that was never registered is a bug, and thrown", () => {
     const run = (): unknown =>
       registryOf()
-        .floors()
-        .get(u32Capability("a", [1]));
+        .baselines()
+        .get(u32Feature("a", [1]));
     expect(codeOf(run)).toBe("UNKNOWN_CAPABILITY");
   });
 });
 
 describe("negotiation of two sides", () => {
-  const a = u32Capability("a", [1, 2, 3]);
+  const a = u32Feature("a", [1, 2, 3]);
 
   test("takes the highest common value", () => {
-    expect(negotiated(registryOf(a), adOf(u32Capability("a", [2, 3, 4]))).get(a)).toBe(3);
+    expect(negotiated(registryOf(a), adOf(u32Feature("a", [2, 3, 4]))).get(a)).toBe(3);
   });
 
   test("drops values of the peer that do not decode here", () => {
@@ -112,7 +105,7 @@ describe("negotiation of two sides", () => {
   });
 
   test("ignores names that only the peer has", () => {
-    const result = negotiated(registryOf(a), adOf(a, u32Capability("b", [1])));
+    const result = negotiated(registryOf(a), adOf(a, u32Feature("b", [1])));
     expect(result.shared).toEqual([{ name: "a", value: u32(3) }]);
   });
 
@@ -128,8 +121,8 @@ describe("negotiation of two sides", () => {
   });
 
   test("names every capability without a common value, with both lists", () => {
-    const b = u32Capability("b", [7]);
-    const peer = adOf(u32Capability("a", [4, 5]), u32Capability("b", [8]));
+    const b = u32Feature("b", [7]);
+    const peer = adOf(u32Feature("a", [4, 5]), u32Feature("b", [8]));
     const result = registryOf(a, b).negotiate(peer);
     expect(result).toMatchObject({
       ok: false,
@@ -167,7 +160,7 @@ describe("negotiation of two sides", () => {
   test("one peer's result never changes another's", () => {
     const registry = registryOf(a);
     const first = negotiated(registry, adOf(a));
-    negotiated(registry, adOf(u32Capability("a", [1])));
+    negotiated(registry, adOf(u32Feature("a", [1])));
     expect(first.get(a)).toBe(3);
   });
 });
@@ -177,10 +170,10 @@ describe("symmetry", () => {
     fc.constantFrom("a", "b", "c", "d"),
     fc.uniqueArray(fc.nat({ max: 6 }), { minLength: 1, maxLength: 4 }),
   );
-  const build = (values: Record<string, number[]>): CapabilityRegistry =>
+  const build = (values: Record<string, number[]>): FeatureRegistry =>
     registryOf(
       ...Object.entries(values).map(([n, v]) =>
-        u32Capability(
+        u32Feature(
           n,
           v.toSorted((x, y) => x - y),
         ),

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../../../../runtime/index.ts";
-import type { LinkOwner } from "../../../../../sidecar/peers/links.ts";
+import type { ChannelHandler } from "../../../../../sidecar/peers/channels.ts";
 import type {
   FrontMessage,
   ReliefMessage,
@@ -40,11 +40,11 @@ async function front(entrySizeBytes?: number) {
   const options = { file: shmTable(), hashSeed, isCreator: true, machineClock: time };
   const table = await SharedTable.open(options);
   onTestFinished(() => table.close());
-  const owners: LinkOwner[] = [];
+  const owners: ChannelHandler[] = [];
   const received: FrontMessage[] = [];
   const events: string[] = [];
-  const links = {
-    open: (_node: string, _service: string, owner: LinkOwner) => owners.push(owner),
+  const channels = {
+    open: (_node: string, _service: string, owner: ChannelHandler) => owners.push(owner),
     send(_link: number, bytes: Uint8Array) {
       for (const message of decodeFrontMessages(bytes) ?? []) {
         if (message.type === "request") received.push(message);
@@ -54,7 +54,7 @@ async function front(entrySizeBytes?: number) {
     refuse: () => void events.push("refuse"),
     close: () => void events.push("close"),
   };
-  const components = { links, timers: time, machineClock: time, logger: silentLogger };
+  const components = { channels, timers: time, machineClock: time, logger: silentLogger };
   const start = () =>
     new FrontHost({ name: "web", table }, optionsOf(1, "relief", entrySizeBytes), components);
   const deliver = (bytes: Uint8Array) => owners.at(-1)?.onMessage(owners.length, bytes);

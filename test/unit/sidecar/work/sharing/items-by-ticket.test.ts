@@ -164,15 +164,15 @@ describe("an item of another pod of the Demand", () => {
 
   test("is asked for now and again when its pod answers at once, whatever wait it is asked for", async () => {
     const { cluster, first, second, ticket } = await twoPods();
-    const { links } = first.node.neighbourhood;
+    const { channels } = first.node.neighbourhood;
     let asked = 0;
-    links.serve(queuesService, () => ({
+    channels.serve(queuesService, () => ({
       onMessage: (link, bytes) => {
         const message = decodeRequest(bytes);
         if (message === undefined) return;
         asked += 1;
         const item = create(ItemSchema, { ticket, state: "ready" });
-        links.send(link, encodeResponse(message.call, { case: "item", value: item }));
+        channels.send(link, encodeResponse(message.call, { case: "item", value: item }));
       },
       onLost: () => undefined,
     }));
@@ -222,7 +222,7 @@ describe("an item of another pod of the Demand", () => {
       { nodeId: "web-0", demand: "echo" },
       {
         ...{ clock: cluster.time, timers: cluster.time, logger: silentLogger },
-        links: worker.node.neighbourhood.links,
+        channels: worker.node.neighbourhood.channels,
       },
       { stopping: () => undefined, lost: () => undefined },
     );

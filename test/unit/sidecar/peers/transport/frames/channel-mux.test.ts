@@ -5,7 +5,7 @@ import { FrameDecoder } from "../../../../../../sidecar/peers/transport/frames/f
 import { FrameWriter } from "../../../../../../sidecar/peers/transport/frames/frame-writer.ts";
 import { ByteBudget } from "../../../../../../runtime/byte-budget.ts";
 import { SlabPool } from "../../../../../../sidecar/peers/transport/frames/slab-pool.ts";
-import type { WireBreach } from "../../../../../../sidecar/peers/transport/frames/wire-breach.ts";
+import type { ProtocolViolation } from "../../../../../../sidecar/peers/transport/frames/protocol-violation.ts";
 import { checkWireLimits } from "../../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 
 /** Small, so that random runs meet every bound. */
@@ -27,7 +27,7 @@ class Side {
   readonly sendBudget = new ByteBudget(240_000);
   readonly received = new Map<number, number[][]>();
   readonly closed: number[] = [];
-  readonly breaches: WireBreach[] = [];
+  readonly violations: ProtocolViolation[] = [];
   readonly order: string[] = [];
   onEach: () => void = () => {};
   readonly mux: ChannelMux;
@@ -38,7 +38,7 @@ class Side {
   constructor(dialled: boolean) {
     this.#writer = new FrameWriter({
       slabs: new SlabPool(1_000),
-      headerRoomBytes: 0,
+      headroomBytes: 0,
       out: (batch) => this.#out.push(batch),
     });
     this.mux = new ChannelMux({
@@ -60,7 +60,7 @@ class Side {
           this.order.push(`${channel} closed`);
         },
         onPending: () => {},
-        onBreach: (breach) => this.breaches.push(breach),
+        onViolation: (violation) => this.violations.push(violation),
       },
     });
     this.decoder = new FrameDecoder({ sink: this.mux, maxFrameBytes: 400 });
@@ -111,7 +111,7 @@ describe("ChannelMux", () => {
     const step = fc.record({
       what: fc.constantFrom(
         ...(["send", "send", "send", "open", "close", "travel"] as const),
-        ...(["hold", "resume", "holdAll", "resumeAll"] as const),
+        ...(["pause", "resume", "pauseAll", "resumeAll"] as const),
       ),
       side: fc.nat(1),
       pick: fc.nat(20),
@@ -147,9 +147,9 @@ describe("ChannelMux", () => {
             self.mux.closeChannel(channel);
             open.delete(channel);
           }
-          if (what === "hold") self.mux.hold(channel);
+          if (what === "pause") self.mux.pause(channel);
           if (what === "resume") self.mux.resume(channel);
-          if (what === "holdAll") self.mux.holdAll();
+          if (what === "pauseAll") self.mux.pauseAll();
           if (what === "resumeAll") self.mux.start();
           if (what === "travel") settle(...sides);
         });
@@ -159,7 +159,7 @@ describe("ChannelMux", () => {
         }
         settle(...sides);
         sides.forEach((side, i) => {
-          expect(side.breaches).toEqual([]);
+          expect(side.violations).toEqual([]);
           const other = sent[i === 0 ? 1 : 0];
           for (const [channel, messages] of other) {
             const got = side.received.get(channel) ?? [];
@@ -181,7 +181,7 @@ describe("ChannelMux", () => {
 
   test("what is held never takes more than one window of memory a channel", () => {
     const [a, b] = pair();
-    b.mux.hold(0);
+    b.mux.pause(0);
     for (let i = 0; i < 100; i++) a.mux.send(0, filled(20, i));
     settle(a, b);
     expect(100 * 30 - a.mux.queuedBytes).toBe(limits.windowBytes);
@@ -210,13 +210,13 @@ describe("ChannelMux", () => {
 
   test("channels take turns when each message is a reason to hold all", () => {
     const [a, b] = pair();
-    b.mux.holdAll();
+    b.mux.pauseAll();
     const channels = [0, a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
     for (const channel of [...channels, ...channels]) a.mux.send(channel, filled(1, 1));
     settle(a, b);
     expect(b.order).toEqual([]);
     b.onEach = () => {
-      b.mux.holdAll();
+      b.mux.pauseAll();
     };
     for (let turn = 0; turn < 6; turn += 1) b.mux.start();
     expect(b.order).toEqual([...channels, ...channels].map((channel) => `${channel}:1`));
@@ -224,7 +224,7 @@ describe("ChannelMux", () => {
 
   test("channels that are opened and closed while all are held are forgotten at once", () => {
     const [a, b] = pair();
-    b.mux.holdAll();
+    b.mux.pauseAll();
     for (let time = 0; time < 100; time += 1) {
       a.mux.closeChannel(a.mux.openChannel() ?? 0);
       settle(a, b);
@@ -273,7 +273,7 @@ describe("ChannelMux", () => {
     settle(a, b);
     const delivered = Array.from({ length: accepted }, () => `${full}:5000`);
     expect(b.order).toEqual([`${other}:1`, ...delivered, `${full} closed`]);
-    expect([a.closed, a.breaches, a.sendBudget.usedBytes]).toEqual([[full], [], 0]);
+    expect([a.closed, a.violations, a.sendBudget.usedBytes]).toEqual([[full], [], 0]);
   });
 
   test("lazy messages beyond the budget all arrive, and each is encoded when it is next", () => {
@@ -306,7 +306,7 @@ describe("ChannelMux", () => {
     const [a] = pair();
     expect(a.mux.send(0, filled(5_000, 1))).toBe(true);
     while (a.mux.send(0, filled(5_000, 1)));
-    expect(a.breaches).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
+    expect(a.violations).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
     expect([a.mux.queuedBytes, a.sendBudget.usedBytes]).toEqual([0, 0]);
     expect(a.mux.openChannel()).toBeUndefined();
   });
@@ -322,7 +322,7 @@ describe("ChannelMux", () => {
     expect(a.closed).toEqual([3]);
     expect(a.mux.openChannel()).toBe(9);
     settle(a, b);
-    expect(b.breaches).toEqual([]);
+    expect(b.violations).toEqual([]);
   });
 
   test("a listener that closes the channel it is told of hears no more of it", () => {
@@ -337,7 +337,7 @@ describe("ChannelMux", () => {
     expect(b.budget.usedBytes).toBe(0);
   });
 
-  test("any frames: a breach with a code or none, never a throw, never over the budget", () => {
+  test("any frames: a violation with a code or none, never a throw, never over the budget", () => {
     const frame = fc.tuple(
       fc.oneof(fc.integer({ min: 15, max: 22 }), fc.nat(255)),
       fc.oneof(fc.nat(6), fc.nat(0xffff_ffff)),
@@ -355,8 +355,8 @@ describe("ChannelMux", () => {
           for (const [type, channel, body] of frames) {
             if (!side.mux.onFrame(type, channel, body)) break;
           }
-          expect(side.breaches.length).toBeLessThanOrEqual(1);
-          for (const { code } of side.breaches) {
+          expect(side.violations.length).toBeLessThanOrEqual(1);
+          for (const { code } of side.violations) {
             expect(["MALFORMED", "LIMIT_EXCEEDED"]).toContain(code);
           }
           expect(side.budget.usedBytes).toBeLessThanOrEqual(100_000);

@@ -30,7 +30,7 @@ function encode(frames: readonly Seen[]): Uint8Array {
   const batches: Uint8Array[] = [];
   const writer = new FrameWriter({
     slabs: new SlabPool(),
-    headerRoomBytes: 0,
+    headroomBytes: 0,
     out: (batch) => batches.push(batch),
   });
   for (const { type, channel, body } of frames) writer.frame(type, channel, Uint8Array.from(body));
@@ -76,20 +76,20 @@ describe("FrameDecoder", () => {
     expect(parts.views[0]?.buffer).not.toBe(bytes.buffer);
   });
 
-  test("any bytes: a breach with a code or nothing, never a throw", () => {
+  test("any bytes: a violation with a code or nothing, never a throw", () => {
     const bytes = fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 20 });
     fc.assert(
       fc.property(bytes, (chunks) => {
         const { subject } = decoder(1_000);
         for (const chunk of chunks) {
-          const breach = subject.push(chunk);
-          expect(["MALFORMED", "LIMIT_EXCEEDED", undefined]).toContain(breach?.code);
+          const violation = subject.push(chunk);
+          expect(["MALFORMED", "LIMIT_EXCEEDED", undefined]).toContain(violation?.code);
         }
       }),
     );
   });
 
-  test("right frames with some bytes changed: a breach or frames, never a throw", () => {
+  test("right frames with some bytes changed: a violation or frames, never a throw", () => {
     const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 8 });
     fc.assert(
       fc.property(frames, changes, fc.array(fc.nat(), { maxLength: 8 }), (sent, edits, places) => {

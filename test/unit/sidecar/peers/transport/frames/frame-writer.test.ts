@@ -3,11 +3,11 @@ import { frameType } from "../../../../../../sidecar/peers/transport/frames/fram
 import { FrameWriter } from "../../../../../../sidecar/peers/transport/frames/frame-writer.ts";
 import { SlabPool } from "../../../../../../sidecar/peers/transport/frames/slab-pool.ts";
 
-function writer(slabBytes = 1_000, headerRoomBytes = 8) {
+function writer(slabBytes = 1_000, headroomBytes = 8) {
   const batches: Uint8Array[] = [];
   const subject = new FrameWriter({
     slabs: new SlabPool(slabBytes),
-    headerRoomBytes,
+    headroomBytes,
     out: (batch) => batches.push(batch),
   });
   return { subject, batches };

@@ -1,45 +1,45 @@
 import { describe, expect, test } from "vitest";
 import {
   Liveness,
-  sessionTiming,
+  connectionTiming,
 } from "../../../../../../sidecar/peers/transport/frames/liveness.ts";
 
 describe("Liveness", () => {
   test("a ping is due at once and then every heartbeat, each with a new number", () => {
-    const subject = new Liveness(sessionTiming, 100);
+    const subject = new Liveness(connectionTiming, 100);
     expect(subject.duePing(100)).toBe(1);
     expect(subject.duePing(1_099)).toBeUndefined();
     expect(subject.duePing(1_100)).toBe(2);
   });
 
   test("after this process stood still the peer gets a heartbeat to be heard", () => {
-    const subject = new Liveness(sessionTiming, 0);
+    const subject = new Liveness(connectionTiming, 0);
     subject.duePing(0);
-    expect(subject.dead(10_000)).toBe(false);
+    expect(subject.isDead(10_000)).toBe(false);
     subject.duePing(10_000);
-    expect(subject.dead(10_999)).toBe(false);
-    expect(subject.dead(11_000)).toBe(true);
+    expect(subject.isDead(10_999)).toBe(false);
+    expect(subject.isDead(11_000)).toBe(true);
   });
 
   test("the round trip is an average that leans to the past, as RFC 6298 has it", () => {
-    const subject = new Liveness(sessionTiming, 0);
-    subject.answered(subject.duePing(0) ?? 0, 8);
+    const subject = new Liveness(connectionTiming, 0);
+    subject.onPong(subject.duePing(0) ?? 0, 8);
     expect(subject.rttMs).toBe(8);
-    subject.answered(subject.duePing(1_000) ?? 0, 1_016);
+    subject.onPong(subject.duePing(1_000) ?? 0, 1_016);
     expect(subject.rttMs).toBe(9);
   });
 
   test("an answer to nothing, an old one and a second one change nothing", () => {
-    const subject = new Liveness(sessionTiming, 0);
-    subject.answered(1, 5);
-    subject.answered(0xffff_ffff, 5);
+    const subject = new Liveness(connectionTiming, 0);
+    subject.onPong(1, 5);
+    subject.onPong(0xffff_ffff, 5);
     expect(subject.rttMs).toBeUndefined();
     const number = subject.duePing(0) ?? 0;
-    subject.answered(number, 10);
-    subject.answered(number, 900);
+    subject.onPong(number, 10);
+    subject.onPong(number, 900);
     expect(subject.rttMs).toBe(10);
     for (let beat = 1; beat <= 9; beat++) subject.duePing(beat * 1_000);
-    subject.answered(2, 9_001);
+    subject.onPong(2, 9_001);
     expect(subject.rttMs).toBe(10);
   });
 });

@@ -1,14 +1,17 @@
 import { describe, expect, test } from "vitest";
-import { type Carrier, MemoryNetwork } from "../../../../../../sidecar/peers/transport/index.ts";
+import {
+  type RawConnection,
+  MemoryNetwork,
+} from "../../../../../../sidecar/peers/transport/index.ts";
 import { FakeTime } from "../../../../../support/fake-time.ts";
 
 const name = { clusterId: "c", namespace: "n" };
 
-async function connected(delayMs?: (from: string, to: string) => number, headerRoomBytes = 0) {
+async function connected(delayMs?: (from: string, to: string) => number, headroomBytes = 0) {
   const time = new FakeTime();
   const options = delayMs === undefined ? {} : { delayMs };
-  const network = new MemoryNetwork({ timers: time, headerRoomBytes, ...options });
-  const accepted: Carrier[] = [];
+  const network = new MemoryNetwork({ timers: time, headroomBytes, ...options });
+  const accepted: RawConnection[] = [];
   const listener = await network
     .factoryOf({ ...name, nodeId: "b" })
     .listen({ host: "m", port: 0 }, (carrier) => accepted.push(carrier));
@@ -20,8 +23,8 @@ async function connected(delayMs?: (from: string, to: string) => number, headerR
   const [acceptor] = accepted;
   if (acceptor === undefined) throw new Error("nobody accepted");
   const got: number[] = [];
-  acceptor.onLane((lane) => lane.onBytes((chunk) => got.push(...chunk)));
-  return { time, network, dialled, acceptor, got, lane: dialled.openLane() };
+  acceptor.onStream((lane) => lane.onBytes((chunk) => got.push(...chunk)));
+  return { time, network, dialled, acceptor, got, lane: dialled.openStream() };
 }
 
 describe("MemoryNetwork", () => {
@@ -65,14 +68,14 @@ describe("MemoryNetwork", () => {
     network.cut("a", "b");
     await time.elapse(10);
     expect(told.sort()).toEqual(["a", "b", "lane"]);
-    expect(network.linkCount).toBe(0);
+    expect(network.connectionCount).toBe(0);
     lane.write(Uint8Array.of(1));
     await time.elapse(10);
   });
 
   test("only the dialler opens lanes", async () => {
     const { acceptor } = await connected();
-    expect(() => acceptor.openLane()).toThrow(
+    expect(() => acceptor.openStream()).toThrow(
       expect.objectContaining({ code: "ACCEPTOR_OPENS_LANE" }),
     );
   });

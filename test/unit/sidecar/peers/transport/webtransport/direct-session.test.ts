@@ -7,11 +7,11 @@ import {
   maxDataHeaderBytes,
   writeDataHeader,
 } from "../../../../../../sidecar/peers/transport/webtransport/capsule.ts";
-import type { DirectLane } from "../../../../../../sidecar/peers/transport/webtransport/direct-lane.ts";
+import type { DirectStream } from "../../../../../../sidecar/peers/transport/webtransport/direct-stream.ts";
 import {
   DirectSession,
-  maxLanes,
-  maxStreamWrites,
+  maxStreams,
+  maxHttp2Writes,
 } from "../../../../../../sidecar/peers/transport/webtransport/direct-session.ts";
 
 type Maker = new (options: object) => object;
@@ -43,7 +43,7 @@ class Rig {
   readonly written: Buffer[] = [];
   readonly unfinished: (() => void)[] = [];
   readonly faults: string[] = [];
-  readonly lanes: DirectLane[] = [];
+  readonly streams: DirectStream[] = [];
   readonly stream = new PassThrough();
   readonly native: Native;
   readonly session: DirectSession;
@@ -82,7 +82,7 @@ class Rig {
     face.closed.catch(() => undefined);
     this.native = object as Native;
     this.session = new DirectSession(object, isclient, {
-      lane: (lane) => this.lanes.push(lane),
+      stream: (stream) => this.streams.push(stream),
       fault: (reason) => this.faults.push(reason),
       peerClosed: () => undefined,
     });
@@ -114,21 +114,21 @@ function roomy(payload: Uint8Array): Uint8Array {
 
 describe("sending", () => {
   let rig: Rig;
-  let lane: DirectLane;
+  let stream: DirectStream;
   beforeEach(() => {
     rig = new Rig(true);
-    lane = rig.session.openLane();
+    stream = rig.session.openStream();
   });
 
   it("opens a stream as the package does", () => {
     expect(rig.sent()).toEqual(Buffer.from([0x99, 0x0b, 0x4d, 0x3b, 1, 1]));
-    expect(lane.id).toBe(1);
+    expect(stream.id).toBe(1);
   });
 
   it("writes header and payload at once, the header into the room before the payload", () => {
     rig.sent();
     const bytes = roomy(Buffer.from("abc"));
-    lane.write(bytes);
+    stream.write(bytes);
     expect(rig.written).toHaveLength(1);
     expect(rig.sent()).toEqual(data(1, Buffer.from("abc")));
     const room = Buffer.from(bytes.buffer, 0, maxDataHeaderBytes);
@@ -137,34 +137,34 @@ describe("sending", () => {
 
   it("sends what the lane's window takes, and the rest when the peer allows more", () => {
     rig.sent();
-    lane.write(roomy(Buffer.alloc(100, 1)));
-    lane.write(roomy(Buffer.alloc(10, 2)));
+    stream.write(roomy(Buffer.alloc(100, 1)));
+    stream.write(roomy(Buffer.alloc(10, 2)));
     expect(rig.sent()).toEqual(data(1, Buffer.alloc(64, 1)));
-    expect(lane.bufferedBytes).toBe(46);
+    expect(stream.bufferedBytes).toBe(46);
     rig.receive(encodeCapsule(capsuleType.maxStreamData, [1, 80]));
     expect(rig.sent()).toEqual(data(1, Buffer.alloc(16, 1)));
     rig.receive(encodeCapsule(capsuleType.maxStreamData, [1, 200]));
     expect(rig.sent()).toEqual(
       Buffer.concat([data(1, Buffer.alloc(20, 1)), data(1, Buffer.alloc(10, 2))]),
     );
-    expect(lane.bufferedBytes).toBe(0);
+    expect(stream.bufferedBytes).toBe(0);
   });
 
   it("leaves what was sent of a cut view as it was: the rest brings its own header", () => {
     rig.sent();
     const bytes = roomy(Buffer.alloc(100, 1));
-    lane.write(bytes);
+    stream.write(bytes);
     rig.receive(encodeCapsule(capsuleType.maxStreamData, [1, 200]));
     expect(bytes.every((byte) => byte === 1)).toBe(true);
   });
 
   it("keeps to the session's window over all lanes", () => {
-    const others = Array.from({ length: 4 }, () => rig.session.openLane());
+    const others = Array.from({ length: 4 }, () => rig.session.openStream());
     rig.sent();
     for (const other of others) other.write(roomy(Buffer.alloc(64, 3)));
-    lane.write(roomy(Buffer.alloc(5, 4)));
+    stream.write(roomy(Buffer.alloc(5, 4)));
     expect(rig.written).toHaveLength(4);
-    expect(lane.bufferedBytes).toBe(5);
+    expect(stream.bufferedBytes).toBe(5);
     rig.sent();
     rig.receive(encodeCapsule(capsuleType.maxData, [300]));
     expect(rig.sent()).toEqual(data(1, Buffer.alloc(5, 4)));
@@ -173,7 +173,7 @@ describe("sending", () => {
   it("queues while the HTTP/2 stream is full, and goes on at drain", () => {
     rig.sent();
     rig.pendingBytes = 2 * 1024 * 1024;
-    lane.write(roomy(Buffer.from("later")));
+    stream.write(roomy(Buffer.from("later")));
     expect(rig.sent()).toHaveLength(0);
     rig.pendingBytes = 0;
     rig.stream.emit("drain");
@@ -185,7 +185,7 @@ describe("sending", () => {
     ["HTTP/2", 1_000_000],
   ])("keeps few slabs for a peer that leaves the window of %s shut", (_what, windowBytes) => {
     const [near, far] = [new Rig(true, windowBytes), new Rig(false, 1_000_000)];
-    const shut = near.session.openLane();
+    const shut = near.session.openStream();
     const pongs = Array.from({ length: 8_000 }, (_, index) => Buffer.alloc(10, index));
     let keptCount = pongs.length;
     for (const pong of pongs.map(roomy)) {
@@ -194,29 +194,29 @@ describe("sending", () => {
         pong.fill(0);
       });
     }
-    expect(keptCount).toBeLessThanOrEqual(maxStreamWrites);
+    expect(keptCount).toBeLessThanOrEqual(maxHttp2Writes);
     near.receive(encodeCapsule(capsuleType.maxStreamData, [1, 1_000_000]));
     near.receive(encodeCapsule(capsuleType.maxData, [1_000_000]));
     for (const done of near.unfinished) done();
     expect(keptCount).toBe(0);
     far.receive(near.sent());
     const received: Uint8Array[] = [];
-    far.lanes[0]?.onBytes((chunk) => received.push(chunk));
+    far.streams[0]?.onBytes((chunk) => received.push(chunk));
     expect(Buffer.concat(received).equals(Buffer.concat(pongs))).toBe(true);
   });
 
   it("drops what is written after the end", () => {
     rig.sent();
     rig.session.end();
-    lane.write(roomy(Buffer.from("abc")));
+    stream.write(roomy(Buffer.from("abc")));
     expect(rig.sent()).toHaveLength(0);
-    expect(lane.bufferedBytes).toBe(0);
-    expect(() => rig.session.openLane()).toThrow(expect.objectContaining({ code: "CLOSED" }));
+    expect(stream.bufferedBytes).toBe(0);
+    expect(() => rig.session.openStream()).toThrow(expect.objectContaining({ code: "CLOSED" }));
   });
 
   it("opens 64 lanes at most", () => {
-    for (let count = 1; count < maxLanes; count += 1) rig.session.openLane();
-    expect(() => rig.session.openLane()).toThrow(
+    for (let count = 1; count < maxStreams; count += 1) rig.session.openStream();
+    expect(() => rig.session.openStream()).toThrow(
       expect.objectContaining({ code: "TOO_MANY_LANES" }),
     );
   });
@@ -228,7 +228,7 @@ describe("receiving", () => {
     const chunk = data(1, Buffer.from("abc"));
     rig.stream.emit("data", data(1, Buffer.alloc(0)));
     const views: Uint8Array[] = [];
-    rig.lanes[0]?.onBytes((bytes) => views.push(bytes));
+    rig.streams[0]?.onBytes((bytes) => views.push(bytes));
     rig.stream.emit("data", chunk);
     expect(Buffer.concat(views).toString()).toBe("abc");
     expect(views[0]?.buffer).toBe(chunk.buffer);
@@ -241,7 +241,7 @@ describe("receiving", () => {
     chunk.fill(0);
     expect(rig.sent()).toHaveLength(0);
     const bytes: number[] = [];
-    rig.lanes[0]?.onBytes((view) => bytes.push(...view));
+    rig.streams[0]?.onBytes((view) => bytes.push(...view));
     expect(bytes).toEqual(Array<number>(64).fill(7));
     expect(rig.sent()).toEqual(Buffer.from(encodeCapsule(capsuleType.maxStreamData, [1, 128])));
   });
@@ -250,16 +250,16 @@ describe("receiving", () => {
     const rig = new Rig(false);
     for (const id of [1, 5, 9]) {
       rig.receive(data(id, Buffer.alloc(44)));
-      rig.lanes.at(-1)?.onBytes(() => undefined);
+      rig.streams.at(-1)?.onBytes(() => undefined);
     }
     const limit = Buffer.from(encodeCapsule(capsuleType.maxData, [3 * 44 + 256]));
     expect(rig.sent().includes(limit)).toBe(true);
   });
 
   it("says so when a lane's or the session's window is exceeded", () => {
-    const lane = new Rig(false);
-    lane.receive(data(1, Buffer.alloc(65)));
-    expect(lane.faults).toEqual([expect.stringContaining("window")]);
+    const stream = new Rig(false);
+    stream.receive(data(1, Buffer.alloc(65)));
+    expect(stream.faults).toEqual([expect.stringContaining("window")]);
     const session = new Rig(false);
     for (const id of [1, 5, 9, 13, 17]) session.receive(data(id, Buffer.alloc(60)));
     expect(session.faults).toEqual([expect.stringContaining("window")]);
@@ -283,7 +283,7 @@ describe("receiving", () => {
     const rig = new Rig(isclient);
     rig.receive(bytes);
     expect(rig.faults).toHaveLength(1);
-    expect(rig.lanes).toEqual([]);
+    expect(rig.streams).toEqual([]);
   });
 });
 
@@ -296,7 +296,7 @@ describe("an ended lane", () => {
     const rig = new Rig(false);
     rig.receive(data(1, Buffer.from("x")));
     let ends = 0;
-    rig.lanes[0]?.onEnd(() => {
+    rig.streams[0]?.onEnd(() => {
       ends += 1;
     });
     expect(rig.native.capsParser.wtstreams.size).toBe(1);
@@ -308,10 +308,10 @@ describe("an ended lane", () => {
 
   it("tells a listener that comes late", () => {
     const rig = new Rig(true);
-    const lane = rig.session.openLane();
+    const stream = rig.session.openStream();
     rig.session.end();
     let ended = false;
-    lane.onEnd(() => {
+    stream.onEnd(() => {
       ended = true;
     });
     expect(ended).toBe(true);

@@ -1,0 +1,38 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { resolveDuplicate } from "../../../../../sidecar/peers/transport/duplicates.ts";
+
+test("the newer incarnation stays, whoever dialled and whoever came first", () => {
+  fc.assert(
+    fc.property(fc.boolean(), fc.boolean(), fc.boolean(), (first, second, candidateIsNewer) => {
+      const verdict = resolveDuplicate(
+        { localId: "a", peerId: "b" },
+        { incarnation: candidateIsNewer ? 1 : 2, dialled: first },
+        { incarnation: candidateIsNewer ? 2 : 1, dialled: second },
+      );
+      expect(verdict.code).toBe("SUPERSEDED");
+      expect(verdict.loser).toBe(candidateIsNewer ? "existing" : "candidate");
+    }),
+  );
+});
+
+test("when both dialled, both nodes keep the lower one's session, in either order", () => {
+  fc.assert(
+    fc.property(fc.uniqueArray(fc.string(), { minLength: 2, maxLength: 2 }), ([x, y]) => {
+      const names = [x ?? "", y ?? ""];
+      const lower = names[0] !== undefined && names[1] !== undefined && names[0] < names[1];
+      for (const [localId, peerId] of [names, names.toReversed()] as [string, string][]) {
+        for (const existingIsOwn of [true, false]) {
+          const verdict = resolveDuplicate(
+            { localId, peerId },
+            { incarnation: 1, dialled: existingIsOwn },
+            { incarnation: 1, dialled: !existingIsOwn },
+          );
+          expect(verdict.code).toBe("DUPLICATE_SESSION");
+          const keptIsOwn = existingIsOwn === (verdict.loser === "candidate");
+          expect(keptIsOwn ? localId : peerId).toBe(lower ? names[0] : names[1]);
+        }
+      }
+    }),
+  );
+});

@@ -1,0 +1,75 @@
+import { describe, expect, it } from "vitest";
+import { realTickScheduler } from "../../../../../sidecar/peers/transport/tick-scheduler.ts";
+
+const nextEvent = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+describe("a turn of the event loop", () => {
+  it("ends after what runs in it, before the next event", async () => {
+    const seen: string[] = [];
+    realTickScheduler.afterTick(() => seen.push("after"));
+    realTickScheduler.atTickEnd(() => seen.push("end"));
+    seen.push("turn");
+    await nextEvent();
+    expect(seen).toEqual(["turn", "after", "end"]);
+  });
+
+  it("ends after the promises that its callbacks settle, and what those ask for", async () => {
+    const seen: string[] = [];
+    const { promise, resolve } = Promise.withResolvers<undefined>();
+    const application = promise.then(async () => {
+      await Promise.resolve();
+      seen.push("application");
+      realTickScheduler.afterTick(() => seen.push("what it asked for"));
+    });
+    realTickScheduler.atTickEnd(() => seen.push("end"));
+    realTickScheduler.afterTick(() => {
+      seen.push("answer");
+      resolve(undefined);
+    });
+    await application;
+    await nextEvent();
+    expect(seen).toEqual(["answer", "application", "what it asked for", "end"]);
+  });
+
+  it("lets timers and the network have their turn, however long work causes work", async () => {
+    let [fired, ticks, ended] = [false, 0, false];
+    setTimeout(() => {
+      fired = true;
+    }, 1);
+    realTickScheduler.atTickEnd(() => {
+      ended = true;
+    });
+    const tick = async (): Promise<void> => {
+      while (!fired && ticks < 1_000_000) {
+        ticks += 1;
+        await new Promise<void>((resolve) => {
+          realTickScheduler.afterTick(resolve);
+        });
+      }
+    };
+    await tick();
+    expect(fired).toBe(true);
+    expect(ended).toBe(true);
+  });
+
+  it("goes on after a callback that threw", async () => {
+    const seen: string[] = [];
+    const met = new Promise((resolve) => {
+      process.prependOnceListener("uncaughtException", resolve);
+    });
+    const others = process.listeners("uncaughtException").slice(1);
+    for (const other of others) process.off("uncaughtException", other);
+    try {
+      realTickScheduler.afterTick(() => {
+        throw new Error("a bug");
+      });
+      realTickScheduler.afterTick(() => seen.push("the next"));
+      realTickScheduler.atTickEnd(() => seen.push("end"));
+      expect(await met).toMatchObject({ message: "a bug" });
+      await nextEvent();
+    } finally {
+      for (const other of others) process.on("uncaughtException", other);
+    }
+    expect(seen).toEqual(["the next", "end"]);
+  });
+});
