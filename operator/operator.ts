@@ -14,7 +14,7 @@ import {
   controlAddressOf,
   type OperatorConfig,
 } from "./config.ts";
-import { Authority, ControlPlane } from "./control/index.ts";
+import { CertificateAuthority, ControlPlane } from "./control/index.ts";
 import {
   authoritySecret,
   DiscoveryAgents,
@@ -85,7 +85,7 @@ export class Operator {
   readonly #agents: DiscoveryAgents | undefined;
   readonly #healthServer: HealthServer;
   readonly #shutdown: Shutdown;
-  #control: { readonly plane: ControlPlane; readonly authority: Authority } | undefined;
+  #control: { readonly plane: ControlPlane; readonly authority: CertificateAuthority } | undefined;
   /** Why `#control` is still undefined. */
   #controlObstacle = "its listener is not open yet";
   #isLeading = false;
@@ -252,13 +252,13 @@ export class Operator {
     }
   }
 
-  async #authority(): Promise<Authority | undefined> {
+  async #authority(): Promise<CertificateAuthority | undefined> {
     const { wallClock, timers } = this.#surroundings;
     const { clusterId, namespace } = this.#config;
     const secrets = authoritySecret(this.#guarded, namespace);
     for (let attempt = 1; !this.#isEnding; attempt += 1) {
       try {
-        return await Authority.open({ secrets, wallClock }, { clusterId });
+        return await CertificateAuthority.open({ secrets, wallClock }, { clusterId });
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         // Only the leader may create it, and only while the API server is available.
@@ -276,12 +276,12 @@ export class Operator {
     return undefined;
   }
 
-  async #controlPlane(authority: Authority): Promise<ControlPlane> {
+  async #controlPlane(ca: CertificateAuthority): Promise<ControlPlane> {
     const { clock, wallClock, timers } = this.#surroundings;
     const { controlPort } = this.#config;
     return await ControlPlane.start(
       {
-        authority,
+        ca,
         reviews: tokenReviews(this.#client),
         clock,
         wallClock,
@@ -306,7 +306,7 @@ export class Operator {
     plane.lead();
     this.#agents?.lead();
     void plane
-      .tend()
+      .maintainCa()
       .catch((error: unknown) => {
         this.#logger.warn(
           { err: error },

@@ -50,7 +50,7 @@ function endOnSignals(agent: DiscoveryAgent, logger: RootLogger): void {
   const end = (signal: string): void => {
     if (ending) process.exit(exitCode.failed);
     ending = true;
-    void agent.end(signal).then(async (clean) => {
+    void agent.stop(signal).then(async (clean) => {
       await logger.flush();
       process.exit(clean ? 0 : exitCode.failed);
     });

@@ -72,7 +72,7 @@ async function start(
   logger: RootLogger,
   memory: MemoryAlarm,
 ): Promise<StartedSidecar> {
-  if (args.way === "file") {
+  if (args.source === "file") {
     return Sidecar.start(args.configFile, logger, memory);
   }
   // Imported lazily, so that a sidecar without an operator does not load the control client.
@@ -91,7 +91,7 @@ async function isExpected(error: unknown, args: Arguments): Promise<boolean> {
   const expected = [ApiError, ConfigError, NodeError, TransportError];
   if (expected.some((type) => error instanceof type)) return true;
   return (
-    args.way === "control" && error instanceof (await import("./control/index.ts")).ControlError
+    args.source === "control" && error instanceof (await import("./control/index.ts")).ControlError
   );
 }
 

@@ -18,12 +18,12 @@ import { errorMessage } from "../runtime/error-message.ts";
 const exitCode = { failed: 1, refused: 2 } as const;
 
 /** The interval for polling a sidecar that is not configured yet. */
-const lookAgainMs = 250;
+const pollIntervalMs = 250;
 
-const maxAnswerBytes = 64 * 1_024;
+const maxResponseBytes = 64 * 1_024;
 
 /** A response of the sidecar. `body` is the parsed JSON, or the text if it is not JSON. */
-interface Answer {
+interface ApiResponse {
   readonly status: number;
   readonly body: unknown;
 }
@@ -37,7 +37,7 @@ function call(
   socketPath: string,
   { path, body, headers }: { path: string; body?: object; headers?: Record<string, string> },
   signal: AbortSignal,
-): Promise<Answer> {
+): Promise<ApiResponse> {
   return new Promise((resolve, reject) => {
     const sent = request(
       {
@@ -47,16 +47,17 @@ function call(
         headers: { "content-type": "application/json", ...headers },
         signal,
       },
-      (answer) => {
+      (response) => {
         let text = "";
-        answer.setEncoding("utf8");
-        answer.on("data", (chunk: string) => {
+        response.setEncoding("utf8");
+        response.on("data", (chunk: string) => {
           text += chunk;
-          if (text.length > maxAnswerBytes) answer.destroy(new TestFailure("a very long answer"));
+          if (text.length > maxResponseBytes)
+            response.destroy(new TestFailure("a very long answer"));
         });
-        answer.once("error", reject);
-        answer.once("end", () => {
-          resolve({ status: answer.statusCode ?? 0, body: jsonOf(text) });
+        response.once("error", reject);
+        response.once("end", () => {
+          resolve({ status: response.statusCode ?? 0, body: parseJson(text) });
         });
       },
     );
@@ -65,7 +66,7 @@ function call(
   });
 }
 
-function jsonOf(text: string): unknown {
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
@@ -101,7 +102,7 @@ async function untilConfigured(socket: string, name: string, signal: AbortSignal
   for (const path of paths) {
     while (!(await isThere(path))) {
       if (signal.aborted) throw new TestFailure(`the operator did not configure it: ${last}`);
-      await sleep(lookAgainMs);
+      await sleep(pollIntervalMs);
     }
   }
 }
@@ -116,9 +117,11 @@ async function work(socket: string, name: string, signal: AbortSignal): Promise<
     if (typeof lease !== "string") continue;
     const text = String(field(body, "items", 0, "request", "text")).toUpperCase();
     const done = { path: `/v1/leases/${lease}/complete`, body: { text } };
-    const answer = await call(socket, done, signal);
-    if (answer.status === 200) return;
-    throw new TestFailure(`complete: ${answer.status.toString()} ${JSON.stringify(answer.body)}`);
+    const response = await call(socket, done, signal);
+    if (response.status === 200) return;
+    throw new TestFailure(
+      `complete: ${response.status.toString()} ${JSON.stringify(response.body)}`,
+    );
   }
 }
 
@@ -147,7 +150,7 @@ async function test(socket: string, name: string, signal: AbortSignal): Promise<
   throw new TestFailure(`the outcome is ${JSON.stringify(outcome)}, not "${expected}"`);
 }
 
-function end(code: number, message: string): never {
+function exit(code: number, message: string): never {
   process.stderr.write(`spillway-self-test: ${message}\n`);
   process.exit(code);
 }
@@ -160,10 +163,10 @@ const { values } = parseArgs({
   },
 });
 const timeout = parseDuration(values.timeout);
-if (!timeout.ok) end(exitCode.refused, `--timeout: ${timeout.error.message}`);
-if (!/^[-a-z0-9]{1,63}$/.test(values.name)) end(exitCode.refused, "--name is the Demand's name");
+if (!timeout.ok) exit(exitCode.refused, `--timeout: ${timeout.error.message}`);
+if (!/^[-a-z0-9]{1,63}$/.test(values.name)) exit(exitCode.refused, "--name is the Demand's name");
 if (!values.socket.startsWith("/")) {
-  end(
+  exit(
     exitCode.refused,
     `--socket is "${values.socket}", which is not a path: the pod has no sidecar. To find out why: spillway check`,
   );
@@ -172,7 +175,7 @@ try {
   const signal = AbortSignal.timeout(timeout.valueMs);
   process.stdout.write(`${await test(values.socket, values.name, signal)}\n`);
 } catch (error) {
-  const late = error instanceof Error && error.name === "TimeoutError";
+  const timedOut = error instanceof Error && error.name === "TimeoutError";
   const message = errorMessage(error);
-  end(exitCode.failed, late ? `nothing came back within ${values.timeout}` : message);
+  exit(exitCode.failed, timedOut ? `nothing came back within ${values.timeout}` : message);
 }

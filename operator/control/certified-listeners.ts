@@ -1,6 +1,6 @@
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { IssuedCertificate } from "../../runtime/certificate.ts";
-import type { Authority } from "./authority.ts";
+import type { CertificateAuthority } from "./certificate-authority.ts";
 
 /** A TLS listener whose certificate is issued by the CA. */
 export interface CertifiedListener {
@@ -11,7 +11,7 @@ export interface CertifiedListener {
 }
 
 export interface CertifiedListenersComponents {
-  readonly authority: Authority;
+  readonly ca: CertificateAuthority;
   /** Monotonic. */
   readonly clock: Clock;
 }
@@ -28,7 +28,7 @@ export class CertifiedListeners {
 
   constructor(components: CertifiedListenersComponents) {
     this.#components = components;
-    this.#signerPem = components.authority.signerPem;
+    this.#signerPem = components.ca.signerPem;
     this.#renewedAtMs = components.clock.nowMs();
   }
 
@@ -43,8 +43,8 @@ export class CertifiedListeners {
    * @returns whether the signing CA has changed.
    */
   async renew(): Promise<boolean> {
-    const { authority, clock } = this.#components;
-    const { signerPem } = authority;
+    const { ca, clock } = this.#components;
+    const { signerPem } = ca;
     const signerChanged = signerPem !== this.#signerPem;
     if (!signerChanged && clock.nowMs() - this.#renewedAtMs < renewAfterMs) return false;
     for (const listener of this.#listeners) await this.#issue(listener);
@@ -54,7 +54,7 @@ export class CertifiedListeners {
   }
 
   async #issue(listener: CertifiedListener): Promise<void> {
-    const { authority } = this.#components;
-    listener.updateCertificate(await authority.issueServer(listener.dnsNames));
+    const { ca } = this.#components;
+    listener.updateCertificate(await ca.issueServer(listener.dnsNames));
   }
 }

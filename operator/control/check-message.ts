@@ -30,7 +30,7 @@ const maxResources = 3 * controlLimits.maxResourcesPerKind;
 const maxDescriptorSets = 2 * controlLimits.maxResourcesPerKind;
 const maxNodes = 1_000;
 const maxAddresses = 4;
-const maxSentenceLength = 1_024;
+const maxMessageLength = 1_024;
 const maxNumber = 2n ** 62n;
 /** Integers up to this are exact in JavaScript and in every JSON parser. */
 const maxExact = Number.MAX_SAFE_INTEGER;
@@ -51,7 +51,7 @@ export function checkHello(hello: Hello): Problem {
     versionProblem("config_version", hello.configVersion) ??
     versionProblem("peers_version", hello.peersVersion) ??
     tooMany("descriptor_sets", hello.descriptorSets, maxDescriptorSets) ??
-    first(hello.descriptorSets, (hash) =>
+    firstProblem(hello.descriptorSets, (hash) =>
       hashPattern.test(hash) ? undefined : "descriptor_sets holds what is no SHA-256 in hex",
     ) ??
     addressProblem("peer_address", hello.peerAddress)
@@ -62,11 +62,11 @@ export function checkAcknowledgement({ configVersion, resources }: Acknowledgeme
   return (
     versionProblem("config_version", configVersion) ??
     tooMany("resources", resources, maxResources) ??
-    first(
+    firstProblem(
       resources,
       ({ resource, message }) =>
         resourceProblem("resources", resource) ??
-        tooLong("resources.message", message, maxSentenceLength),
+        tooLong("resources.message", message, maxMessageLength),
     )
   );
 }
@@ -77,27 +77,27 @@ export function checkReport(report: Report): Problem {
     tooMany("demands", demands, controlLimits.maxResourcesPerKind) ??
     tooMany("capabilities", capabilities, controlLimits.maxResourcesPerKind) ??
     tooMany("tiers", tiers, controlLimits.maxResourcesPerKind) ??
-    first(
+    firstProblem(
       demands,
       (it) =>
         resourceProblem("demands", it.resource) ??
         tooMany("demands.connected_providers", it.connectedProviders, maxNodes) ??
         tooMany("demands.taken_over", it.takenOver, controlLimits.maxTakenOver) ??
-        first(it.takenOver, (id) => tooLong("demands.taken_over", id, 80)),
+        firstProblem(it.takenOver, (id) => tooLong("demands.taken_over", id, 80)),
     ) ??
-    first(
+    firstProblem(
       capabilities,
       (it) =>
         resourceProblem("capabilities", it.resource) ??
         tooMany("capabilities.joined_nodes", it.joinedNodes, maxNodes) ??
-        tooLong("capabilities.not_delivering", it.notDelivering, maxSentenceLength),
+        tooLong("capabilities.not_delivering", it.notDelivering, maxMessageLength),
     ) ??
-    first(tiers, (it) => resourceProblem("tiers", it.resource)) ??
+    firstProblem(tiers, (it) => resourceProblem("tiers", it.resource)) ??
     nodesProblem([
       ...demands.flatMap((it) => it.connectedProviders),
       ...capabilities.flatMap((it) => it.joinedNodes),
     ]) ??
-    tooLong("multicast.message", report.multicast?.message ?? "", maxSentenceLength) ??
+    tooLong("multicast.message", report.multicast?.message ?? "", maxMessageLength) ??
     tooMany("lost_nodes", report.lostNodes, controlLimits.maxLostNodes) ??
     tooMany("missing_nodes", report.missingNodes, controlLimits.maxLostNodes) ??
     nodesProblem([
@@ -113,40 +113,40 @@ export function checkReport(report: Report): Problem {
  * Clamps every number and duration of a report to its allowed range, in place.
  * @returns the first value that was out of range.
  */
-export function boundNumbers(report: Report): Problem {
-  return boundFields(reflect(ReportSchema, report), "");
+export function clampNumbers(report: Report): Problem {
+  return clampFields(reflect(ReportSchema, report), "");
 }
 
-function boundFields(message: ReflectMessage, path: string): Problem {
+function clampFields(message: ReflectMessage, path: string): Problem {
   const problems = message.fields.map((field): Problem => {
     if (!message.isSet(field)) return undefined;
     const name = `${path}${field.name}`;
-    if (field.fieldKind === "message") return boundFields(message.get(field), `${name}.`);
-    if (field.fieldKind === "scalar") return boundNumber(message, field, name);
+    if (field.fieldKind === "message") return clampFields(message.get(field), `${name}.`);
+    if (field.fieldKind === "scalar") return clampNumber(message, field, name);
     if (field.fieldKind !== "list" || field.listKind !== "message") return undefined;
     const parts = [...message.get(field)].filter((it) => isReflectMessage(it));
-    return parts.map((it) => boundFields(it, `${name}.`)).find(isFound);
+    return parts.map((it) => clampFields(it, `${name}.`)).find(isFound);
   });
   return problems.find(isFound);
 }
 
-function boundNumber(message: ReflectMessage, field: DescField, name: string): Problem {
+function clampNumber(message: ReflectMessage, field: DescField, name: string): Problem {
   const value: unknown = message.get(field);
   if (typeof value !== "bigint" && typeof value !== "number") return undefined;
-  const most = mostOf(field, typeof value === "bigint");
-  if (value >= 0 && value <= most) return undefined;
-  const nearest = value < 0 ? 0 : most;
+  const max = maxValueOf(field, typeof value === "bigint");
+  if (value >= 0 && value <= max) return undefined;
+  const nearest = value < 0 ? 0 : max;
   message.set(field, typeof value === "bigint" ? BigInt(nearest) : nearest);
-  return `${name} ${value.toString()} is outside 0 … ${most.toString()}`;
+  return `${name} ${value.toString()} is outside 0 … ${max.toString()}`;
 }
 
 /** @param is64Bit Whether the field has 64 bits, as lifetime counters, byte counts and dates do. */
-function mostOf({ name, parent }: DescField, isLong: boolean): number {
+function maxValueOf({ name, parent }: DescField, is64Bit: boolean): number {
   if (parent.typeName === DurationSchema.typeName) {
     return name === "seconds" ? maxAgeSeconds : 999_999_999;
   }
   if (name === "unsaved_items") return maxCount;
-  return isLong && parent.typeName !== ItemCountsSchema.typeName ? maxExact : maxCount;
+  return is64Bit && parent.typeName !== ItemCountsSchema.typeName ? maxExact : maxCount;
 }
 
 function isFound(problem: Problem): boolean {
@@ -156,7 +156,7 @@ function isFound(problem: Problem): boolean {
 export function checkQuiesceConfirmation({ capabilities }: QuiesceConfirmation): Problem {
   return (
     tooMany("capabilities", capabilities, controlLimits.maxResourcesPerKind) ??
-    first(capabilities, ({ uid }) => tooLong("capabilities.uid", uid, 63))
+    firstProblem(capabilities, ({ uid }) => tooLong("capabilities.uid", uid, 63))
   );
 }
 
@@ -183,7 +183,9 @@ function addressProblem(field: string, address: PeerAddress | undefined): Proble
   if (addresses.length === 0) return `${field}.addresses is empty, must be 1 … 4`;
   return (
     tooMany(`${field}.addresses`, addresses, maxAddresses) ??
-    first(addresses, (it) => (isAddress(it) ? undefined : `${field}.addresses holds no IP address`))
+    firstProblem(addresses, (it) =>
+      isAddress(it) ? undefined : `${field}.addresses holds no IP address`,
+    )
   );
 }
 
@@ -201,10 +203,10 @@ function resourceProblem(field: string, resource: ResourceVersion | undefined): 
 
 /** @param nodeIds The ids of all lists together, because each distinct id takes memory. */
 function nodesProblem(nodeIds: readonly string[]): Problem {
-  const different = [...new Set(nodeIds)];
+  const distinct = [...new Set(nodeIds)];
   return (
-    tooMany("connected_providers and joined_nodes", different, controlLimits.maxPeers) ??
-    first(different, (it) =>
+    tooMany("connected_providers and joined_nodes", distinct, controlLimits.maxPeers) ??
+    firstProblem(distinct, (it) =>
       nodePattern.test(it)
         ? undefined
         : "connected_providers or joined_nodes holds something that is not a node id",
@@ -212,17 +214,17 @@ function nodesProblem(nodeIds: readonly string[]): Problem {
   );
 }
 
-function tooMany(field: string, list: readonly unknown[], bound: number): Problem {
-  if (list.length <= bound) return undefined;
-  return `${field} has ${list.length.toString()} entries, allowed are ${bound.toString()}`;
+function tooMany(field: string, list: readonly unknown[], limit: number): Problem {
+  if (list.length <= limit) return undefined;
+  return `${field} has ${list.length.toString()} entries, allowed are ${limit.toString()}`;
 }
 
-function tooLong(field: string, text: string, bound: number): Problem {
-  if (text.length <= bound) return undefined;
-  return `${field} has ${text.length.toString()} characters, allowed are ${bound.toString()}`;
+function tooLong(field: string, text: string, limit: number): Problem {
+  if (text.length <= limit) return undefined;
+  return `${field} has ${text.length.toString()} characters, allowed are ${limit.toString()}`;
 }
 
-function first<T>(list: readonly T[], check: (it: T) => Problem): Problem {
+function firstProblem<T>(list: readonly T[], check: (it: T) => Problem): Problem {
   for (const it of list) {
     const problem = check(it);
     if (problem !== undefined) return problem;

@@ -23,7 +23,7 @@ export function resourcePart(resource: Resource): Part<ConfigPart> {
  * The entry for a resource whose current settings cannot be sent. The sidecar retains the version
  * that it has.
  */
-export function keptPart(uid: string, rest = ""): Part<ConfigPart> {
-  const digest = digestOf(Buffer.from(`kept ${uid} ${rest}`));
+export function retainedPart(uid: string, digestSuffix = ""): Part<ConfigPart> {
+  const digest = digestOf(Buffer.from(`kept ${uid} ${digestSuffix}`));
   return { key: uid, digest, value: { type: "kept", uid } };
 }

@@ -17,22 +17,22 @@ export interface ControlConnectionsComponents {
  * each stream, so a connection without a stream is either still opening or unused.
  */
 export class ControlConnections {
-  readonly #open: ConnectionAdmission;
+  readonly #admission: ConnectionAdmission;
   /** The remote addresses of connections that have completed their handshake. */
-  readonly #ends = new Map<Http2Session, RemoteEnd>();
+  readonly #remotes = new Map<Http2Session, RemoteEnd>();
   /** Connections by pod uid, oldest first. */
-  readonly #ofPods = new Map<string, readonly Http2Session[]>();
+  readonly #byPod = new Map<string, readonly Http2Session[]>();
 
   /** @param server Must already have its handlers, and must not be listening yet. */
   constructor(
     server: Http2SecureServer | Http2Server,
     { timers, log }: ControlConnectionsComponents,
   ) {
-    this.#open = guardListener(server, {
-      max: controlLimits.maxWithoutStream,
+    this.#admission = guardListener(server, {
+      max: controlLimits.maxConnectionsWithoutStream,
       isPublic: true,
       isHttp2: true,
-      wait: { maxMs: controlLimits.withoutStreamMs, timers },
+      wait: { maxMs: controlLimits.withoutStreamTimeoutMs, timers },
       onEvict: (why, { remoteAddress: address }) => {
         log.debug(
           { why, address },
@@ -42,8 +42,8 @@ export class ControlConnections {
     });
     server.on("session", (connection: Http2Session) => {
       const { remoteAddress, remotePort } = connection.socket;
-      this.#ends.set(connection, { remoteAddress, remotePort });
-      connection.on("close", () => this.#ends.delete(connection));
+      this.#remotes.set(connection, { remoteAddress, remotePort });
+      connection.on("close", () => this.#remotes.delete(connection));
       connection.on("error", (err) => {
         log.debug({ err }, "a connection of a sidecar failed");
       });
@@ -52,52 +52,52 @@ export class ControlConnections {
 
   /** The remote address, or "" if the connection is closed. */
   addressOf(connection: Http2Session | undefined): string {
-    return this.#endOf(connection).remoteAddress ?? "";
+    return this.#remoteOf(connection).remoteAddress ?? "";
   }
 
   /** Records that a request has arrived and is being authenticated. */
-  asked(connection: Http2Session | undefined): void {
-    this.#open.markUsed(this.#endOf(connection));
+  requestReceived(connection: Http2Session | undefined): void {
+    this.#admission.markUsed(this.#remoteOf(connection));
   }
 
   /**
    * Records that a pod's token was accepted on this connection. If the pod has too many
    * connections, the oldest are destroyed, because each can hold incomplete messages in memory.
    */
-  proven(connection: Http2Session | undefined, podUid: string): void {
-    const before = this.#ofPods.get(podUid) ?? [];
+  authenticated(connection: Http2Session | undefined, podUid: string): void {
+    const before = this.#byPod.get(podUid) ?? [];
     if (connection === undefined || connection.destroyed || before.includes(connection)) return;
     const all = [...before, connection];
-    this.#ofPods.set(podUid, all);
+    this.#byPod.set(podUid, all);
     connection.once("close", () => {
-      const left = (this.#ofPods.get(podUid) ?? []).filter((it) => it !== connection);
-      if (left.length === 0) this.#ofPods.delete(podUid);
-      else this.#ofPods.set(podUid, left);
+      const remaining = (this.#byPod.get(podUid) ?? []).filter((it) => it !== connection);
+      if (remaining.length === 0) this.#byPod.delete(podUid);
+      else this.#byPod.set(podUid, remaining);
     });
-    for (const old of all.slice(0, -controlLimits.maxConnectionsOfPod)) old.destroy();
+    for (const old of all.slice(0, -controlLimits.maxConnectionsPerPod)) old.destroy();
   }
 
   /** Records that the stream of an authenticated pod has started. */
   attached(connection: Http2Session | undefined): void {
-    this.#open.exempt(this.#endOf(connection));
+    this.#admission.exempt(this.#remoteOf(connection));
   }
 
   /** Records that the stream has ended. Idempotent. */
   detached(connection: Http2Session | undefined): void {
-    this.#open.release(this.#endOf(connection));
+    this.#admission.release(this.#remoteOf(connection));
   }
 
   /** Closes each connection gracefully, after its streams have ended. */
   close(): void {
-    for (const connection of this.#ends.keys()) connection.close();
+    for (const connection of this.#remotes.keys()) connection.close();
   }
 
   /** Destroys all connections immediately. */
-  cut(): void {
-    this.#open.destroyAll();
+  destroy(): void {
+    this.#admission.destroyAll();
   }
 
-  #endOf(connection: Http2Session | undefined): RemoteEnd {
-    return (connection && this.#ends.get(connection)) ?? {};
+  #remoteOf(connection: Http2Session | undefined): RemoteEnd {
+    return (connection && this.#remotes.get(connection)) ?? {};
   }
 }

@@ -58,20 +58,20 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { EndedNodesSchema, type Refusal } from "../../proto/gen/spillway/control/v1/control_pb.ts";
-import { CertificateDesk } from "./certificate-desk.ts";
+import { CertificateIssuer } from "./certificate-issuer.ts";
 import { checkHello } from "./check-message.ts";
 import { controlLimits } from "./control-limits.ts";
 import { type GenerationLag, generationLag } from "./generation-lag.ts";
 import type { HubEffect, HubInput, StreamId } from "./hub-messages.ts";
 import { type HubOptions, type ResolvedHubOptions, resolveHubOptions } from "./hub-options.ts";
 import { notLeader, stopping } from "./lead-refusals.ts";
-import { invalid } from "./message-refusals.ts";
+import { invalidMessage } from "./message-refusals.ts";
 import {
   otherPod,
   podDeleted,
   podUnknown,
   replaced,
-  silent,
+  idleTimeout,
   tokenExpired,
   tooManyAttaches,
   tooManyStreams,
@@ -80,17 +80,17 @@ import { PeerDirectory } from "./peer-directory.ts";
 import type { NamespaceTrust, PodAssignment } from "./pod-assignment.ts";
 import { isIdentityOf } from "./pod-identity.ts";
 import { PodRecord } from "./pod-record.ts";
-import { QuiesceDesk } from "./quiesce-desk.ts";
-import { nextAnswer, welcome } from "./session-answer.ts";
-import { SessionBook } from "./session-book.ts";
-import { SessionIntake } from "./session-intake.ts";
-import { type Answer, Session } from "./session.ts";
+import { QuiesceTracker } from "./quiesce-tracker.ts";
+import { nextResponse, welcome } from "./next-response.ts";
+import { AttachmentRegistry } from "./attachment-registry.ts";
+import { RequestHandler } from "./request-handler.ts";
+import { type ResponseKind, Attachment } from "./attachment.ts";
 import type { SidecarState } from "./sidecar-state.ts";
 
 type Input<T extends HubInput["type"]> = Extract<HubInput, { type: T }>;
 
 /** This operator's role. It is `following` until the first election result. */
-type Lead =
+type Role =
   | { readonly type: "leading" }
   | { readonly type: "following"; readonly leaderAddress: string | undefined }
   | { readonly type: "stopping" };
@@ -98,14 +98,14 @@ type Lead =
 export class ControlHub {
   readonly #options: ResolvedHubOptions;
   readonly #pods = new Map<string, PodRecord>();
-  readonly #book: SessionBook;
-  readonly #desk: CertificateDesk;
-  readonly #intake: SessionIntake;
-  readonly #orders: QuiesceDesk;
+  readonly #registry: AttachmentRegistry;
+  readonly #issuer: CertificateIssuer;
+  readonly #requests: RequestHandler;
+  readonly #quiesceOrders: QuiesceTracker;
   readonly #directory = new PeerDirectory();
   /** Cached trust, for the namespaces that have pods. */
   readonly #trust = new Map<string, NamespaceTrust>();
-  #lead: Lead = { type: "following", leaderAddress: undefined };
+  #role: Role = { type: "following", leaderAddress: undefined };
   /** When the batched peer changes are published. Infinity if there are none. */
   #refreshAtMs = Infinity;
   /** When the settling period of a new leader ends. Infinity if none is running. */
@@ -114,24 +114,24 @@ export class ControlHub {
   /** @throws {ControlError} `OPTION_INVALID`. */
   constructor(options: HubOptions) {
     this.#options = resolveHubOptions(options);
-    this.#book = new SessionBook((session, nowMs) => {
-      this.#gone(session, nowMs);
+    this.#registry = new AttachmentRegistry((attachment, nowMs) => {
+      this.#onDetached(attachment, nowMs);
     });
-    this.#desk = new CertificateDesk(this.#book);
-    this.#orders = new QuiesceDesk(this.#book, this.#options.firstSequence);
-    this.#intake = new SessionIntake({
-      book: this.#book,
-      desk: this.#desk,
+    this.#issuer = new CertificateIssuer(this.#registry);
+    this.#quiesceOrders = new QuiesceTracker(this.#registry, this.#options.firstSequence);
+    this.#requests = new RequestHandler({
+      registry: this.#registry,
+      issuer: this.#issuer,
       recordOf: (podUid) => this.#pods.get(podUid),
-      onSaid: (record, nowMs) => {
-        this.#said(record, nowMs);
+      onRecordUpdated: (record, nowMs) => {
+        this.#onRecordUpdated(record, nowMs);
       },
     });
   }
 
   /** The number of attached streams. */
   get streamCount(): number {
-    return this.#book.size;
+    return this.#registry.size;
   }
 
   /** The state of a pod's sidecar, or undefined if the pod is not assigned. */
@@ -155,25 +155,25 @@ export class ControlHub {
   }
 
   /** The refusal that every new stream would get now, or undefined if streams are accepted. */
-  refusesAll(): Refusal | undefined {
-    if (this.#lead.type === "stopping") return stopping(this.#book.size);
-    return this.#lead.type === "following" ? notLeader(this.#lead.leaderAddress) : undefined;
+  refusalForAll(): Refusal | undefined {
+    if (this.#role.type === "stopping") return stopping(this.#registry.size);
+    return this.#role.type === "following" ? notLeader(this.#role.leaderAddress) : undefined;
   }
 
   handle(input: HubInput, nowMs: number): HubEffect[] {
     this.#dispatch(input, nowMs);
-    return this.#book.takeEffects();
+    return this.#registry.takeEffects();
   }
 
   /**
    * Builds the next message of a stream and counts it as sent. Call it whenever the stream can
    * accept a message, until it returns undefined.
    */
-  take(stream: StreamId, nowMs: number): Answer | undefined {
-    const session = this.#book.get(stream);
-    if (session === undefined) return undefined;
-    const { podUid } = session.identity;
-    return nextAnswer(session, {
+  take(stream: StreamId, nowMs: number): ResponseKind | undefined {
+    const attachment = this.#registry.get(stream);
+    if (attachment === undefined) return undefined;
+    const { podUid } = attachment.identity;
+    return nextResponse(attachment, {
       record: this.#pods.get(podUid),
       peers: this.#directory.peersOf(podUid),
       isSettled: this.#settledAtMs === Infinity,
@@ -186,8 +186,8 @@ export class ControlHub {
     return Math.min(
       this.#refreshAtMs,
       this.#settledAtMs,
-      this.#orders.nextDeadlineMs(),
-      this.#book.nextDeadlineMs(),
+      this.#quiesceOrders.nextDeadlineMs(),
+      this.#registry.nextDeadlineMs(),
     );
   }
 
@@ -199,11 +199,11 @@ export class ControlHub {
     if (this.#refreshAtMs <= nowMs) this.#refreshPeers();
     if (this.#settledAtMs <= nowMs) {
       this.#settledAtMs = Infinity;
-      for (const session of this.#book.all()) this.#book.wake(session);
+      for (const attachment of this.#registry.all()) this.#registry.wake(attachment);
     }
-    this.#orders.expire(nowMs);
-    for (const session of this.#book.due(nowMs)) this.#due(session, nowMs);
-    return this.#book.takeEffects();
+    this.#quiesceOrders.expire(nowMs);
+    for (const attachment of this.#registry.due(nowMs)) this.#onDeadline(attachment, nowMs);
+    return this.#registry.takeEffects();
   }
 
   #dispatch(input: HubInput, nowMs: number): void {
@@ -211,98 +211,106 @@ export class ControlHub {
       case "attached":
         return this.#attached(input, nowMs);
       case "message":
-        return this.#intake.take(input.stream, input.request, nowMs);
+        return this.#requests.handle(input.stream, input.request, nowMs);
       case "detached":
-        return this.#book.forget(this.#book.get(input.stream), nowMs);
+        return this.#registry.remove(this.#registry.get(input.stream), nowMs);
       case "authenticated":
-        return this.#intake.authenticated(input, nowMs);
+        return this.#requests.authenticated(input, nowMs);
       case "notAuthenticated":
-        return this.#intake.notAuthenticated(input, nowMs);
+        return this.#requests.notAuthenticated(input, nowMs);
       case "issued":
-        return this.#desk.issued(input, nowMs);
+        return this.#issuer.issued(input, nowMs);
       case "assigned":
         return this.#assigned(input.assignment, nowMs);
       case "released":
         return this.#released(input.podUid, nowMs);
       case "quiesce":
-        return this.#orders.order(this.#pods.get(input.podUid), input, nowMs);
+        return this.#quiesceOrders.order(this.#pods.get(input.podUid), input, nowMs);
       case "nodesEnded":
         return this.#nodesEnded(input, nowMs);
       case "trustChanged":
         return this.#trustChanged();
       case "signerChanged":
-        return this.#desk.wantAll(nowMs);
+        return this.#issuer.requestRenewalFromAll(nowMs);
       default:
-        return this.#leadChanged(input, nowMs);
+        return this.#roleChanged(input, nowMs);
     }
   }
 
   #attached(input: Input<"attached">, nowMs: number): void {
     const { stream, identity, hello, expiresInMs } = input;
-    const refused = this.#refuses(input, nowMs);
+    const refused = this.#refusalFor(input, nowMs);
     if (refused !== undefined) {
-      this.#book.push({ type: "end", stream, refusal: refused });
+      this.#registry.push({ type: "end", stream, refusal: refused });
       return;
     }
-    this.#book.end(this.#book.ofPod(identity.podUid), replaced(), nowMs);
-    const silentMs = this.#silentMs();
-    const session = new Session({ stream, identity, hello, nowMs, expiresInMs, silentMs });
-    session.push(welcome(session, this.#options, expiresInMs));
+    this.#registry.end(this.#registry.ofPod(identity.podUid), replaced(), nowMs);
+    const idleTimeoutMs = this.#idleTimeoutMs();
+    const attachment = new Attachment({
+      stream,
+      identity,
+      hello,
+      nowMs,
+      expiresInMs,
+      idleTimeoutMs,
+    });
+    attachment.push(welcome(attachment, this.#options, expiresInMs));
     const record = this.#pods.get(identity.podUid);
-    if (record !== undefined) this.#known(session, record, nowMs);
-    this.#book.add(session);
-    this.#book.wake(session);
+    if (record !== undefined) this.#link(attachment, record, nowMs);
+    this.#registry.add(attachment);
+    this.#registry.wake(attachment);
   }
 
-  #refuses({ identity, hello }: Input<"attached">, nowMs: number): Refusal | undefined {
-    const refusesAll = this.refusesAll();
-    if (refusesAll !== undefined) return refusesAll;
+  #refusalFor({ identity, hello }: Input<"attached">, nowMs: number): Refusal | undefined {
+    const refusalForAll = this.refusalForAll();
+    if (refusalForAll !== undefined) return refusalForAll;
     const problem = checkHello(hello);
-    if (problem !== undefined) return invalid("hello", problem);
+    if (problem !== undefined) return invalidMessage("hello", problem);
     const record = this.#pods.get(identity.podUid);
     const pod = record?.assignment.pod;
     if (pod !== undefined && !isIdentityOf(identity, pod)) return otherPod();
-    const turn = record?.attaches.take(nowMs);
-    if (turn?.ok === false) return tooManyAttaches(turn.retryAfterMs);
+    const permit = record?.attaches.take(nowMs);
+    if (permit?.ok === false) return tooManyAttaches(permit.retryAfterMs);
     const { maxStreams } = this.#options;
-    const isNew = this.#book.ofPod(identity.podUid) === undefined;
-    return isNew && this.#book.size >= maxStreams ? tooManyStreams(maxStreams) : undefined;
+    const isNew = this.#registry.ofPod(identity.podUid) === undefined;
+    return isNew && this.#registry.size >= maxStreams ? tooManyStreams(maxStreams) : undefined;
   }
 
   /**
    * Joins a stream with its pod's record, whichever came first, and processes what the sidecar has
    * sent so far.
    */
-  #known(session: Session, record: PodRecord, nowMs: number): void {
-    session.assignmentDueAtMs = Infinity;
+  #link(attachment: Attachment, record: PodRecord, nowMs: number): void {
+    attachment.assignmentDueAtMs = Infinity;
     this.#setRoutes(record);
-    record.attached(session, nowMs);
-    record.listen(session, nowMs);
-    this.#said(record, nowMs);
-    this.#desk.issue(session, record, nowMs);
+    record.attached(attachment, nowMs);
+    record.updateFrom(attachment, nowMs);
+    this.#onRecordUpdated(record, nowMs);
+    this.#issuer.issue(attachment, record, nowMs);
   }
 
   #assigned(assignment: PodAssignment, nowMs: number): void {
     const { pod } = assignment;
     const trust = this.#trustOf(pod.namespace);
-    const known = this.#pods.get(pod.uid);
-    const rolesBefore = known?.assignment.pod.roles;
-    const record = known ?? new PodRecord(assignment, trust, nowMs);
-    known?.assign(assignment, trust);
+    const existing = this.#pods.get(pod.uid);
+    const rolesBefore = existing?.assignment.pod.roles;
+    const record = existing ?? new PodRecord(assignment, trust, nowMs);
+    existing?.assign(assignment, trust);
     this.#pods.set(pod.uid, record);
-    this.#hostChanged(record, nowMs);
-    const session = this.#book.ofPod(pod.uid);
-    if (session === undefined) return;
-    if (!isIdentityOf(session.identity, pod)) return this.#book.end(session, otherPod(), nowMs);
-    if (known === undefined) this.#known(session, record, nowMs);
+    this.#updateDirectory(record, nowMs);
+    const attachment = this.#registry.ofPod(pod.uid);
+    if (attachment === undefined) return;
+    if (!isIdentityOf(attachment.identity, pod))
+      return this.#registry.end(attachment, otherPod(), nowMs);
+    if (existing === undefined) this.#link(attachment, record, nowMs);
     else {
       this.#setRoutes(record);
-      record.listen(session, nowMs);
+      record.updateFrom(attachment, nowMs);
     }
     if (rolesBefore !== undefined && rolesBefore.join(" ") !== pod.roles.join(" ")) {
-      this.#desk.want(session, nowMs);
+      this.#issuer.requestRenewal(attachment, nowMs);
     }
-    this.#book.wake(session);
+    this.#registry.wake(attachment);
   }
 
   /** Called only for attached pods: thousands of others may have hundreds of routes each. */
@@ -312,30 +320,30 @@ export class ControlHub {
   }
 
   #released(podUid: string, nowMs: number): void {
-    this.#orders.forget(this.#pods.get(podUid));
+    this.#quiesceOrders.forget(this.#pods.get(podUid));
     this.#pods.delete(podUid);
     this.#directory.delete(podUid);
     this.#peersChanged(nowMs);
-    this.#book.end(this.#book.ofPod(podUid), podDeleted(), nowMs);
+    this.#registry.end(this.#registry.ofPod(podUid), podDeleted(), nowMs);
   }
 
   #nodesEnded({ podUid, nodeIds, terminated }: Input<"nodesEnded">, nowMs: number): void {
-    const session = this.#book.ofPod(podUid);
-    if (session === undefined) return;
+    const attachment = this.#registry.ofPod(podUid);
+    if (attachment === undefined) return;
     const value = create(EndedNodesSchema, {
       nodeIds: [...nodeIds],
       terminatedNodeIds: [...terminated],
     });
-    this.#book.answer(session, { case: "endedNodes", value }, nowMs);
+    this.#registry.respond(attachment, { case: "endedNodes", value }, nowMs);
   }
 
   #trustChanged(): void {
     this.#trust.clear();
     for (const record of this.#pods.values()) {
       const { uid, namespace } = record.assignment.pod;
-      const session = this.#book.ofPod(uid);
+      const attachment = this.#registry.ofPod(uid);
       const changed = record.trust(this.#trustOf(namespace));
-      if (changed && session !== undefined) this.#book.wake(session);
+      if (changed && attachment !== undefined) this.#registry.wake(attachment);
     }
   }
 
@@ -345,70 +353,71 @@ export class ControlHub {
     return trust;
   }
 
-  #leadChanged(input: Input<"leading" | "following" | "stopping">, nowMs: number): void {
-    const wasLeading = this.#lead.type === "leading";
-    this.#lead = input;
-    const refused = this.refusesAll();
+  #roleChanged(input: Input<"leading" | "following" | "stopping">, nowMs: number): void {
+    const wasLeading = this.#role.type === "leading";
+    this.#role = input;
+    const refused = this.refusalForAll();
     if (refused === undefined) {
       if (!wasLeading) this.#settledAtMs = nowMs + this.#options.settlePeersMs;
       return;
     }
-    for (const session of this.#book.all()) this.#book.end(session, refused, nowMs);
+    for (const attachment of this.#registry.all()) this.#registry.end(attachment, refused, nowMs);
   }
 
-  #due(session: Session, nowMs: number): void {
-    if (session.tokenEndsAtMs <= nowMs) this.#book.end(session, tokenExpired(), nowMs);
-    else if (session.silentAtMs <= nowMs) {
-      this.#book.end(session, silent(this.#silentMs()), nowMs);
-    } else if (session.assignmentDueAtMs <= nowMs) this.#book.end(session, podUnknown(), nowMs);
+  #onDeadline(attachment: Attachment, nowMs: number): void {
+    if (attachment.tokenExpiresAtMs <= nowMs) this.#registry.end(attachment, tokenExpired(), nowMs);
+    else if (attachment.idleDeadlineMs <= nowMs) {
+      this.#registry.end(attachment, idleTimeout(this.#idleTimeoutMs()), nowMs);
+    } else if (attachment.assignmentDueAtMs <= nowMs)
+      this.#registry.end(attachment, podUnknown(), nowMs);
     else {
-      this.#desk.want(session, nowMs);
-      this.#book.bound(session);
+      this.#issuer.requestRenewal(attachment, nowMs);
+      this.#registry.trackDeadline(attachment);
     }
   }
 
-  #gone({ identity }: Session, nowMs: number): void {
+  #onDetached({ identity }: Attachment, nowMs: number): void {
     const record = this.#pods.get(identity.podUid);
     if (record === undefined) return;
     record.detached(nowMs);
-    this.#book.push({ type: "changed", podUid: identity.podUid });
+    this.#registry.push({ type: "changed", podUid: identity.podUid });
   }
 
-  #said(record: PodRecord, nowMs: number): void {
-    this.#hostChanged(record, nowMs);
-    this.#book.push({ type: "changed", podUid: record.assignment.pod.uid });
+  #onRecordUpdated(record: PodRecord, nowMs: number): void {
+    this.#updateDirectory(record, nowMs);
+    this.#registry.push({ type: "changed", podUid: record.assignment.pod.uid });
   }
 
-  #hostChanged({ assignment, endpoint, state }: PodRecord, nowMs: number): void {
+  #updateDirectory({ assignment, endpoint, state }: PodRecord, nowMs: number): void {
     const { pod } = assignment;
     // An unresolved Demand has a queue only on sidecars that have acknowledged it.
     const demands = assignment.demands.filter(
       ({ uid, descriptorSet }) => descriptorSet !== undefined || state.acknowledged?.has(uid),
     );
     const tiers = assignment.tiers.flatMap(({ route, ...tier }) =>
-      route === undefined || tier.uid !== assignment.keepsTier ? [] : [{ ...tier, route }],
+      route === undefined || tier.uid !== assignment.reliefTierUid ? [] : [{ ...tier, route }],
     );
     const serves = [...demands, ...tiers];
-    const isHost = endpoint !== undefined && serves.length > 0;
-    const host = isHost ? { nodeId: pod.uid, ...endpoint, serves } : undefined;
-    this.#directory.setHost(pod.uid, host);
+    const isServing = endpoint !== undefined && serves.length > 0;
+    const server = isServing ? { nodeId: pod.uid, ...endpoint, serves } : undefined;
+    this.#directory.setServer(pod.uid, server);
     this.#peersChanged(nowMs);
   }
 
   #peersChanged(nowMs: number): void {
     if (!this.#directory.isStale || this.#refreshAtMs !== Infinity) return;
-    this.#refreshAtMs = nowMs + controlLimits.gatherPeersMs;
+    this.#refreshAtMs = nowMs + controlLimits.peersBatchMs;
   }
 
   #refreshPeers(): void {
     this.#refreshAtMs = Infinity;
     for (const podUid of this.#directory.refresh()) {
-      const session = this.#book.ofPod(podUid);
-      if (session !== undefined) this.#book.wake(session);
+      const attachment = this.#registry.ofPod(podUid);
+      if (attachment !== undefined) this.#registry.wake(attachment);
     }
   }
 
-  #silentMs(): number {
-    return controlLimits.silentIntervals * this.#options.reportIntervalMs;
+  #idleTimeoutMs(): number {
+    return controlLimits.idleTimeoutIntervals * this.#options.reportIntervalMs;
   }
 }

@@ -6,11 +6,11 @@ export const controlLimits = {
    * Concurrent connections without a stream, including those in their handshake. An attacker can
    * make each take 300 KiB, and 250 sidecars may be waiting for a token review.
    */
-  maxWithoutStream: 320,
+  maxConnectionsWithoutStream: 320,
   /** How long a connection may stay without a stream. */
-  withoutStreamMs: 10_000,
+  withoutStreamTimeoutMs: 10_000,
   /** Connections per pod: one for its stream, and one for the stream that replaces it. */
-  maxConnectionsOfPod: 2,
+  maxConnectionsPerPod: 2,
   /** The size of a message in either direction. The largest one (2,048 peers) stays below it. */
   maxMessageBytes: 1_048_576,
   /**
@@ -36,39 +36,39 @@ export const controlLimits = {
    * The queues sent to all pods of a namespace, counting pods with the same Capabilities once. A
    * group of pods that needs more than is left gets an equal share.
    */
-  maxPeerDemandsOfNamespace: 65_536,
+  maxPeerDemandsPerNamespace: 65_536,
   /** Responses that may be queued for one sidecar. */
-  maxAnswers: 64,
+  maxQueuedResponses: 64,
   /** The sustained rate and the burst of messages from one sidecar. */
   messagesPerSecond: 20,
   messageBurst: 100,
   /** The deadline for the first message. */
   helloTimeoutMs: 5_000,
   /** A stream times out after this many report intervals without a message. */
-  silentIntervals: 3,
+  idleTimeoutIntervals: 3,
   /** How long a stream waits for its pod to be assigned. */
   assignmentTimeoutMs: 10_000,
   /**
    * Peer changes are batched for this long, so that a rollout causes one delta and not hundreds.
    */
-  gatherPeersMs: 200,
+  peersBatchMs: 200,
   /** The rate limit on certificates per pod: the burst, and then one in each interval. */
   certificateBurst: 3,
   certificateEveryMs: 30_000,
   /** The rate limit on new streams per pod. */
-  attachesOfPod: { perSecond: 1, burst: 30 },
+  attachesPerPod: { perSecond: 1, burst: 30 },
   /** The rate limit on changes of a sidecar's peer address. */
-  movesOfPod: { perSecond: 0.1, burst: 3 },
+  addressChangesPerPod: { perSecond: 0.1, burst: 3 },
   /** Certificates that are signed concurrently. */
   maxIssuing: 8,
   /** After the signing CA changes, this many sidecars a second are asked to renew. */
-  recertifyPerSecond: 50,
+  renewalsPerSecond: 50,
   /** Token reviews in total. This is both the rate and the burst. */
   reviewsPerSecond: 50,
   /** Token reviews per source address, which may be a pod's or that of a host with many pods. */
-  reviewsOfAddress: { perSecond: 10, burst: 20 },
+  reviewsPerAddress: { perSecond: 10, burst: 20 },
   /** Priority reviews, for a token that arrives from the address of its own pod. */
-  reviewsOfPod: { perSecond: 0.2, burst: 3 },
+  priorityReviewsPerPod: { perSecond: 0.2, burst: 3 },
   /**
    * Other reviews may wait this much less than `maxReviewWaitMs`, which reserves capacity for
    * priority reviews.
@@ -80,13 +80,13 @@ export const controlLimits = {
    * An operator that stops with at most this many streams lets them reconnect without delay. The
    * next leader can review that many tokens within a second.
    */
-  promptHandOvers: 100,
+  maxImmediateReconnects: 100,
   /** A review that would have to wait longer for the rate limiter is refused. */
   maxReviewWaitMs: 5_000,
   /** Requests that may wait for one review. Each stays in memory even if its connection closes. */
   maxWaitingForReview: 4,
   /** Accepted tokens in the cache. */
-  maxKnownTokens: 32_768,
+  maxAcceptedTokens: 32_768,
   /** Refused tokens in the cache, and how long each stays there. */
   maxRefusedTokens: 4_096,
   refusedTokenMs: 10_000,

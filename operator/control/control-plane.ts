@@ -1,7 +1,7 @@
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { Logger, Metrics, Timers, WallClock } from "../../runtime/index.ts";
 import { splitCertificates } from "../../runtime/pem.ts";
-import type { Authority, Tended } from "./authority.ts";
+import type { CertificateAuthority, RotationResult } from "./certificate-authority.ts";
 import { type CertifiedListener, CertifiedListeners } from "./certified-listeners.ts";
 import { ControlHub } from "./control-hub.ts";
 import { ControlServer, type ListenOptions } from "./control-server.ts";
@@ -15,7 +15,7 @@ import type { Rate } from "../../runtime/pure/token-bucket.ts";
 import { TokenReviewer } from "./token-reviewer.ts";
 
 export interface ControlPlaneComponents {
-  readonly authority: Authority;
+  readonly ca: CertificateAuthority;
   readonly reviews: TokenReviews;
   /** Monotonic. */
   readonly clock: Clock;
@@ -38,10 +38,10 @@ export interface ControlPlaneOptions
   readonly listen: ListenOptions;
   /** The listener's DNS names in addition to `control.spillway.dev`. @default none */
   readonly dnsNames?: readonly string[];
-  /** The rate limit on token reviews per address. @default controlLimits.reviewsOfAddress */
-  readonly reviewsOfAddress?: Rate;
+  /** The rate limit on token reviews per address. @default controlLimits.reviewsPerAddress */
+  readonly reviewsPerAddress?: Rate;
   /** How often `maintainCa` runs. @default 1 min */
-  readonly tendIntervalMs?: number;
+  readonly caMaintenanceIntervalMs?: number;
 }
 
 const closeGraceMs = 2_000;
@@ -60,29 +60,29 @@ export class ControlPlane {
   readonly #listeners: CertifiedListeners;
   #isLeading = false;
   #bundlePem: string;
-  #cancelTend = (): void => undefined;
+  #cancelMaintenance = (): void => undefined;
   #closed = false;
   /** 0 until the listener is open. */
   #port = 0;
 
   private constructor(components: ControlPlaneComponents, options: ControlPlaneOptions) {
-    const { authority, log, timers, wallClock } = components;
+    const { ca, log, timers, wallClock } = components;
     this.#components = components;
     this.#options = options;
-    this.#bundlePem = authority.bundlePem;
+    this.#bundlePem = ca.bundlePem;
     this.#listeners = new CertifiedListeners(components);
     this.#hub = new ControlHub({
       ...options,
-      clusterId: authority.clusterId,
-      trustOf: (namespace) => authority.trustOf(namespace),
+      clusterId: ca.clusterId,
+      trustOf: (namespace) => ca.trustOf(namespace),
       firstSequence: BigInt(wallClock.nowEpochMs()),
     });
     const hub = this.#hub;
-    const metrics = registered(components.metrics, hub, authority);
+    const metrics = registerMetrics(components.metrics, hub, ca);
     this.#reviewer = new TokenReviewer({
       ...components,
       addressesOf: (podUid) => hub.addressesOf(podUid),
-      reviewsOfAddress: options.reviewsOfAddress,
+      reviewsPerAddress: options.reviewsPerAddress,
       onReviewed: (result) => {
         metrics.reviews.inc({ result });
       },
@@ -110,7 +110,7 @@ export class ControlPlane {
     const plane = new ControlPlane(components, options);
     await plane.certify(plane.#server);
     plane.#port = await plane.#server.listen(options.listen);
-    plane.#tendLater();
+    plane.#scheduleMaintenance();
     return plane;
   }
 
@@ -135,7 +135,7 @@ export class ControlPlane {
   /** Acts as the leader from now on: accepts streams and rotates the CA. */
   lead(): void {
     this.#isLeading = true;
-    this.#driver.tell({ type: "leading" });
+    this.#driver.handle({ type: "leading" });
   }
 
   /**
@@ -144,18 +144,18 @@ export class ControlPlane {
    */
   follow(leaderAddress: string | undefined): void {
     this.#isLeading = false;
-    this.#driver.tell({ type: "following", leaderAddress });
+    this.#driver.handle({ type: "following", leaderAddress });
   }
 
   /** Sets the complete list of resources that select a pod. Idempotent. */
   assign(assignment: PodAssignment): void {
-    this.#driver.tell({ type: "assigned", assignment });
+    this.#driver.handle({ type: "assigned", assignment });
   }
 
   /** Forgets a deleted pod: ends its stream and evicts its tokens from the cache. */
   release(podUid: string): void {
     this.#reviewer.forget(podUid);
-    this.#driver.tell({ type: "released", podUid });
+    this.#driver.handle({ type: "released", podUid });
   }
 
   /**
@@ -163,12 +163,16 @@ export class ControlPlane {
    * call within `ttlMs` to extend the order. The confirmation appears in `SidecarState.quiesced`.
    */
   quiesce(podUid: string, capabilityUids: readonly string[], ttlMs: number): void {
-    this.#driver.tell({ type: "quiesce", podUid, capabilityUids, ttlMs });
+    this.#driver.handle({ type: "quiesce", podUid, capabilityUids, ttlMs });
   }
 
   /** Tells a sidecar which of the nodes that it reported as lost have certainly ended. */
-  tellEnded(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void {
-    this.#driver.tell({ type: "nodesEnded", podUid, nodeIds, terminated });
+  notifyNodesEnded(
+    podUid: string,
+    nodeIds: readonly string[],
+    terminated: readonly string[],
+  ): void {
+    this.#driver.handle({ type: "nodesEnded", podUid, nodeIds, terminated });
   }
 
   /** The state of a pod's sidecar, or undefined if the pod is not assigned. */
@@ -187,88 +191,92 @@ export class ControlPlane {
    * listeners' certificates.
    * @throws The errors of the Secret's store.
    */
-  async tend(): Promise<void> {
+  async maintainCa(): Promise<void> {
     try {
-      await this.#tendAuthority();
+      await this.#syncCa();
     } finally {
-      await this.#authorityChanged();
+      await this.#publishCa();
     }
   }
 
   /** Starts a CA rotation now. Only the leader may call it. */
   async rotate(): Promise<void> {
-    await this.#components.authority.rotate();
-    await this.#authorityChanged();
+    await this.#components.ca.rotate();
+    await this.#publishCa();
   }
 
   /** Ends every stream with STOPPING and closes the listener. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.#cancelTend();
-    this.#driver.tell({ type: "stopping" });
+    this.#cancelMaintenance();
+    this.#driver.handle({ type: "stopping" });
     await this.#server.close(closeGraceMs);
     this.#driver.stop();
   }
 
-  async #tendAuthority(): Promise<void> {
-    const { authority, log } = this.#components;
+  async #syncCa(): Promise<void> {
+    const { ca, log } = this.#components;
     if (!this.#isLeading) {
-      await authority.reload();
+      await ca.reload();
       return;
     }
     // Restore first, because a rotation step can only update a Secret that exists.
-    if (await authority.restore()) {
+    if (await ca.restore()) {
       log.warn(
         {},
         "the Secret of the certificate authority was deleted. Wrote it again from memory",
       );
     }
     // One step may make the next one due.
-    let tended: Tended;
-    do tended = await authority.tend();
-    while (tended.step !== "none");
+    let result: RotationResult;
+    do result = await ca.advanceRotation();
+    while (result.step !== "none");
   }
 
-  async #authorityChanged(): Promise<void> {
-    const { authority, log } = this.#components;
-    if (authority.bundlePem !== this.#bundlePem) {
-      const [signedBefore = ""] = splitCertificates(this.#bundlePem);
-      if (!authority.bundlePem.includes(signedBefore)) {
+  async #publishCa(): Promise<void> {
+    const { ca, log } = this.#components;
+    if (ca.bundlePem !== this.#bundlePem) {
+      const [previousSigner = ""] = splitCertificates(this.#bundlePem);
+      if (!ca.bundlePem.includes(previousSigner)) {
         log.warn(
           {},
           "the Secret has another certificate authority. Sending it to the connected sidecars",
         );
       }
-      this.#bundlePem = authority.bundlePem;
-      this.#driver.tell({ type: "trustChanged" });
+      this.#bundlePem = ca.bundlePem;
+      this.#driver.handle({ type: "trustChanged" });
       this.#components.onBundleChange(this.#bundlePem);
     }
     const signerChanged = await this.#listeners.renew();
-    if (signerChanged) this.#driver.tell({ type: "signerChanged" });
+    if (signerChanged) this.#driver.handle({ type: "signerChanged" });
   }
 
-  #tendLater(): void {
+  #scheduleMaintenance(): void {
     if (this.#closed) return;
     const { log, timers } = this.#components;
-    this.#cancelTend = timers.after(this.#options.tendIntervalMs ?? 60_000, () => {
-      this.tend()
+    this.#cancelMaintenance = timers.after(this.#options.caMaintenanceIntervalMs ?? 60_000, () => {
+      this.maintainCa()
         .catch((err: unknown) => {
           log.error({ err }, "cannot check the certificate authority. Trying again later");
         })
         .finally(() => {
-          this.#tendLater();
+          this.#scheduleMaintenance();
         });
     });
   }
 }
 
-function registered(metrics: Metrics, hub: ControlHub, authority: Authority): ControlPlaneHandles {
+function registerMetrics(
+  metrics: Metrics,
+  hub: ControlHub,
+  ca: CertificateAuthority,
+): ControlPlaneHandles {
   const handles = metrics.register(controlPlaneMetrics);
   metrics.onCollect(() => {
     const lag = hub.lag();
     handles.streams.set({}, hub.streamCount);
-    handles.authorityEnd.set({}, authority.signerEndMs / 1_000);
+    handles.caExpiry.set({}, ca.signerExpiresAtMs / 1_000);
     handles.unacknowledged.set({}, lag.resources);
     handles.generationLag.set({}, lag.generations);
   });

@@ -19,7 +19,7 @@ import {
 import { UnreadRequestSchema } from "../../proto/gen/spillway/control/v1/unread_pb.ts";
 import type { IssuedCertificate } from "../../runtime/certificate.ts";
 import type { Logger, Timers } from "../../runtime/index.ts";
-import { controlServerName } from "./authority.ts";
+import { controlServerName } from "./certificate-authority.ts";
 import type { CertifiedListener } from "./certified-listeners.ts";
 import { ControlConnections } from "./control-connections.ts";
 import { ControlError } from "./control-error.ts";
@@ -27,13 +27,13 @@ import type { ControlHub } from "./control-hub.ts";
 import { controlLimits } from "./control-limits.ts";
 import type { HubDriver } from "./hub-driver.ts";
 import type { StreamId } from "./hub-messages.ts";
-import { invalid } from "./message-refusals.ts";
+import { invalidMessage } from "./message-refusals.ts";
 import type { PodIdentity } from "./pod-identity.ts";
 import type { ControlPlaneHandles } from "./metrics.ts";
 import { readRequests } from "./read-requests.ts";
 import { codeName, refusal } from "./refusal.ts";
 import { refusalError } from "./refusal-error.ts";
-import { StreamLine } from "./stream-line.ts";
+import { StreamWriter } from "./stream-writer.ts";
 import type { TokenReviewer } from "./token-reviewer.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { joinEnvelopes, joinUnread, UnbufferedRequest } from "./whole-envelopes.ts";
@@ -69,7 +69,7 @@ export class ControlServer implements CertifiedListener {
   readonly #components: ControlServerComponents;
   readonly #server: Http2SecureServer;
   readonly #connections: ControlConnections;
-  #lastStream: StreamId = 0;
+  #lastStreamId: StreamId = 0;
 
   /** @param dnsNames Names in addition to `control.spillway.dev`. @default none */
   constructor(components: ControlServerComponents, dnsNames: readonly string[] = []) {
@@ -96,7 +96,7 @@ export class ControlServer implements CertifiedListener {
         const connection = "stream" in request ? request.stream.session : undefined;
         return createContextValues().set(connectionOf, connection);
       },
-      requestGate: (context) => this.#admit(context),
+      requestGate: (context) => this.#authenticate(context),
     });
     this.#server = createSecureServer(
       {
@@ -115,7 +115,7 @@ export class ControlServer implements CertifiedListener {
       },
     );
     this.#connections = new ControlConnections(this.#server, components);
-    this.#watch();
+    this.#handleErrors();
   }
 
   /**
@@ -153,25 +153,25 @@ export class ControlServer implements CertifiedListener {
     this.#server.close();
     this.#connections.close();
     const cancel = this.#components.timers.after(graceMs, () => {
-      this.#connections.cut();
+      this.#connections.destroy();
     });
     await closed;
     cancel();
   }
 
   /** Checks leadership and the token before any of the request's body is read. */
-  async #admit(context: HandlerContext): Promise<void> {
+  async #authenticate(context: HandlerContext): Promise<void> {
     const { hub, reviewer } = this.#components;
-    const refused = hub.refusesAll();
-    if (refused !== undefined) throw this.#refused(refused);
+    const refused = hub.refusalForAll();
+    if (refused !== undefined) throw this.#toError(refused);
     const token = /^Bearer ([^\s]+)$/i.exec(context.requestHeader.get("authorization") ?? "")?.[1];
-    if (token === undefined) throw this.#refused(tokenMissing());
+    if (token === undefined) throw this.#toError(tokenMissing());
     const connection = context.values.get(connectionOf);
-    this.#connections.asked(connection);
+    this.#connections.requestReceived(connection);
     const address = this.#connections.addressOf(connection);
     const reviewed = await reviewer.review({ token, address });
-    if (!reviewed.ok) throw this.#refused(reviewed.refusal);
-    this.#connections.proven(connection, reviewed.identity.podUid);
+    if (!reviewed.ok) throw this.#toError(reviewed.refusal);
+    this.#connections.authenticated(connection, reviewed.identity.podUid);
     context.values.set(authenticated, reviewed);
   }
 
@@ -180,69 +180,71 @@ export class ControlServer implements CertifiedListener {
     context: HandlerContext,
   ): AsyncGenerator<AttachResponse> {
     const { driver } = this.#components;
-    const who = context.values.get(authenticated);
-    if (who === undefined) throw this.#refused(tokenMissing());
+    const caller = context.values.get(authenticated);
+    if (caller === undefined) throw this.#toError(tokenMissing());
     const connection = context.values.get(connectionOf);
-    const line = new StreamLine(() => {
+    const writer = new StreamWriter(() => {
       this.#connections.detached(connection);
     });
     context.signal.addEventListener("abort", () => {
-      line.close();
+      writer.close();
     });
     const incoming = requests[Symbol.asyncIterator]();
-    const hello = await this.#hello(incoming);
-    this.#lastStream += 1;
-    const stream = this.#lastStream;
+    const hello = await this.#readHello(incoming);
+    this.#lastStreamId += 1;
+    const stream = this.#lastStreamId;
     this.#connections.attached(connection);
-    driver.open(stream, { line, address: this.#connections.addressOf(connection) });
+    driver.open(stream, { writer, address: this.#connections.addressOf(connection) });
     try {
-      driver.tell({ type: "attached", stream, ...who, hello });
-      void this.#listen(stream, incoming, line);
-      const ended = yield* line.messages(() => driver.take(stream));
-      if (ended !== undefined) throw this.#refused(ended);
+      driver.handle({ type: "attached", stream, ...caller, hello });
+      void this.#readLoop(stream, incoming, writer);
+      const ended = yield* writer.messages(() => driver.take(stream));
+      if (ended !== undefined) throw this.#toError(ended);
     } catch (error) {
-      throw error instanceof ConnectError ? error : this.#refused(this.#failed(stream, error));
+      throw error instanceof ConnectError
+        ? error
+        : this.#toError(this.#internalError(stream, error));
     } finally {
       driver.close(stream);
       this.#connections.detached(connection);
     }
   }
 
-  async #hello(incoming: AsyncIterator<AttachRequest>): Promise<Hello> {
+  async #readHello(incoming: AsyncIterator<AttachRequest>): Promise<Hello> {
     const { helloTimeoutMs } = controlLimits;
     let cancel = (): void => undefined;
-    const late = new Promise<"late">((resolve) => {
+    const timeout = new Promise<"late">((resolve) => {
       cancel = this.#components.timers.after(helloTimeoutMs, () => {
         resolve("late");
       });
     });
-    const first = await Promise.race([incoming.next(), late]).finally(() => {
+    const first = await Promise.race([incoming.next(), timeout]).finally(() => {
       cancel();
     });
     if (first === "late") {
-      throw this.#refused(
-        invalid("hello", `it did not come within ${helloTimeoutMs.toString()} ms`),
+      throw this.#toError(
+        invalidMessage("hello", `it did not come within ${helloTimeoutMs.toString()} ms`),
       );
     }
     if (first.done === true || first.value.kind.case !== "hello") {
-      throw this.#refused(invalid("hello", "it is not the first message"));
+      throw this.#toError(invalidMessage("hello", "it is not the first message"));
     }
     return first.value.kind.value;
   }
 
-  async #listen(
+  async #readLoop(
     stream: StreamId,
     incoming: AsyncIterator<AttachRequest>,
-    line: StreamLine,
+    writer: StreamWriter,
   ): Promise<void> {
     try {
       for (;;) {
-        const request = await this.#next(stream, incoming, line);
+        const request = await this.#next(stream, incoming, writer);
         if (request === undefined) return;
-        this.#components.driver.tell({ type: "message", stream, request });
+        this.#components.driver.handle({ type: "message", stream, request });
       }
     } catch (error) {
-      line.end(this.#failed(stream, error));
+      writer.end(this.#internalError(stream, error));
     }
   }
 
@@ -250,28 +252,30 @@ export class ControlServer implements CertifiedListener {
   async #next(
     stream: StreamId,
     incoming: AsyncIterator<AttachRequest>,
-    line: StreamLine,
+    writer: StreamWriter,
   ): Promise<AttachRequest | undefined> {
     try {
       const next = await incoming.next();
       if (next.done !== true) return next.value;
-      line.close();
+      writer.close();
     } catch (error) {
       // A malformed message, an oversized one and a broken connection are handled alike.
       this.#components.log.debug({ err: error, stream }, "cannot read the stream of a sidecar");
-      line.end(invalid("stream", error instanceof ConnectError ? error.rawMessage : "it broke"));
+      writer.end(
+        invalidMessage("stream", error instanceof ConnectError ? error.rawMessage : "it broke"),
+      );
     }
     return undefined;
   }
 
   /** Counts a refusal and converts it to the error that ends the stream. */
-  #refused(ended: Refusal): ConnectError {
+  #toError(ended: Refusal): ConnectError {
     this.#components.metrics.refusals.inc({ code: codeName(ended) });
     return refusalError(ended);
   }
 
   /** Handles a bug in the operator. Only the affected stream ends. */
-  #failed(stream: StreamId, error: unknown): Refusal {
+  #internalError(stream: StreamId, error: unknown): Refusal {
     this.#components.log.error(
       { err: error, stream },
       "an error of this operator ended the stream of a sidecar",
@@ -280,7 +284,7 @@ export class ControlServer implements CertifiedListener {
   }
 
   /** Handles error events, so that no client can crash the process. */
-  #watch(): void {
+  #handleErrors(): void {
     const { log } = this.#components;
     this.#server.on("tlsClientError", (err) => {
       log.debug({ err }, "refused a connection of a sidecar");

@@ -15,7 +15,7 @@ import {
   sidecarResource,
 } from "../../resources/index.ts";
 import { contractNames } from "../../runtime/pure/contract-names.ts";
-import { type ConfigPart, keptPart, resourcePart } from "./config-part.ts";
+import { type ConfigPart, retainedPart, resourcePart } from "./config-part.ts";
 import type { Part } from "./snapshot.ts";
 
 /** Encoded message descriptors. Contracts refer to them by hash. */
@@ -85,7 +85,7 @@ export type Desired = DesiredDemand | DesiredCapability | DesiredTier;
 export function desiredDemand(resource: ResolvedResource<Demand>): DesiredDemand {
   return {
     kind: "Demand",
-    ...shared(resource),
+    ...commonFields(resource),
     descriptorSet: resource.descriptorSet,
     desiredProviders: resource.spec.desiredProviders,
     maxProviders: resource.spec.maxProviders,
@@ -97,7 +97,7 @@ export function desiredDemand(resource: ResolvedResource<Demand>): DesiredDemand
 export function desiredCapability(resource: ResolvedResource<Capability>): DesiredCapability {
   return {
     kind: "Capability",
-    ...shared(resource),
+    ...commonFields(resource),
     descriptorSet: resource.descriptorSet,
     part: partOf("Capability", resource),
   };
@@ -109,27 +109,30 @@ export function desiredTier(resource: ResolvedResource<SessionTier>): DesiredTie
 }
 
 /** The last result of `sharedTier` for each tier. Thousands of pods may need the same one. */
-const lastShared = new WeakMap<DesiredTier, { readonly of: Sharing; readonly made: DesiredTier }>();
+const lastShared = new WeakMap<
+  DesiredTier,
+  { readonly of: Sharing; readonly result: DesiredTier }
+>();
 
 /** Adds the membership to a SessionTier whose pods share their sessions. */
 export function sharedTier(tier: DesiredTier, sharing: Sharing): DesiredTier {
   const { value } = tier.part;
   if (value.type !== "resource") return tier;
   const last = lastShared.get(tier);
-  if (last?.of === sharing) return last.made;
+  if (last?.of === sharing) return last.result;
   const resource = create(ResourceSchema, { ...value.resource, sharing });
-  const made = { ...tier, part: resourcePart(resource) };
-  lastShared.set(tier, { of: sharing, made });
-  return made;
+  const result = { ...tier, part: resourcePart(resource) };
+  lastShared.set(tier, { of: sharing, result });
+  return result;
 }
 
 /**
  * Builds an unresolved Demand: sidecars retain their cached version. Those that acknowledge it are
  * still advertised as peers.
  */
-export function keptDemand(resource: UnresolvedResource<Demand>): DesiredDemand {
+export function retainedDemand(resource: UnresolvedResource<Demand>): DesiredDemand {
   const { desiredProviders, maxProviders } = resource.spec;
-  const names = shared(resource);
+  const names = commonFields(resource);
   return {
     kind: "Demand",
     ...names,
@@ -137,19 +140,19 @@ export function keptDemand(resource: UnresolvedResource<Demand>): DesiredDemand 
     desiredProviders,
     maxProviders,
     // These values are sent to peers, so the digest must change when they do.
-    part: keptPart(resource.uid, `${names.route} ${desiredProviders} ${maxProviders}`),
+    part: retainedPart(resource.uid, `${names.route} ${desiredProviders} ${maxProviders}`),
   };
 }
 
 /** Like `retainedDemand`, for a Capability. */
-export function keptCapability(resource: UnresolvedResource<Capability>): DesiredCapability {
-  const part = keptPart(resource.uid);
-  return { kind: "Capability", ...shared(resource), descriptorSet: undefined, part };
+export function retainedCapability(resource: UnresolvedResource<Capability>): DesiredCapability {
+  const part = retainedPart(resource.uid);
+  return { kind: "Capability", ...commonFields(resource), descriptorSet: undefined, part };
 }
 
 /** Like `retainedDemand`, for a SessionTier. */
-export function keptTier(resource: UnresolvedResource<SessionTier>): DesiredTier {
-  return tierWith(keptPart(resource.uid), resource);
+export function retainedTier(resource: UnresolvedResource<SessionTier>): DesiredTier {
+  return tierWith(retainedPart(resource.uid), resource);
 }
 
 function tierWith(
@@ -174,7 +177,7 @@ function partOf(
   return resourcePart(sidecarResource({ kind, spec }, origin));
 }
 
-function shared(resource: UnresolvedResource<Demand | Capability>) {
+function commonFields(resource: UnresolvedResource<Demand | Capability>) {
   const { uid, namespace, name } = resource;
   const { request, response } = contractNames(resource.spec.contract);
   return { uid, namespace, name, route: routeHash(namespace, request, response) };

@@ -18,11 +18,11 @@ export function generationLag(records: Iterable<PodRecord>): GenerationLag {
       // A retained resource has no generation to wait for.
       if (part.value.type !== "resource") continue;
       const wanted = part.value.resource.generation;
-      const held = state.acknowledged?.get(uid)?.resource?.generation ?? 0n;
-      if (held >= wanted) continue;
+      const acknowledged = state.acknowledged?.get(uid)?.resource?.generation ?? 0n;
+      if (acknowledged >= wanted) continue;
       resources += 1;
       // A resource that was never acknowledged lags by one, however often it was edited.
-      generations = Math.max(generations, held === 0n ? 1 : Number(wanted - held));
+      generations = Math.max(generations, acknowledged === 0n ? 1 : Number(wanted - acknowledged));
     }
   }
   return { resources, generations };

@@ -8,21 +8,21 @@ import {
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
 import { type Logger, RuntimeError, Scheduler, type Timers } from "../../runtime/index.ts";
-import { answerBytes, answerKind } from "./answer-size.ts";
-import type { Authority } from "./authority.ts";
+import { responseBytes, responseLabel } from "./response-size.ts";
+import type { CertificateAuthority } from "./certificate-authority.ts";
 import type { ControlHub } from "./control-hub.ts";
 import { controlLimits } from "./control-limits.ts";
 import type { HubEffect, HubInput, StreamId } from "./hub-messages.ts";
 import type { CertificateResult, ControlPlaneHandles } from "./metrics.ts";
 import { codeName, refusal } from "./refusal.ts";
-import type { Answer } from "./session.ts";
-import type { StreamLine } from "./stream-line.ts";
+import type { ResponseKind } from "./attachment.ts";
+import type { StreamWriter } from "./stream-writer.ts";
 import type { TokenReviewer } from "./token-reviewer.ts";
 import { Semaphore } from "../../runtime/semaphore.ts";
 
 export interface HubDriverComponents {
   readonly hub: ControlHub;
-  readonly authority: Authority;
+  readonly ca: CertificateAuthority;
   readonly reviewer: TokenReviewer;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -33,7 +33,7 @@ export interface HubDriverComponents {
 }
 
 export interface OpenStream {
-  readonly line: StreamLine;
+  readonly writer: StreamWriter;
   /** The sidecar's IP address. */
   readonly address: string;
 }
@@ -56,15 +56,15 @@ export class HubDriver {
       timers,
       nextDeadlineMs: () => hub.nextDeadlineMs(),
       onDeadline: (nowMs) => {
-        this.#carryOut(hub.advance(nowMs));
+        this.#performAll(hub.advance(nowMs));
       },
     });
   }
 
   /** Passes an input to the hub and performs the effects. */
-  tell(input: HubInput): void {
+  handle(input: HubInput): void {
     const { clock, hub } = this.#components;
-    this.#carryOut(hub.handle(input, clock.nowMs()));
+    this.#performAll(hub.handle(input, clock.nowMs()));
     this.#scheduler.arm();
   }
 
@@ -73,20 +73,20 @@ export class HubDriver {
   }
 
   /** Takes the next message of a stream from the hub, and counts it in the metrics. */
-  take(stream: StreamId): Answer | undefined {
+  take(stream: StreamId): ResponseKind | undefined {
     const { clock, hub, metrics } = this.#components;
-    const answer = hub.take(stream, clock.nowMs());
-    if (answer === undefined) return undefined;
-    const kind = answerKind(answer);
+    const response = hub.take(stream, clock.nowMs());
+    if (response === undefined) return undefined;
+    const kind = responseLabel(response);
     metrics.messages.inc({ kind });
-    metrics.messageBytes.inc({ kind }, answerBytes(answer));
-    if (answer.case === "refusal") metrics.refusals.inc({ code: codeName(answer.value) });
-    return answer;
+    metrics.messageBytes.inc({ kind }, responseBytes(response));
+    if (response.case === "refusal") metrics.refusals.inc({ code: codeName(response.value) });
+    return response;
   }
 
   close(stream: StreamId): void {
     this.#streams.delete(stream);
-    this.tell({ type: "detached", stream });
+    this.handle({ type: "detached", stream });
   }
 
   /** Cancels the timer. No deadline fires after this. */
@@ -94,20 +94,20 @@ export class HubDriver {
     this.#scheduler.close();
   }
 
-  #carryOut(effects: readonly HubEffect[]): void {
-    for (const effect of effects) this.#effect(effect);
+  #performAll(effects: readonly HubEffect[]): void {
+    for (const effect of effects) this.#perform(effect);
   }
 
-  #effect(effect: HubEffect): void {
+  #perform(effect: HubEffect): void {
     switch (effect.type) {
       case "wake":
-        this.#streams.get(effect.stream)?.line.wake();
+        this.#streams.get(effect.stream)?.writer.wake();
         return;
       case "end": {
         const { stream, refusal: ended } = effect;
         const fields = { stream, code: codeName(ended), reason: ended.message };
         this.#components.log.debug(fields, "a sidecar disconnected");
-        this.#streams.get(stream)?.line.end(ended);
+        this.#streams.get(stream)?.writer.end(ended);
         return;
       }
       case "review":
@@ -124,7 +124,7 @@ export class HubDriver {
   async #review(stream: StreamId, token: string): Promise<void> {
     const address = this.#streams.get(stream)?.address ?? "";
     const reviewed = await this.#components.reviewer.review({ token, address });
-    this.tell(
+    this.handle(
       reviewed.ok
         ? { ...reviewed, type: "authenticated", stream }
         : { ...reviewed, type: "notAuthenticated", stream },
@@ -133,9 +133,9 @@ export class HubDriver {
 
   async #issue(effect: Extract<HubEffect, { type: "issue" }>): Promise<void> {
     await this.#issuing.run(async () => {
-      const answer = await this.#certificate(effect);
-      this.#components.metrics.certificates.inc({ result: resultOf(answer) });
-      this.tell({ type: "issued", stream: effect.stream, answer });
+      const response = await this.#certificate(effect);
+      this.#components.metrics.certificates.inc({ result: resultOf(response) });
+      this.handle({ type: "issued", stream: effect.stream, response });
     });
   }
 
@@ -144,7 +144,7 @@ export class HubDriver {
     requestDer,
   }: Extract<HubEffect, { type: "issue" }>): Promise<Certificate | Refusal> {
     try {
-      const leaf = await this.#components.authority.issue(subject, requestDer);
+      const leaf = await this.#components.ca.issue(subject, requestDer);
       return create(CertificateSchema, {
         certificatePem: leaf.certificatePem,
         validFor: durationFromMs(leaf.validForMs),
@@ -165,7 +165,7 @@ export class HubDriver {
   }
 }
 
-function resultOf(answer: Certificate | Refusal): CertificateResult {
-  if (answer.$typeName === "spillway.control.v1.Certificate") return "issued";
-  return answer.code === RefusalCode.CERTIFICATE_REQUEST_INVALID ? "refused" : "failed";
+function resultOf(response: Certificate | Refusal): CertificateResult {
+  if (response.$typeName === "spillway.control.v1.Certificate") return "issued";
+  return response.code === RefusalCode.CERTIFICATE_REQUEST_INVALID ? "refused" : "failed";
 }

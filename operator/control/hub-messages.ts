@@ -5,7 +5,7 @@ import type {
   Hello,
   Refusal,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
-import type { LeafSubject } from "./authority.ts";
+import type { LeafSubject } from "./certificate-authority.ts";
 import type { PodAssignment } from "./pod-assignment.ts";
 import type { PodIdentity } from "./pod-identity.ts";
 
@@ -36,7 +36,7 @@ export type HubInput =
   | {
       readonly type: "issued";
       readonly stream: StreamId;
-      readonly answer: Certificate | Refusal;
+      readonly response: Certificate | Refusal;
     }
   /** A pod with a sidecar, and the complete list of resources that select it. */
   | { readonly type: "assigned"; readonly assignment: PodAssignment }

@@ -7,16 +7,16 @@
  * It makes no decisions about resources.
  */
 export { controlLimits } from "./control-limits.ts";
-export { Authority, controlServerName } from "./authority.ts";
+export { CertificateAuthority, controlServerName } from "./certificate-authority.ts";
 export type {
-  AuthorityComponents,
-  AuthorityOptions,
+  CaComponents,
+  CaOptions,
   IssuedLeaf,
   LeafSubject,
-  Tended,
-} from "./authority.ts";
-export { defaultRotationPolicy } from "./authority-state.ts";
-export type { RotationPolicy, RotationStep } from "./authority-state.ts";
+  RotationResult,
+} from "./certificate-authority.ts";
+export { defaultRotationPolicy } from "./ca-state.ts";
+export type { RotationPolicy, RotationStep } from "./ca-state.ts";
 export type { CertifiedListener } from "./certified-listeners.ts";
 export { ControlPlane } from "./control-plane.ts";
 export type { ControlPlaneComponents, ControlPlaneOptions } from "./control-plane.ts";
@@ -26,9 +26,9 @@ export {
   desiredCapability,
   desiredDemand,
   desiredTier,
-  keptCapability,
-  keptDemand,
-  keptTier,
+  retainedCapability,
+  retainedDemand,
+  retainedTier,
   noDescriptors,
   sharedTier,
 } from "./desired-resource.ts";

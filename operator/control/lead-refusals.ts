@@ -19,6 +19,6 @@ export function notLeader(leaderAddress: string | undefined): Refusal {
  */
 export function stopping(streams: number): Refusal {
   const message = "This operator is shutting down. Connect to the new leader.";
-  const isFew = streams <= controlLimits.promptHandOvers;
+  const isFew = streams <= controlLimits.maxImmediateReconnects;
   return refusal(RefusalCode.STOPPING, message, isFew ? {} : { retryAfterMs: 1_000 });
 }

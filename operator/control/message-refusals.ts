@@ -4,7 +4,7 @@ import { controlLimits } from "./control-limits.ts";
 import { refusal } from "./refusal.ts";
 
 /** A malformed message. `problem` is one clause. */
-export function invalid(kind: string, problem: string): Refusal {
+export function invalidMessage(kind: string, problem: string): Refusal {
   const message = `The message ${kind} was refused: ${problem}. The versions of the sidecar and the operator may not match.`;
   return refusal(RefusalCode.MESSAGE_INVALID, message);
 }
@@ -39,7 +39,7 @@ export function notSelected(uids: readonly string[]): Refusal {
 /** The sidecar does not read its responses. */
 export function tooSlow(): Refusal {
   const message =
-    `${controlLimits.maxAnswers.toString()} answers wait and none is read. Read the stream, then ` +
+    `${controlLimits.maxQueuedResponses.toString()} answers wait and none is read. Read the stream, then ` +
     "attach again.";
   return refusal(RefusalCode.TOO_SLOW, message);
 }

@@ -7,7 +7,7 @@ export const controlPlaneMetrics = declareMetrics("operator/control", {
     help: "Sidecars that are connected to this operator. 0 if it is not the leader.",
     labels: [],
   },
-  authorityEnd: {
+  caExpiry: {
     kind: "gauge",
     name: "spillway_operator_authority_expiry_timestamp_seconds",
     help: "When the certificate authority expires, in seconds since 1970.",

@@ -23,7 +23,7 @@ interface PodInNamespace {
 export type Served = DesiredDemand | (DesiredTier & { readonly route: bigint });
 
 /** A node that can be dialled and serves at least one route. */
-export interface Host {
+export interface ServingNode {
   readonly nodeId: string;
   readonly address: PeerAddress;
   readonly incarnation: bigint;
@@ -33,22 +33,22 @@ export interface Host {
 }
 
 /** The groups of one namespace, which share a quota. */
-interface Neighbourhood {
+interface NamespaceGroups {
   readonly groups: Set<Group>;
   /** The number of queues sent to all groups together. */
-  toldCount: number;
+  demandCount: number;
 }
 
 interface Group {
-  readonly neighbourhood: Neighbourhood;
+  readonly siblings: NamespaceGroups;
   /** This group's part of the namespace's `demandCount`. */
-  toldCount: number;
+  demandCount: number;
   readonly routes: ReadonlySet<bigint>;
   readonly members: Set<string>;
   /** Created on first use, because thousands of pods may have no attached sidecar. */
   history: SnapshotHistory<Peer> | undefined;
   /** The entries of the last snapshot. Most can be reused at the next refresh. */
-  parts: ReadonlyMap<Host, Part<Peer>>;
+  parts: ReadonlyMap<ServingNode, Part<Peer>>;
 }
 
 /**
@@ -57,11 +57,11 @@ interface Group {
  * many changes into one.
  */
 export class PeerDirectory {
-  readonly #hosts = new Map<string, Host>();
-  readonly #hostsOfRoute = new Map<bigint, Set<string>>();
+  readonly #servers = new Map<string, ServingNode>();
+  readonly #serversByRoute = new Map<bigint, Set<string>>();
   readonly #groups = new Map<string, Group>();
-  readonly #neighbourhoods = new Map<string, Neighbourhood>();
-  readonly #groupOfPod = new Map<string, string>();
+  readonly #namespaces = new Map<string, NamespaceGroups>();
+  readonly #groupByPod = new Map<string, string>();
   readonly #changedRoutes = new Set<bigint>();
   /** A sorted cache of the sets in `#serversByRoute`. Cleared on every change. */
   #sorted = new WeakMap<ReadonlySet<string>, readonly string[]>();
@@ -72,61 +72,61 @@ export class PeerDirectory {
   }
 
   /** @param server Undefined if the node serves nothing or cannot be dialled. */
-  setHost(nodeId: string, host: Host | undefined): void {
-    const before = this.#hosts.get(nodeId);
-    if (before !== undefined && host !== undefined && sameHost(before, host)) return;
+  setServer(nodeId: string, server: ServingNode | undefined): void {
+    const before = this.#servers.get(nodeId);
+    if (before !== undefined && server !== undefined && sameServer(before, server)) return;
     this.#sorted = new WeakMap();
     for (const { route } of before?.serves ?? []) {
       this.#changedRoutes.add(route);
-      const hosts = this.#hostsOfRoute.get(route);
-      hosts?.delete(nodeId);
-      if (hosts?.size === 0) this.#hostsOfRoute.delete(route);
+      const servers = this.#serversByRoute.get(route);
+      servers?.delete(nodeId);
+      if (servers?.size === 0) this.#serversByRoute.delete(route);
     }
-    this.#hosts.delete(nodeId);
-    if (host === undefined) return;
-    this.#hosts.set(nodeId, host);
-    for (const { route } of host.serves) {
+    this.#servers.delete(nodeId);
+    if (server === undefined) return;
+    this.#servers.set(nodeId, server);
+    for (const { route } of server.serves) {
       this.#changedRoutes.add(route);
-      const hosts = this.#hostsOfRoute.get(route) ?? new Set();
-      this.#hostsOfRoute.set(route, hosts.add(nodeId));
+      const servers = this.#serversByRoute.get(route) ?? new Set();
+      this.#serversByRoute.set(route, servers.add(nodeId));
     }
   }
 
   /** @param routes The routes of the pod's resources. If there are none, it gets no peers. */
   setRoutes({ uid, namespace }: PodInNamespace, routes: ReadonlySet<bigint>): void {
     const key = [namespace, ...[...routes].sort((a, b) => (a < b ? -1 : 1))].join(" ");
-    const before = this.#groupOfPod.get(uid);
+    const before = this.#groupByPod.get(uid);
     if (before === key) return;
     this.#leave(uid);
     const group = this.#groups.get(key) ?? this.#newGroup(namespace, routes);
     group.members.add(uid);
     this.#groups.set(key, group);
-    this.#groupOfPod.set(uid, key);
+    this.#groupByPod.set(uid, key);
   }
 
   #newGroup(namespace: string, routes: ReadonlySet<bigint>): Group {
-    const none = { groups: new Set<Group>(), toldCount: 0 };
-    const neighbourhood: Neighbourhood = this.#neighbourhoods.get(namespace) ?? none;
-    this.#neighbourhoods.set(namespace, neighbourhood);
+    const none = { groups: new Set<Group>(), demandCount: 0 };
+    const siblings: NamespaceGroups = this.#namespaces.get(namespace) ?? none;
+    this.#namespaces.set(namespace, siblings);
     const group: Group = {
-      ...{ neighbourhood, routes, toldCount: 0 },
+      ...{ siblings, routes, demandCount: 0 },
       members: new Set<string>(),
       history: undefined,
       parts: new Map(),
     };
-    neighbourhood.groups.add(group);
+    siblings.groups.add(group);
     return group;
   }
 
   /** Removes a pod, both as a serving node and as a member of a group. */
   delete(podUid: string): void {
-    this.setHost(podUid, undefined);
+    this.setServer(podUid, undefined);
     this.#leave(podUid);
   }
 
   /** @returns the peers of a pod, or undefined if `setRoutes` was never called for it. */
   peersOf(podUid: string): SnapshotHistory<Peer> | undefined {
-    const group = this.#groups.get(this.#groupOfPod.get(podUid) ?? "-");
+    const group = this.#groups.get(this.#groupByPod.get(podUid) ?? "-");
     if (group === undefined) return undefined;
     return (group.history ??= new SnapshotHistory(this.#snapshot(group)));
   }
@@ -147,27 +147,27 @@ export class PeerDirectory {
   }
 
   #leave(podUid: string): void {
-    const key = this.#groupOfPod.get(podUid);
+    const key = this.#groupByPod.get(podUid);
     if (key === undefined) return;
-    this.#groupOfPod.delete(podUid);
+    this.#groupByPod.delete(podUid);
     const group = this.#groups.get(key);
     group?.members.delete(podUid);
     if (group?.members.size !== 0) return;
     this.#groups.delete(key);
-    const { neighbourhood } = group;
-    neighbourhood.toldCount -= group.toldCount;
-    neighbourhood.groups.delete(group);
-    if (neighbourhood.groups.size > 0) return;
+    const { siblings } = group;
+    siblings.demandCount -= group.demandCount;
+    siblings.groups.delete(group);
+    if (siblings.groups.size > 0) return;
     const [namespace = ""] = key.split(" ");
-    this.#neighbourhoods.delete(namespace);
+    this.#namespaces.delete(namespace);
   }
 
   #snapshot(group: Group): Snapshot<Peer> {
     group.parts = this.#parts(group);
     const parts = [...group.parts.values()];
-    const toldCount = parts.reduce((sum, { value }) => sum + value.demands.length, 0);
-    group.neighbourhood.toldCount += toldCount - group.toldCount;
-    group.toldCount = toldCount;
+    const demandCount = parts.reduce((sum, { value }) => sum + value.demands.length, 0);
+    group.siblings.demandCount += demandCount - group.demandCount;
+    group.demandCount = demandCount;
     return snapshotOf(parts);
   }
 
@@ -175,19 +175,19 @@ export class PeerDirectory {
    * Selects a group's peers within the limits. Each route contributes its lowest node ids, which is
    * as good as a random choice.
    */
-  #parts(group: Group): ReadonlyMap<Host, Part<Peer>> {
+  #parts(group: Group): ReadonlyMap<ServingNode, Part<Peer>> {
     const { routes, parts: known } = group;
-    const most = mostToldTo(group);
-    const parts = new Map<Host, Part<Peer>>();
+    const quota = demandQuota(group);
+    const parts = new Map<ServingNode, Part<Peer>>();
     let demandCount = 0;
-    for (const nodeId of this.#nodeIdsOf(routes, most)) {
-      const host = this.#hosts.get(nodeId);
-      if (host === undefined) continue;
-      const part = known.get(host) ?? partOf(host, routes);
+    for (const nodeId of this.#nodeIdsOf(routes, quota)) {
+      const server = this.#servers.get(nodeId);
+      if (server === undefined) continue;
+      const part = known.get(server) ?? partOf(server, routes);
       demandCount += part.value.demands.length;
       if (parts.size >= controlLimits.maxPeers) break;
-      if (demandCount > most) break;
-      parts.set(host, part);
+      if (demandCount > quota) break;
+      parts.set(server, part);
     }
     return parts;
   }
@@ -196,12 +196,12 @@ export class PeerDirectory {
    * Takes nodes from the routes round-robin. The cost depends on the limits, not on how many nodes
    * serve the routes.
    */
-  #nodeIdsOf(routes: ReadonlySet<bigint>, most: number): ReadonlySet<string> {
+  #nodeIdsOf(routes: ReadonlySet<bigint>, quota: number): ReadonlySet<string> {
     const nodeIds = new Set<string>();
-    let lines = [...routes].map((route) => this.#sortedHostsOf(route).values());
-    for (let seen = 0; lines.length > 0 && seen < most + controlLimits.maxPeers; ) {
-      lines = lines.filter((line) => {
-        const { done = false, value } = line.next();
+    let iterators = [...routes].map((route) => this.#sortedServersOf(route).values());
+    for (let seen = 0; iterators.length > 0 && seen < quota + controlLimits.maxPeers; ) {
+      iterators = iterators.filter((iterator) => {
+        const { done = false, value } = iterator.next();
         if (value !== undefined) nodeIds.add(value);
         seen += 1;
         return !done;
@@ -211,13 +211,13 @@ export class PeerDirectory {
   }
 
   /** The result is cached and shared by all groups. */
-  #sortedHostsOf(route: bigint): readonly string[] {
-    const hosts = this.#hostsOfRoute.get(route);
-    if (hosts === undefined) return [];
-    const known = this.#sorted.get(hosts);
+  #sortedServersOf(route: bigint): readonly string[] {
+    const servers = this.#serversByRoute.get(route);
+    if (servers === undefined) return [];
+    const known = this.#sorted.get(servers);
     if (known !== undefined) return known;
-    const sorted = [...hosts].sort();
-    this.#sorted.set(hosts, sorted);
+    const sorted = [...servers].sort();
+    this.#sorted.set(servers, sorted);
     return sorted;
   }
 }
@@ -226,31 +226,31 @@ export class PeerDirectory {
  * A group's quota of queues: what the other groups of the namespace leave, but at least an equal
  * share.
  */
-function mostToldTo({ neighbourhood, toldCount }: Group): number {
-  const { maxPeerDemands, maxPeerDemandsOfNamespace: all } = controlLimits;
-  const left = all - (neighbourhood.toldCount - toldCount);
-  return Math.min(maxPeerDemands, Math.max(left, Math.floor(all / neighbourhood.groups.size)));
+function demandQuota({ siblings, demandCount }: Group): number {
+  const { maxPeerDemands, maxPeerDemandsPerNamespace: all } = controlLimits;
+  const left = all - (siblings.demandCount - demandCount);
+  return Math.min(maxPeerDemands, Math.max(left, Math.floor(all / siblings.groups.size)));
 }
 
 /** The limit on cached entries per serving node. */
 const maxSharedParts = 64;
 
 /** The entries of each node, keyed by the Demands they list, so that groups can share them. */
-const knownParts = new WeakMap<Host, Map<string, Part<Peer>>>();
+const partCache = new WeakMap<ServingNode, Map<string, Part<Peer>>>();
 
-function partOf(host: Host, routes: ReadonlySet<bigint>): Part<Peer> {
-  const demands = host.serves.flatMap((it) =>
+function partOf(server: ServingNode, routes: ReadonlySet<bigint>): Part<Peer> {
+  const demands = server.serves.flatMap((it) =>
     it.kind === "Demand" && routes.has(it.route) ? [it] : [],
   );
-  const known = knownParts.get(host) ?? new RecentMap<string, Part<Peer>>(maxSharedParts);
-  const told = demands.map(({ uid }) => uid).join(" ");
-  const part = known.get(told) ?? newPart(host, demands);
-  knownParts.set(host, known.set(told, part));
+  const known = partCache.get(server) ?? new RecentMap<string, Part<Peer>>(maxSharedParts);
+  const cacheKey = demands.map(({ uid }) => uid).join(" ");
+  const part = known.get(cacheKey) ?? newPart(server, demands);
+  partCache.set(server, known.set(cacheKey, part));
   return part;
 }
 
 function newPart(
-  { nodeId, address, incarnation, kubeNode }: Host,
+  { nodeId, address, incarnation, kubeNode }: ServingNode,
   demands: readonly DesiredDemand[],
 ): Part<Peer> {
   const peer = create(PeerSchema, {
@@ -268,7 +268,7 @@ function newPart(
   return { key: nodeId, digest: digestOf(toBinary(PeerSchema, peer)), value: peer };
 }
 
-function sameHost(a: Host, b: Host): boolean {
+function sameServer(a: ServingNode, b: ServingNode): boolean {
   return (
     a.incarnation === b.incarnation &&
     a.kubeNode === b.kubeNode &&

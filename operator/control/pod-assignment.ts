@@ -1,6 +1,6 @@
 /** The resources that select a pod. Its sidecar may receive, and report on, only these. */
 import { controlLimits } from "./control-limits.ts";
-import { type ConfigPart, keptPart } from "./config-part.ts";
+import { type ConfigPart, retainedPart } from "./config-part.ts";
 import type {
   DescriptorSetBytes,
   Desired,
@@ -32,7 +32,7 @@ export interface PodAssignment {
   readonly capabilities: readonly DesiredCapability[];
   readonly tiers: readonly DesiredTier[];
   /** The uid of the tier for which this is a relief pod, if any. */
-  readonly keepsTier?: string | undefined;
+  readonly reliefTierUid?: string | undefined;
   /** The uids of unreadable resources that may select the pod. The sidecar retains them. */
   readonly unreadUids?: readonly string[];
 }
@@ -53,17 +53,17 @@ export class BoundedAssignment implements PodAssignment {
   readonly demands: readonly DesiredDemand[];
   readonly capabilities: readonly DesiredCapability[];
   readonly tiers: readonly DesiredTier[];
-  readonly keepsTier: string | undefined;
+  readonly reliefTierUid: string | undefined;
   readonly unreadUids: readonly string[];
   #resources: ReadonlyMap<string, Desired> | undefined;
 
   constructor(assignment: PodAssignment) {
-    const { pod, demands, capabilities, tiers, keepsTier, unreadUids = [] } = assignment;
+    const { pod, demands, capabilities, tiers, reliefTierUid, unreadUids = [] } = assignment;
     this.pod = pod;
     this.demands = firstByName(demands);
     this.capabilities = firstByName(capabilities);
     this.tiers = firstByName(tiers);
-    this.keepsTier = keepsTier;
+    this.reliefTierUid = reliefTierUid;
     this.unreadUids = unreadUids;
   }
 
@@ -87,18 +87,18 @@ export function configSnapshot(
   trust: NamespaceTrust,
 ): Snapshot<ConfigPart> {
   const resources = [...assignment.resources.values()].map(({ part }) => part);
-  const unread = assignment.unreadUids.map((uid) => keptPart(uid));
+  const unread = assignment.unreadUids.map((uid) => retainedPart(uid));
   return snapshotOf([...unread, ...resources, ...trustParts(trust)]);
 }
 
-const knownTrustParts = new WeakMap<NamespaceTrust, readonly Part<ConfigPart>[]>();
+const trustPartCache = new WeakMap<NamespaceTrust, readonly Part<ConfigPart>[]>();
 
 /** Built once per namespace. The keys cannot collide with resource uids, which are UUIDs. */
 function trustParts(trust: NamespaceTrust): readonly Part<ConfigPart>[] {
-  const known = knownTrustParts.get(trust);
-  if (known !== undefined) return known;
+  const cached = trustPartCache.get(trust);
+  if (cached !== undefined) return cached;
   const { announcementKey, bundlePem } = trust;
-  const made: readonly Part<ConfigPart>[] = [
+  const parts: readonly Part<ConfigPart>[] = [
     {
       key: "trust",
       digest: digestOf(Buffer.from(bundlePem)),
@@ -110,13 +110,13 @@ function trustParts(trust: NamespaceTrust): readonly Part<ConfigPart>[] {
       value: { type: "announcementKey", key: announcementKey },
     },
   ];
-  knownTrustParts.set(trust, made);
-  return made;
+  trustPartCache.set(trust, parts);
+  return parts;
 }
 
 /** Truncates a list to the limit per kind, keeping the first entries by name. */
 export function firstByName<T extends { readonly name: string }>(all: readonly T[]): readonly T[] {
-  const bound = controlLimits.maxResourcesPerKind;
-  if (all.length <= bound) return all;
-  return all.toSorted((a, b) => (a.name < b.name ? -1 : 1)).slice(0, bound);
+  const limit = controlLimits.maxResourcesPerKind;
+  if (all.length <= limit) return all;
+  return all.toSorted((a, b) => (a.name < b.name ? -1 : 1)).slice(0, limit);
 }

@@ -13,7 +13,7 @@ import {
 } from "./pod-assignment.ts";
 import { TokenBucket } from "../../runtime/pure/token-bucket.ts";
 import { selectAcknowledged, selectQuiesced, selectReport } from "./selected-report.ts";
-import type { Session } from "./session.ts";
+import type { Attachment } from "./attachment.ts";
 import type { SidecarState } from "./sidecar-state.ts";
 import { SnapshotHistory } from "./snapshot.ts";
 
@@ -44,16 +44,16 @@ export class PodRecord {
     burst: controlLimits.certificateBurst,
   });
   /** Rate-limited, because each new stream may cost a full snapshot. */
-  readonly attaches = new TokenBucket(controlLimits.attachesOfPod);
+  readonly attaches = new TokenBucket(controlLimits.attachesPerPod);
   /** Rate-limited, because each address change is sent to all of the pod's peers. */
-  readonly #moves = new TokenBucket(controlLimits.movesOfPod);
+  readonly #addressChanges = new TokenBucket(controlLimits.addressChangesPerPod);
   #assignment: BoundedAssignment;
   #trust: NamespaceTrust;
   #config: SnapshotHistory<ConfigPart> | undefined;
   #state: SidecarState;
   #quiesce: QuiesceOrder | undefined;
   /** The endpoint as the latest stream reported it. */
-  #said: (Omit<Endpoint, "address"> & Pick<Partial<Endpoint>, "address">) | undefined;
+  #reportedEndpoint: (Omit<Endpoint, "address"> & Pick<Partial<Endpoint>, "address">) | undefined;
 
   constructor(assignment: PodAssignment, trust: NamespaceTrust, nowMs: number) {
     this.#assignment = new BoundedAssignment(assignment);
@@ -94,7 +94,7 @@ export class PodRecord {
    */
   get endpoint(): Endpoint | undefined {
     const { ips } = this.#assignment.pod;
-    const { address, incarnation = 0n, kubeNode = "" } = this.#said ?? {};
+    const { address, incarnation = 0n, kubeNode = "" } = this.#reportedEndpoint ?? {};
     if (address === undefined) return undefined;
     if (ips.length === 0) return { address, incarnation, kubeNode };
     const addresses = ips.slice(0, maxAddresses);
@@ -118,25 +118,25 @@ export class PodRecord {
    * discarded. Quiesce confirmations are always discarded: each stream gets the order again and
    * must confirm it again.
    */
-  attached({ sidecarVersion, incarnation }: Session, nowMs: number): void {
-    const isNew = this.#said?.incarnation !== incarnation;
-    const forgotten = isNew ? { report: undefined, acknowledged: undefined } : {};
-    if (isNew) this.#started(incarnation, nowMs);
+  attached({ sidecarVersion, incarnation }: Attachment, nowMs: number): void {
+    const isNew = this.#reportedEndpoint?.incarnation !== incarnation;
+    const cleared = isNew ? { report: undefined, acknowledged: undefined } : {};
+    if (isNew) this.#newIncarnation(incarnation, nowMs);
     const quiesced = new Map<string, never>();
-    this.#change({ attached: true, sinceMs: nowMs, sidecarVersion, quiesced, ...forgotten });
+    this.#update({ attached: true, sinceMs: nowMs, sidecarVersion, quiesced, ...cleared });
   }
 
   /** Saves the last report of the previous incarnation, which shows how many items were lost. */
-  #started(incarnation: bigint, nowMs: number): void {
+  #newIncarnation(incarnation: bigint, nowMs: number): void {
     const { report, incarnation: before } = this.#state;
-    this.#change({ incarnation });
+    this.#update({ incarnation });
     if (report === undefined || before === undefined) return;
     const demands = report.demands.map((it) => ({ ...it, connectedProviders: [] }));
-    this.#change({ previous: { incarnation: before, demands, replacedAtMs: nowMs } });
+    this.#update({ previous: { incarnation: before, demands, replacedAtMs: nowMs } });
   }
 
   detached(nowMs: number): void {
-    this.#change({ attached: false, sinceMs: nowMs });
+    this.#update({ attached: false, sinceMs: nowMs });
   }
 
   /**
@@ -144,44 +144,52 @@ export class PodRecord {
    * resources that do not select the pod.
    * @returns the uids that were left out.
    */
-  listen(session: Session, nowMs: number): readonly string[] {
-    const { report, reportedAtMs, acknowledgement, incarnation } = session;
-    const { kubeNode } = session.identity;
-    const address = this.#addressOf(session, nowMs);
-    this.#said = { incarnation, kubeNode, ...(address === undefined ? {} : { address }) };
+  updateFrom(attachment: Attachment, nowMs: number): readonly string[] {
+    const { report, reportedAtMs, acknowledgement, incarnation } = attachment;
+    const { kubeNode } = attachment.identity;
+    const address = this.#addressOf(attachment, nowMs);
+    this.#reportedEndpoint = {
+      incarnation,
+      kubeNode,
+      ...(address === undefined ? {} : { address }),
+    };
     const refused: string[] = [];
     if (report !== undefined) {
-      const { kept, refusedUids } = selectReport(report, this.#assignment.resources);
-      this.#change({ report: kept, reportedAtMs });
+      const { accepted, refusedUids } = selectReport(report, this.#assignment.resources);
+      this.#update({ report: accepted, reportedAtMs });
       refused.push(...refusedUids);
     }
     if (acknowledgement !== undefined) {
-      const { kept, refusedUids } = selectAcknowledged(acknowledgement, this.#assignment.resources);
-      this.#change({ acknowledged: kept });
+      const { accepted, refusedUids } = selectAcknowledged(
+        acknowledgement,
+        this.#assignment.resources,
+      );
+      this.#update({ acknowledged: accepted });
       refused.push(...refusedUids);
     }
     return refused;
   }
 
   /** Keeps the old address if the sidecar changes it too often. */
-  #addressOf({ peerAddress, incarnation }: Session, nowMs: number): PeerAddress | undefined {
-    const { address } = this.#said?.incarnation === incarnation ? this.#said : {};
+  #addressOf({ peerAddress, incarnation }: Attachment, nowMs: number): PeerAddress | undefined {
+    const { address } =
+      this.#reportedEndpoint?.incarnation === incarnation ? this.#reportedEndpoint : {};
     if (address === undefined || isDeepStrictEqual(address, peerAddress)) return peerAddress;
-    return this.#moves.take(nowMs).ok ? peerAddress : address;
+    return this.#addressChanges.take(nowMs).ok ? peerAddress : address;
   }
 
   /** @returns false if the confirmation is for an order that has expired or been replaced. */
-  confirmed(confirmation: QuiesceConfirmation, nowMs: number): boolean {
+  confirmQuiesce(confirmation: QuiesceConfirmation, nowMs: number): boolean {
     const order = this.#quiesce;
     if (order?.sequence !== confirmation.sequence || order.untilMs <= nowMs) return false;
-    this.#change({ quiesced: selectQuiesced(confirmation, order.uids) });
+    this.#update({ quiesced: selectQuiesced(confirmation, order.uids) });
     return true;
   }
 
   /** Replaces the quiesce order, and discards the confirmations of the previous one. */
   order(quiesce: QuiesceOrder): void {
     this.#quiesce = quiesce;
-    this.#change({ quiesced: new Map() });
+    this.#update({ quiesced: new Map() });
   }
 
   /**
@@ -192,11 +200,11 @@ export class PodRecord {
     if ((this.#quiesce?.untilMs ?? Infinity) > nowMs || this.#state.quiesced.size === 0) {
       return false;
     }
-    this.#change({ quiesced: new Map() });
+    this.#update({ quiesced: new Map() });
     return true;
   }
 
-  #change(change: Partial<SidecarState>): void {
+  #update(change: Partial<SidecarState>): void {
     this.#state = { ...this.#state, ...change };
   }
 }

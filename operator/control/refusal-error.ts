@@ -23,7 +23,9 @@ const codes: ReadonlyMap<RefusalCode, Code> = new Map([
 ]);
 
 /** Builds the error that ends a stream. The refusal is in its details. */
-export function refusalError(ended: Refusal): ConnectError {
-  const code = codes.get(ended.code) ?? Code.Unavailable;
-  return new ConnectError(ended.message, code, undefined, [{ desc: RefusalSchema, value: ended }]);
+export function refusalError(refused: Refusal): ConnectError {
+  const code = codes.get(refused.code) ?? Code.Unavailable;
+  return new ConnectError(refused.message, code, undefined, [
+    { desc: RefusalSchema, value: refused },
+  ]);
 }

@@ -16,7 +16,7 @@ import type { BoundedAssignment } from "./pod-assignment.ts";
 
 /** The accepted part of a message, and the uids that were left out. */
 export interface Selected<T> {
-  readonly kept: T;
+  readonly accepted: T;
   readonly refusedUids: readonly string[];
 }
 
@@ -29,12 +29,12 @@ interface Reported {
 /** Drops the fields that the operator does not use, because it stores one report per sidecar. */
 export function usedReport(report: Report): Report {
   const { multicast, peerAddress, draining, tiers, lostNodes, missingNodes } = report;
-  const known = new Map<string, string>();
+  const interned = new Map<string, string>();
   // The queues of one node share providers, so each id is interned.
   const shared = (nodeIds: readonly string[]): string[] =>
     nodeIds.map((it) => {
-      const first = known.get(it) ?? it;
-      known.set(first, first);
+      const first = interned.get(it) ?? it;
+      interned.set(first, first);
       return first;
     });
   const demands = report.demands.map(
@@ -73,13 +73,13 @@ export function selectReport(report: Report, resources: Resources): Selected<Rep
       if (!isSelected) refusedUids.push(uid);
       return isSelected;
     });
-  const kept = {
+  const accepted = {
     ...report,
     demands: only("Demand", report.demands),
     capabilities: only("Capability", report.capabilities),
     tiers: only("SessionTier", report.tiers),
   };
-  return { kept: refusedUids.length === 0 ? report : kept, refusedUids };
+  return { accepted: refusedUids.length === 0 ? report : accepted, refusedUids };
 }
 
 /** Indexes the accepted entries by uid. If a resource appears twice, the later entry wins. */
@@ -87,21 +87,21 @@ export function selectAcknowledged(
   { resources: acknowledged }: Acknowledgement,
   resources: Resources,
 ): Selected<ReadonlyMap<string, AcknowledgedResource>> {
-  const kept = new Map<string, AcknowledgedResource>();
+  const accepted = new Map<string, AcknowledgedResource>();
   const refusedUids: string[] = [];
   for (const it of acknowledged) {
     const uid = it.resource?.uid ?? "";
-    if (resources.has(uid)) kept.set(uid, it);
+    if (resources.has(uid)) accepted.set(uid, it);
     else refusedUids.push(uid);
   }
-  return { kept, refusedUids };
+  return { accepted, refusedUids };
 }
 
 /** Indexes the confirmations by uid, leaving out capabilities that were not in the order. */
 export function selectQuiesced(
   { capabilities }: QuiesceConfirmation,
-  asked: ReadonlySet<string>,
+  ordered: ReadonlySet<string>,
 ): ReadonlyMap<string, QuiescedCapability> {
-  const kept = capabilities.filter(({ uid }) => asked.has(uid));
-  return new Map(kept.map((it) => [it.uid, it]));
+  const accepted = capabilities.filter(({ uid }) => ordered.has(uid));
+  return new Map(accepted.map((it) => [it.uid, it]));
 }

@@ -54,7 +54,7 @@ export function difference<T>(from: Snapshot<T> | undefined, to: Snapshot<T>): D
 }
 
 /** The number of snapshots in a history. Sidecars are usually only one or two behind. */
-const maxRemembered = 4;
+const maxHistoryLength = 4;
 
 /**
  * The latest snapshots of one set, so that a sidecar that is slightly behind can get a delta.
@@ -62,13 +62,13 @@ const maxRemembered = 4;
  */
 export class SnapshotHistory<T> {
   #latest: Snapshot<T>;
-  readonly #remembered = new Map<string, Snapshot<T>>();
+  readonly #history = new Map<string, Snapshot<T>>();
   /** Differences to the latest snapshot, keyed by the digest that they start from. */
   readonly #differences = new Map<string, Difference<T>>();
 
   constructor(first: Snapshot<T>) {
     this.#latest = first;
-    this.#remembered.set(first.digest, first);
+    this.#history.set(first.digest, first);
   }
 
   get latest(): Snapshot<T> {
@@ -80,28 +80,28 @@ export class SnapshotHistory<T> {
     if (next.digest === this.#latest.digest) return false;
     this.#latest = next;
     this.#differences.clear();
-    this.#remembered.delete(next.digest);
-    this.#remembered.set(next.digest, next);
-    const [oldest] = this.#remembered.keys();
-    if (this.#remembered.size > maxRemembered && oldest !== undefined) {
-      this.#remembered.delete(oldest);
+    this.#history.delete(next.digest);
+    this.#history.set(next.digest, next);
+    const [oldest] = this.#history.keys();
+    if (this.#history.size > maxHistoryLength && oldest !== undefined) {
+      this.#history.delete(oldest);
     }
     return true;
   }
 
   /** @returns undefined if the snapshot is not in the history. */
   find(digest: string): Snapshot<T> | undefined {
-    return this.#remembered.get(digest);
+    return this.#history.get(digest);
   }
 
   /** @param from The snapshot that a sidecar has, or undefined if it has none. */
   toLatest(from: Snapshot<T> | undefined): Difference<T> {
     const key = from?.digest ?? "";
-    const known = this.#differences.get(key);
-    if (known !== undefined) return known;
-    const made = difference(from, this.#latest);
+    const cached = this.#differences.get(key);
+    if (cached !== undefined) return cached;
+    const changes = difference(from, this.#latest);
     // A snapshot that has left the history belongs to one slow reader: do not cache for it.
-    if (key === "" || this.#remembered.has(key)) this.#differences.set(key, made);
-    return made;
+    if (key === "" || this.#history.has(key)) this.#differences.set(key, changes);
+    return changes;
   }
 }

@@ -47,7 +47,7 @@ export function tokenExpired(): Refusal {
   return refusal(RefusalCode.TOKEN_EXPIRED, message);
 }
 
-export function silent(silentMs: number): Refusal {
-  const message = `The sidecar sent nothing for ${silentMs.toString()} ms. Connect again.`;
+export function idleTimeout(timeoutMs: number): Refusal {
+  const message = `The sidecar sent nothing for ${timeoutMs.toString()} ms. Connect again.`;
   return refusal(RefusalCode.SILENT, message);
 }

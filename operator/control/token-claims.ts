@@ -7,11 +7,11 @@ import { controlLimits } from "./control-limits.ts";
 import { tokenAudience } from "./pod-identity.ts";
 
 /** The unverified claims of a token, or one clause that says why it is rejected. */
-export type ReadToken =
+export type ParsedToken =
   | {
       readonly ok: true;
       /** The expiry time in ms since 1970. */
-      readonly endMs: number;
+      readonly expiresAtMs: number;
       /** The pod that the token claims to be bound to. */
       readonly podUid: string;
     }
@@ -22,19 +22,21 @@ export type ReadToken =
  * @param nowEpochMs The time in ms since 1970. It may differ from the API server's clock by
  *   `tokenClockToleranceMs`.
  */
-export function readToken(token: string, nowEpochMs: number): ReadToken {
+export function parseToken(token: string, nowEpochMs: number): ParsedToken {
   const claims = claimsOf(token);
   if (claims === undefined) return refused("it is no JWT");
   const { aud, exp } = claims;
   const audiences: readonly unknown[] = Array.isArray(aud) ? aud : [aud];
   if (!audiences.includes(tokenAudience)) return refused(`its audience is not ${tokenAudience}`);
   if (typeof exp !== "number" || !Number.isFinite(exp)) return refused("it has no expiry time");
-  const endMs = exp * 1_000;
-  if (endMs + controlLimits.tokenClockToleranceMs <= nowEpochMs) return refused("it has expired");
+  const expiresAtMs = exp * 1_000;
+  if (expiresAtMs + controlLimits.tokenClockToleranceMs <= nowEpochMs)
+    return refused("it has expired");
   const bound = recordOf(claims["kubernetes.io"]);
   const { uid } = recordOf(bound["pod"]);
-  if (!isWord(bound["namespace"]) || !isWord(uid)) return refused("it is not bound to a pod");
-  return { ok: true, endMs, podUid: uid };
+  if (!isNonEmptyString(bound["namespace"]) || !isNonEmptyString(uid))
+    return refused("it is not bound to a pod");
+  return { ok: true, expiresAtMs, podUid: uid };
 }
 
 /** Decodes the payload of a JWT: the second of three non-empty parts. */
@@ -53,10 +55,10 @@ function recordOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null ? { ...value } : {};
 }
 
-function isWord(value: unknown): value is string {
+function isNonEmptyString(value: unknown): value is string {
   return typeof value === "string" && value !== "";
 }
 
-function refused(reason: string): ReadToken {
+function refused(reason: string): ParsedToken {
   return { ok: false, reason };
 }

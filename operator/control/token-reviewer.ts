@@ -16,11 +16,11 @@ import type { TokenReviews, TokenReviewStatus } from "./ports.ts";
 import type { Rate } from "../../runtime/pure/token-bucket.ts";
 import { RecentMap } from "../../runtime/pure/recent-map.ts";
 import { refusal } from "./refusal.ts";
-import { ReviewTurns } from "./review-turns.ts";
-import { readToken } from "./token-claims.ts";
+import { ReviewLimiter } from "./review-limiter.ts";
+import { parseToken } from "./token-claims.ts";
 
 /** The identity behind a token, or the refusal to send. */
-export type Reviewed =
+export type Review =
   | {
       readonly ok: true;
       readonly identity: PodIdentity;
@@ -41,93 +41,97 @@ export interface TokenReviewerComponents {
   readonly onReviewed: (result: ReviewResult) => void;
   /** Returns a pod's addresses according to the API server, or none if the pod is not known. */
   readonly addressesOf: (podUid: string) => readonly string[];
-  /** The rate limit on reviews per address. @default controlLimits.reviewsOfAddress */
-  readonly reviewsOfAddress?: Rate | undefined;
+  /** The rate limit on reviews per address. @default controlLimits.reviewsPerAddress */
+  readonly reviewsPerAddress?: Rate | undefined;
 }
 
-export interface ShownToken {
+export interface PresentedToken {
   readonly token: string;
   /** The address that the token was sent from. */
   readonly address: string;
 }
 
-type Remembered =
+type CachedReview =
   | { readonly ok: true; readonly identity: PodIdentity; readonly untilMs: number }
   | { readonly ok: false; readonly refusal: Refusal; readonly untilMs: number };
 
 export class TokenReviewer {
   readonly #components: TokenReviewerComponents;
-  readonly #turns: ReviewTurns;
+  readonly #limiter: ReviewLimiter;
   /** An LRU cache keyed by the token's SHA-256, so that no token is stored. */
-  readonly #known = new RecentMap<string, Remembered & { ok: true }>(controlLimits.maxKnownTokens);
-  readonly #refused = new RecentMap<string, Remembered & { ok: false }>(
+  readonly #accepted = new RecentMap<string, CachedReview & { ok: true }>(
+    controlLimits.maxAcceptedTokens,
+  );
+  readonly #refused = new RecentMap<string, CachedReview & { ok: false }>(
     controlLimits.maxRefusedTokens,
   );
-  readonly #asking = new Map<string, { readonly asked: Promise<Reviewed>; waiting: number }>();
+  readonly #inFlight = new Map<string, { readonly pending: Promise<Review>; waiting: number }>();
 
   constructor(components: TokenReviewerComponents) {
     this.#components = components;
-    this.#turns = new ReviewTurns(components.reviewsOfAddress ?? controlLimits.reviewsOfAddress);
+    this.#limiter = new ReviewLimiter(
+      components.reviewsPerAddress ?? controlLimits.reviewsPerAddress,
+    );
   }
 
   /** Never rejects. Waits at most 5 s for the rate limiter, and then for the API server. */
-  async review(shown: ShownToken): Promise<Reviewed> {
+  async review(presented: PresentedToken): Promise<Review> {
     const { onReviewed } = this.#components;
-    const { token } = shown;
+    const { token } = presented;
     if (token.length > controlLimits.maxTokenBytes) {
       const { length } = token;
       onReviewed("refused");
       return tokenRefused(`it has ${length.toString()} characters, allowed are 16384`);
     }
     const hash = createHash("sha256").update(token).digest("hex");
-    const asking = this.#asking.get(hash);
-    if (asking !== undefined) asking.waiting += 1;
-    if (asking !== undefined && asking.waiting > controlLimits.maxWaitingForReview) {
+    const inFlight = this.#inFlight.get(hash);
+    if (inFlight !== undefined) inFlight.waiting += 1;
+    if (inFlight !== undefined && inFlight.waiting > controlLimits.maxWaitingForReview) {
       onReviewed("limited");
       return reviewLimit(controlLimits.maxReviewWaitMs);
     }
-    const known = this.#remembered(hash) ?? asking?.asked;
-    if (known !== undefined) {
+    const cached = this.#fromCache(hash) ?? inFlight?.pending;
+    if (cached !== undefined) {
       onReviewed("remembered");
-      return known;
+      return cached;
     }
-    const asked = this.#ask(shown, hash).finally(() => this.#asking.delete(hash));
-    this.#asking.set(hash, { asked, waiting: 1 });
-    const reviewed = await asked;
+    const pending = this.#requestReview(presented, hash).finally(() => this.#inFlight.delete(hash));
+    this.#inFlight.set(hash, { pending, waiting: 1 });
+    const reviewed = await pending;
     onReviewed(resultOf(reviewed));
     return reviewed;
   }
 
   /** Evicts the tokens of a deleted pod, which are no longer valid. Walks the whole cache. */
   forget(podUid: string): void {
-    for (const [hash, { identity }] of this.#known) {
-      if (identity.podUid === podUid) this.#known.delete(hash);
+    for (const [hash, { identity }] of this.#accepted) {
+      if (identity.podUid === podUid) this.#accepted.delete(hash);
     }
   }
 
-  #remembered(hash: string): Reviewed | undefined {
+  #fromCache(hash: string): Review | undefined {
     const nowMs = this.#components.clock.nowMs();
     const refused = this.#refused.get(hash);
     if (refused !== undefined) {
       if (refused.untilMs > nowMs) return refused;
       this.#refused.delete(hash);
     }
-    const known = this.#known.get(hash);
+    const cached = this.#accepted.get(hash);
     // An expired token is reviewed again, so that the API server's clock decides and not ours.
-    if (known === undefined || known.untilMs <= nowMs) return undefined;
-    this.#known.set(hash, known);
-    return { ok: true, identity: known.identity, expiresInMs: known.untilMs - nowMs };
+    if (cached === undefined || cached.untilMs <= nowMs) return undefined;
+    this.#accepted.set(hash, cached);
+    return { ok: true, identity: cached.identity, expiresInMs: cached.untilMs - nowMs };
   }
 
-  async #ask({ token, address }: ShownToken, hash: string): Promise<Reviewed> {
+  async #requestReview({ token, address }: PresentedToken, hash: string): Promise<Review> {
     const { addressesOf, clock, reviews, timers, wallClock } = this.#components;
-    const read = readToken(token, wallClock.nowEpochMs());
+    const read = parseToken(token, wallClock.nowEpochMs());
     if (!read.ok) return tokenRefused(read.reason);
-    const isOfPod = addressesOf(read.podUid).includes(address.replace(/^::ffff:/, ""));
-    const turn = this.#turns.take(address, clock.nowMs(), isOfPod);
-    if (!turn.ok) return reviewLimit(turn.retryAfterMs);
-    if (turn.waitMs > 0) {
-      await new Promise<void>((resolve) => timers.after(turn.waitMs, resolve));
+    const isFromOwnPod = addressesOf(read.podUid).includes(address.replace(/^::ffff:/, ""));
+    const permit = this.#limiter.take(address, clock.nowMs(), isFromOwnPod);
+    if (!permit.ok) return reviewLimit(permit.retryAfterMs);
+    if (permit.waitMs > 0) {
+      await new Promise<void>((resolve) => timers.after(permit.waitMs, resolve));
     }
     let status: TokenReviewStatus;
     try {
@@ -136,51 +140,51 @@ export class TokenReviewer {
       this.#components.log.warn({ err: error }, "the API server cannot check tokens");
       return reviewUnavailable();
     }
-    return this.#remember(read.endMs, hash, status);
+    return this.#cache(read.expiresAtMs, hash, status);
   }
 
-  #remember(endMs: number, hash: string, status: TokenReviewStatus): Reviewed {
+  #cache(expiresAtMs: number, hash: string, status: TokenReviewStatus): Review {
     const { clock, wallClock } = this.#components;
     const nowMs = clock.nowMs();
     const read = podIdentityOf(status);
     if (!read.ok) {
-      const answer = tokenRefused(read.reason);
+      const result = tokenRefused(read.reason);
       const untilMs = nowMs + controlLimits.refusedTokenMs;
-      this.#refused.set(hash, { ...answer, untilMs });
-      return answer;
+      this.#refused.set(hash, { ...result, untilMs });
+      return result;
     }
     // The API server has just accepted it, so allow at least a second whatever our clock says.
-    const expiresInMs = Math.max(1_000, endMs - wallClock.nowEpochMs());
+    const expiresInMs = Math.max(1_000, expiresAtMs - wallClock.nowEpochMs());
     const { identity } = read;
     const untilMs = nowMs + expiresInMs;
-    this.#known.set(hash, { ok: true, identity, untilMs });
+    this.#accepted.set(hash, { ok: true, identity, untilMs });
     return { ok: true, identity, expiresInMs };
   }
 }
 
-function resultOf(reviewed: Reviewed): ReviewResult {
+function resultOf(reviewed: Review): ReviewResult {
   if (reviewed.ok) return "accepted";
   if (reviewed.refusal.code === RefusalCode.REVIEW_LIMIT) return "limited";
   return reviewed.refusal.code === RefusalCode.REVIEW_UNAVAILABLE ? "unavailable" : "refused";
 }
 
-function tokenRefused(reason: string): Reviewed & { ok: false } {
+function tokenRefused(reason: string): Review & { ok: false } {
   const message =
     `The token was refused: ${reason}. Mount a projected ServiceAccount token with the ` +
     `audience ${tokenAudience}, and send the current one.`;
   return { ok: false, refusal: refusal(RefusalCode.TOKEN_REFUSED, message) };
 }
 
-function reviewLimit(retryAfterMs: number): Reviewed {
-  const { maxReviewWaitMs, reviewsOfAddress, reviewsPerSecond } = controlLimits;
+function reviewLimit(retryAfterMs: number): Review {
+  const { maxReviewWaitMs, reviewsPerAddress, reviewsPerSecond } = controlLimits;
   const message =
     `The operator has too many tokens to check. It checks ${reviewsPerSecond.toString()} a ` +
-    `second, and ${reviewsOfAddress.perSecond.toString()} from one address, with a wait of ` +
+    `second, and ${reviewsPerAddress.perSecond.toString()} from one address, with a wait of ` +
     `at most ${maxReviewWaitMs.toString()} ms. Try again later.`;
   return { ok: false, refusal: refusal(RefusalCode.REVIEW_LIMIT, message, { retryAfterMs }) };
 }
 
-function reviewUnavailable(): Reviewed {
+function reviewUnavailable(): Review {
   const message = "The API server cannot check tokens now. Try again later.";
   const details = { retryAfterMs: 1_000 };
   return { ok: false, refusal: refusal(RefusalCode.REVIEW_UNAVAILABLE, message, details) };

@@ -8,21 +8,21 @@ import { Http2ServerRequest } from "node:http2";
 import type { Readable } from "node:stream";
 import { ByteBuffer } from "../../runtime/pure/byte-buffer.ts";
 
-const headBytes = 5;
+const headerBytes = 5;
 
 /** @param maxBytes The limit on a message. A larger one is passed on at once, to be rejected. */
 export async function* wholeEnvelopes(
-  pieces: AsyncIterable<Uint8Array>,
+  chunks: AsyncIterable<Uint8Array>,
   maxBytes: number,
 ): AsyncGenerator<Uint8Array, undefined> {
   const joined = new ByteBuffer();
-  for await (const piece of pieces) {
-    joined.append(piece);
+  for await (const chunk of chunks) {
+    joined.append(chunk);
     const { bytes } = joined;
     let first = 0;
-    while (bytes.length - first >= headBytes) {
+    while (bytes.length - first >= headerBytes) {
       const length = bytes.readUInt32BE(first + 1);
-      const end = length > maxBytes ? bytes.length : first + headBytes + length;
+      const end = length > maxBytes ? bytes.length : first + headerBytes + length;
       if (end > bytes.length) break;
       first = end;
     }
@@ -36,8 +36,8 @@ export async function* wholeEnvelopes(
 
 /** Patches a request so that iterating over its body yields complete messages. */
 export function joinEnvelopes(request: AsyncIterable<Uint8Array>, maxBytes: number): void {
-  const pieces = request[Symbol.asyncIterator].bind(request);
-  const value = () => wholeEnvelopes({ [Symbol.asyncIterator]: pieces }, maxBytes);
+  const chunks = request[Symbol.asyncIterator].bind(request);
+  const value = () => wholeEnvelopes({ [Symbol.asyncIterator]: chunks }, maxBytes);
   Object.defineProperty(request, Symbol.asyncIterator, { value });
 }
 
@@ -58,19 +58,19 @@ export class UnbufferedRequest extends Http2ServerRequest {
 export function joinUnread(stream: Readable): void {
   const push = stream.push.bind(stream);
   const joined = new ByteBuffer();
-  const handOn = (): void => {
+  const flush = (): void => {
     const { bytes } = joined;
     joined.clear();
     if (bytes.length > 0) push(bytes);
   };
-  stream.on("resume", handOn);
-  stream.push = (piece: Buffer | null): boolean => {
-    if (piece === null) {
-      handOn();
-      return push(piece);
+  stream.on("resume", flush);
+  stream.push = (chunk: Buffer | null): boolean => {
+    if (chunk === null) {
+      flush();
+      return push(chunk);
     }
-    if (stream.readableFlowing === true && joined.length === 0) return push(piece);
-    joined.append(piece);
+    if (stream.readableFlowing === true && joined.length === 0) return push(chunk);
+    joined.append(chunk);
     return false;
   };
 }

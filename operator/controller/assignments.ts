@@ -15,9 +15,9 @@ import {
   type DesiredTier,
   desiredTier,
   firstByName,
-  keptCapability,
-  keptDemand,
-  keptTier,
+  retainedCapability,
+  retainedDemand,
+  retainedTier,
   type PodAssignment,
   sharedTier,
 } from "../control/index.ts";
@@ -59,12 +59,12 @@ export class Assignments {
   constructor(components: AssignmentsComponents) {
     const { quota } = components;
     this.#components = components;
-    this.demands = new KindAssignments({ told: desiredDemand, kept: keptDemand }, quota);
+    this.demands = new KindAssignments({ told: desiredDemand, kept: retainedDemand }, quota);
     this.capabilities = new KindAssignments(
-      { told: desiredCapability, kept: keptCapability },
+      { told: desiredCapability, kept: retainedCapability },
       quota,
     );
-    this.tiers = new KindAssignments({ told: desiredTier, kept: keptTier }, quota);
+    this.tiers = new KindAssignments({ told: desiredTier, kept: retainedTier }, quota);
   }
 
   /** Sends a pod's assignment, once all resources that may select it have been reconciled. */
@@ -92,7 +92,7 @@ export class Assignments {
       demands: demands.desired,
       capabilities: capabilities.desired,
       tiers: this.#shared(tiers.desired, selecting.tiers, pod),
-      ...(kept === undefined ? {} : { keepsTier: kept.metadata.uid }),
+      ...(kept === undefined ? {} : { reliefTierUid: kept.metadata.uid }),
       unreadUids,
     };
     sidecars.assign(assignment);

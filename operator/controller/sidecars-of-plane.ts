@@ -3,7 +3,7 @@ import type { Sidecars, SidecarState } from "./ports.ts";
 
 export type SidecarPlane = Pick<
   ControlPlane,
-  "assign" | "release" | "quiesce" | "tellEnded" | "sidecar"
+  "assign" | "release" | "quiesce" | "notifyNodesEnded" | "sidecar"
 >;
 
 /** Forwards calls to the control plane, which opens only after the loops have been created. */
@@ -34,7 +34,7 @@ export class SidecarsOfPlane implements Sidecars {
   }
 
   tellEnded(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void {
-    this.#plane?.tellEnded(podUid, nodeIds, terminated);
+    this.#plane?.notifyNodesEnded(podUid, nodeIds, terminated);
   }
 
   stateOf(podUid: string): SidecarState | undefined {

@@ -9,9 +9,9 @@ import {
   type ControlEffect,
   type ControlInput,
   controlLimits,
-  ControlSession,
+  ControlEngine,
   type FreshToken,
-  type WholeConfig,
+  type FullConfig,
 } from "./protocol/index.ts";
 import { assertNever, type Clock, type Random } from "../../runtime/pure/ports.ts";
 import { createCertificateRequest } from "../../runtime/certificate-request.ts";
@@ -24,7 +24,7 @@ import { ControlStream } from "./control-stream.ts";
 import type { controlMetrics } from "./metrics.ts";
 import type { ControlledNode } from "./ports.ts";
 import { StateFolder } from "./state-folder.ts";
-import { StoredStates } from "./stored-state.ts";
+import { StateStore } from "./state-store.ts";
 import { readToken } from "./token-file.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
@@ -62,37 +62,37 @@ type UseCertificate = Extract<ControlEffect, { readonly type: "useCertificate" }
 export class ControlClient {
   readonly #options: ControlClientOptions;
   readonly #components: ControlClientComponents;
-  readonly #states: StoredStates;
-  readonly #session: ControlSession;
+  readonly #store: StateStore;
+  readonly #engine: ControlEngine;
   readonly #pump: EnginePump<ControlInput, ControlEffect>;
-  readonly #authoritiesOfPod: readonly string[];
+  readonly #injectedCas: readonly string[];
   #identity: StoredIdentity | undefined;
   /** The private key of the certificate request in flight. */
   #newKeyPem: string | undefined;
   #stream: ControlStream | undefined;
   /** Counts attempts to connect, so that one that was abandoned while reading the token stops. */
-  #opening = 0;
+  #attempt = 0;
   /** The tail of the queue of tasks, which run one at a time. */
-  #work: Promise<void> = Promise.resolve();
+  #tasks: Promise<void> = Promise.resolve();
   #stopped = false;
 
   private constructor(
     options: ControlClientOptions,
     components: ControlClientComponents,
-    kept: {
-      readonly authorities: readonly string[];
-      readonly states: StoredStates;
-      readonly session: ControlSession;
+    restored: {
+      readonly cas: readonly string[];
+      readonly store: StateStore;
+      readonly engine: ControlEngine;
       readonly identity: StoredIdentity | undefined;
     },
   ) {
     this.#options = options;
     this.#components = components;
-    this.#authoritiesOfPod = kept.authorities;
-    this.#states = kept.states;
-    this.#session = kept.session;
-    this.#identity = kept.identity;
-    this.#pump = new EnginePump(kept.session, {
+    this.#injectedCas = restored.cas;
+    this.#store = restored.store;
+    this.#engine = restored.engine;
+    this.#identity = restored.identity;
+    this.#pump = new EnginePump(restored.engine, {
       clock: components.clock,
       timers: components.timers,
       perform: (effect) => {
@@ -110,13 +110,13 @@ export class ControlClient {
     options: ControlClientOptions,
     components: ControlClientComponents,
   ): Promise<ControlClient> {
-    const authorities = readBundle(options.trustBundlePem);
+    const cas = readBundle(options.trustBundlePem);
     const folder = await StateFolder.open(options.stateFolder);
-    const states = new StoredStates(folder, components.logger);
-    const { identity, config } = await states.read();
+    const store = new StateStore(folder, components.logger);
+    const { identity, config } = await store.read();
     const renewInMs = Number(identity?.renewAtMs ?? 0) - components.wallClock.nowEpochMs();
     const { clusterId = "", namespace = "", nodeId = "" } = identity ?? {};
-    const session = new ControlSession(
+    const engine = new ControlEngine(
       {
         sidecarVersion: options.sidecarVersion,
         incarnation: options.incarnation,
@@ -126,15 +126,15 @@ export class ControlClient {
       },
       components.random,
     );
-    const kept = { authorities, states, session, identity };
-    const client = new ControlClient(options, components, kept);
+    const restored = { cas, store, engine, identity };
+    const client = new ControlClient(options, components, restored);
     client.#pump.handle({ type: "start" });
     return client;
   }
 
   /** Whether the sidecar is connected to the operator. */
   get attached(): boolean {
-    return this.#session.attached;
+    return this.#engine.attached;
   }
 
   /** Ends the stream. Resolves when all queued tasks have finished and the state is stored. */
@@ -143,18 +143,18 @@ export class ControlClient {
     this.#pump.handle({ type: "stop" });
     this.#stopped = true;
     this.#pump.close();
-    await Promise.all([this.#work, lastReport]);
+    await Promise.all([this.#tasks, lastReport]);
   }
 
   /** Without a last report, the operator would count items as lost that have just finished. */
   async #sendLastReport(): Promise<void> {
     const { node, timers } = this.#components;
     const stream = this.#stream;
-    if (stream === undefined || !this.#session.attached) return;
+    if (stream === undefined || !this.#engine.attached) return;
     this.#stream = undefined;
-    const late = Promise.withResolvers<void>();
-    const cancel = timers.after(controlLimits.lastReportMs, late.resolve);
-    await Promise.race([stream.finish(this.#session.lastReport(node.status())), late.promise]);
+    const timeout = Promise.withResolvers<void>();
+    const cancel = timers.after(controlLimits.lastReportTimeoutMs, timeout.resolve);
+    await Promise.race([stream.finish(this.#engine.lastReport(node.status())), timeout.promise]);
     cancel();
     stream.close();
   }
@@ -172,27 +172,27 @@ export class ControlClient {
         this.#disconnect();
         break;
       case "readToken":
-        void this.#readFreshToken(effect.again);
+        void this.#readFreshToken(effect.resend);
         break;
-      case "makeRequest":
-        void this.#makeRequest();
+      case "createRequest":
+        void this.#createRequest();
         break;
       case "useCertificate":
-        this.#then(() => this.#useCertificate(effect));
+        this.#enqueue(() => this.#useCertificate(effect));
         break;
       case "configure":
-        this.#then(() => this.#configure(effect.config));
+        this.#enqueue(() => this.#configure(effect.config));
         break;
       case "peers":
-        this.#then(async () => {
-          node.usePeers(effect.peers);
+        this.#enqueue(async () => {
+          node.setPeers(effect.peers);
         });
         break;
       case "nodesEnded":
         node.nodesEnded(effect.nodeIds, effect.terminated);
         break;
-      case "machine":
-        node.useMachine(effect.kubeNode);
+      case "kubeNode":
+        node.setKubeNode(effect.kubeNode);
         break;
       case "quiesce":
         node.quiesce(effect.capabilities);
@@ -201,10 +201,10 @@ export class ControlClient {
         this.#pump.handle({ type: "sampled", status: node.status() });
         break;
       case "store":
-        this.#then(() => this.#store(effect.what));
+        this.#enqueue(() => this.#persist(effect.what));
         break;
-      case "note":
-        this.#note(effect);
+      case "log":
+        this.#log(effect);
         break;
       default:
         assertNever(effect);
@@ -212,14 +212,14 @@ export class ControlClient {
   }
 
   async #connect({ address, hello }: Extract<ControlEffect, { type: "connect" }>): Promise<void> {
-    this.#opening += 1;
-    const opening = this.#opening;
-    this.#components.metrics.openings.inc({});
+    this.#attempt += 1;
+    const attempt = this.#attempt;
+    this.#components.metrics.connectAttempts.inc({});
     try {
       const token = await readToken(this.#options.tokenFile);
-      const authorities = this.#authorities();
-      if (opening !== this.#opening || this.#stopped) return;
-      const options = { address: address ?? this.#options.address, authorities, token, hello };
+      const cas = this.#trustedCas();
+      if (attempt !== this.#attempt || this.#stopped) return;
+      const options = { address: address ?? this.#options.address, cas, token, hello };
       this.#stream = new ControlStream(options, {
         received: (message) => {
           this.#received(message);
@@ -227,29 +227,29 @@ export class ControlClient {
         ended: ({ refusal, reason }) => {
           this.#stream = undefined;
           this.#pump.handle({ type: "ended", refusal, reason });
-          this.#showAttached();
+          this.#updateAttachedGauge();
         },
       });
     } catch (error) {
-      if (opening !== this.#opening || this.#stopped) return;
+      if (attempt !== this.#attempt || this.#stopped) return;
       this.#pump.handle({ type: "ended", reason: sentence(error) });
     }
   }
 
   #disconnect(): void {
-    this.#opening += 1;
+    this.#attempt += 1;
     this.#stream?.close();
     this.#stream = undefined;
-    this.#showAttached();
+    this.#updateAttachedGauge();
   }
 
   /**
    * Trusts both bundles: the injected one may be outdated, and the operator's may not have arrived
    * yet.
    */
-  #authorities(): string[] {
-    const told = splitCertificates(this.#session.held.trustBundle);
-    return [...new Set([...this.#authoritiesOfPod, ...told])];
+  #trustedCas(): string[] {
+    const fromOperator = splitCertificates(this.#engine.cache.trustBundle);
+    return [...new Set([...this.#injectedCas, ...fromOperator])];
   }
 
   #received(message: AttachResponse): void {
@@ -263,15 +263,15 @@ export class ControlClient {
       }
     }
     this.#pump.handle({ type: "received", message });
-    this.#showAttached();
+    this.#updateAttachedGauge();
   }
 
-  async #readFreshToken(again: boolean): Promise<void> {
+  async #readFreshToken(resend: boolean): Promise<void> {
     let fresh: FreshToken | undefined;
     try {
       const token = await readToken(this.#options.tokenFile);
       const stream = this.#stream;
-      if (stream !== undefined && (again || token !== stream.token)) {
+      if (stream !== undefined && (resend || token !== stream.token)) {
         const endMs = tokenExpiryMs(token);
         const nowMs = this.#components.wallClock.nowEpochMs();
         fresh = { token, expiresInMs: endMs === undefined ? undefined : endMs - nowMs };
@@ -283,10 +283,10 @@ export class ControlClient {
     this.#pump.handle({ type: "token", fresh });
   }
 
-  async #makeRequest(): Promise<void> {
+  async #createRequest(): Promise<void> {
     const { requestDer, privateKeyPem } = await createCertificateRequest();
     this.#newKeyPem = privateKeyPem;
-    this.#pump.handle({ type: "requestMade", request: requestDer });
+    this.#pump.handle({ type: "requestCreated", request: requestDer });
   }
 
   async #useCertificate(effect: UseCertificate): Promise<void> {
@@ -301,8 +301,8 @@ export class ControlClient {
       const credentials = { identity, certificatePem, privateKeyPem, trustBundlePem };
       try {
         await this.#components.node.useCredentials(credentials);
-        this.#components.metrics.certificateEnd.set({}, endEpochSeconds(certificatePem));
-        if (isNew) await this.#keepIdentity(credentials, renewAfterMs ?? 0);
+        this.#components.metrics.certificateExpiry.set({}, expiryEpochSeconds(certificatePem));
+        if (isNew) await this.#storeIdentity(credentials, renewAfterMs ?? 0);
       } catch (error) {
         refused = sentence(error);
       }
@@ -314,7 +314,7 @@ export class ControlClient {
     this.#pump.handle({ type: "certificateUsed", refused, renewAfterMs });
   }
 
-  async #keepIdentity(
+  async #storeIdentity(
     credentials: Parameters<ControlledNode["useCredentials"]>[0],
     renewAfterMs: number,
   ): Promise<void> {
@@ -327,34 +327,34 @@ export class ControlClient {
       privateKeyPem,
       renewAtMs: BigInt(Math.round(renewAtMs)),
     });
-    await this.#states.writeIdentity(this.#identity);
+    await this.#store.writeIdentity(this.#identity);
   }
 
-  async #configure(config: WholeConfig): Promise<void> {
+  async #configure(config: FullConfig): Promise<void> {
     const outcome = await this.#components.node.configure(config);
     this.#pump.handle({ type: "configured", outcome });
   }
 
-  #store(what: "config" | "peers"): Promise<void> {
-    const { held } = this.#session;
-    return what === "config" ? this.#states.writeConfig(held) : this.#states.writePeers(held);
+  #persist(what: "config" | "peers"): Promise<void> {
+    const { cache } = this.#engine;
+    return what === "config" ? this.#store.writeConfig(cache) : this.#store.writePeers(cache);
   }
 
   /** Queues a task. A failure means a bug or a broken host, and is logged. */
-  #then(work: () => Promise<void>): void {
-    this.#work = this.#work.then(work).catch((error: unknown) => {
+  #enqueue(task: () => Promise<void>): void {
+    this.#tasks = this.#tasks.then(task).catch((error: unknown) => {
       this.#components.logger.error({ err: error }, "an action for the operator failed");
     });
   }
 
-  #note({ level, event, detail }: Extract<ControlEffect, { type: "note" }>): void {
+  #log({ level, event, detail }: Extract<ControlEffect, { type: "log" }>): void {
     const { logger } = this.#components;
     if (level === "warn") logger.warn({ event }, detail);
     else logger.info({ event }, detail);
   }
 
-  #showAttached(): void {
-    this.#components.metrics.attached.set({}, this.#session.attached ? 1 : 0);
+  #updateAttachedGauge(): void {
+    this.#components.metrics.attached.set({}, this.#engine.attached ? 1 : 0);
   }
 }
 
@@ -367,7 +367,7 @@ function readBundle(pem: string): string[] {
   return certificates;
 }
 
-function endEpochSeconds(certificatePem: string): number {
+function expiryEpochSeconds(certificatePem: string): number {
   return new X509Certificate(certificatePem).validToDate.getTime() / 1_000;
 }
 

@@ -24,7 +24,7 @@ export interface ControlStreamOptions {
   /** "HOST:PORT". */
   readonly address: string;
   /** The CAs that the operator is verified against, one PEM certificate each. */
-  readonly authorities: readonly string[];
+  readonly cas: readonly string[];
   /** A ServiceAccount token. Never log it. */
   readonly token: string;
   /** The first message. */
@@ -54,8 +54,8 @@ export class ControlStream {
   /** The token that was last sent on this stream, to recognize a fresh one. Never log it. */
   token: string;
   readonly #events: ControlStreamEvents;
-  readonly #outbox = new Outbox<AttachRequest>(streamLimits.waitingMessages);
-  readonly #session: Http2SessionManager;
+  readonly #outbox = new Outbox<AttachRequest>(streamLimits.maxQueuedMessages);
+  readonly #sessionManager: Http2SessionManager;
   readonly #abort = new AbortController();
   readonly #running: Promise<void>;
   #socket: TLSSocket | undefined;
@@ -69,7 +69,7 @@ export class ControlStream {
     // `#connect` dials the address. Node would send an IPv6 one as `:authority` without brackets.
     const baseUrl = `https://${controlServerName}`;
     const { pingIntervalMs, pingTimeoutMs } = options.pings ?? streamLimits;
-    this.#session = new Http2SessionManager(
+    this.#sessionManager = new Http2SessionManager(
       baseUrl,
       { pingIntervalMs, pingTimeoutMs },
       { createConnection: () => this.#connect(options) },
@@ -81,7 +81,7 @@ export class ControlStream {
   /** Sends a message. Ends the stream if too many are queued because the operator does not read. */
   send(message: AttachRequest): void {
     if (this.#closed || this.#outbox.push(message)) return;
-    const bound = String(streamLimits.waitingMessages);
+    const bound = String(streamLimits.maxQueuedMessages);
     this.#end({ refusal: undefined, reason: `${bound} messages wait for the operator` });
   }
 
@@ -108,12 +108,12 @@ export class ControlStream {
     this.#socket?.destroy();
   }
 
-  #connect({ address, authorities }: ControlStreamOptions): TLSSocket {
+  #connect({ address, cas }: ControlStreamOptions): TLSSocket {
     const colon = address.lastIndexOf(":");
     this.#socket = connect({
       host: address.slice(0, colon).replace(/^\[|\]$/g, ""),
       port: Number(address.slice(colon + 1)),
-      ca: authorities.slice(),
+      ca: cas.slice(),
       // Verify the name whatever the address, because the same CA signs sidecars' certificates.
       servername: controlServerName,
       minVersion: "TLSv1.3",
@@ -125,13 +125,13 @@ export class ControlStream {
   }
 
   async #run(baseUrl: string): Promise<void> {
-    const { messageBytes } = streamLimits;
+    const { maxMessageBytes } = streamLimits;
     const transport = createConnectTransport({
       baseUrl,
       httpVersion: "2",
-      sessionManager: this.#session,
-      readMaxBytes: messageBytes,
-      writeMaxBytes: messageBytes,
+      sessionManager: this.#sessionManager,
+      readMaxBytes: maxMessageBytes,
+      writeMaxBytes: maxMessageBytes,
       binaryOptions: { readUnknownFields: false },
       // A compressed message within the size limit could expand far beyond it.
       acceptCompression: [],
@@ -139,14 +139,14 @@ export class ControlStream {
     const headers = { authorization: `Bearer ${this.token}` };
     const options = { headers, signal: this.#abort.signal };
     try {
-      const answers = createClient(ControlService, transport).attach(this.#outbox, options);
-      for await (const message of answers) {
+      const responses = createClient(ControlService, transport).attach(this.#outbox, options);
+      for await (const message of responses) {
         if (this.#closed) return;
         if (!this.#isFinishing) this.#events.received(message);
       }
       this.#end({ refusal: undefined, reason: "the operator closed the connection" });
     } catch (error) {
-      this.#end(endOf(error));
+      this.#end(toStreamEnd(error));
     }
   }
 
@@ -158,7 +158,7 @@ export class ControlStream {
 }
 
 /** Converts a Connect error, so that its type does not leave this file. */
-function endOf(error: unknown): StreamEnd {
+function toStreamEnd(error: unknown): StreamEnd {
   const failure = ConnectError.from(error);
   const [refusal] = failure.findDetails(RefusalSchema);
   const reason = `the connection to the operator failed: ${Code[failure.code]}, ${failure.rawMessage}`;

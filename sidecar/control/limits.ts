@@ -1,9 +1,9 @@
 /** The limits of a control stream. docs/limits.md lists them. */
 export const streamLimits = {
   /** The largest message in either direction, as `control.proto` specifies. */
-  messageBytes: 1024 * 1024,
+  maxMessageBytes: 1024 * 1024,
   /** Messages that may be queued while the operator does not read. */
-  waitingMessages: 256,
+  maxQueuedMessages: 256,
   /** A ping is sent after this long without traffic. */
   pingIntervalMs: 10_000,
   /** The stream ends if a ping is not answered within this time. */

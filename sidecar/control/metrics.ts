@@ -7,13 +7,13 @@ export const controlMetrics = declareMetrics("sidecar/control", {
     help: "1 while the sidecar is connected to the operator, else 0.",
     labels: [],
   },
-  certificateEnd: {
+  certificateExpiry: {
     kind: "gauge",
     name: "spillway_control_certificate_expiry_timestamp_seconds",
     help: "When the sidecar's certificate expires, in seconds since 1970. 0 if it has none.",
     labels: [],
   },
-  openings: {
+  connectAttempts: {
     kind: "counter",
     name: "spillway_control_openings_total",
     help: "Attempts to connect to the operator.",

@@ -1,19 +1,19 @@
 /** A bounded queue of outgoing messages, which is read as an async iterable. */
 export class Outbox<T> implements AsyncIterable<T> {
-  readonly #bound: number;
-  readonly #waiting: T[] = [];
+  readonly #capacity: number;
+  readonly #queue: T[] = [];
   #wake: (() => void) | undefined;
   #closed = false;
   #isFinishing = false;
 
-  constructor(bound: number) {
-    this.#bound = bound;
+  constructor(capacity: number) {
+    this.#capacity = capacity;
   }
 
   /** @returns false, without queuing the message, if the outbox is full or closed. */
   push(message: T): boolean {
-    if (this.#closed || this.#waiting.length >= this.#bound) return false;
-    this.#waiting.push(message);
+    if (this.#closed || this.#queue.length >= this.#capacity) return false;
+    this.#queue.push(message);
     this.#wake?.();
     return true;
   }
@@ -27,14 +27,14 @@ export class Outbox<T> implements AsyncIterable<T> {
   /** Ends the iteration immediately and drops the queued messages. */
   close(): void {
     this.#closed = true;
-    this.#waiting.length = 0;
+    this.#queue.length = 0;
     this.#wake?.();
   }
 
   /** Supports only one reader. */
   async *[Symbol.asyncIterator](): AsyncGenerator<T> {
     while (!this.#closed) {
-      const next = this.#waiting.shift();
+      const next = this.#queue.shift();
       if (next !== undefined) {
         yield next;
         continue;

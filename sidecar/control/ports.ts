@@ -1,6 +1,6 @@
 /** What the control client needs from the node that it configures. */
 import type { Peer } from "../../proto/gen/spillway/control/v1/control_pb.ts";
-import type { ConfigOutcome, ControlIdentity, WholeConfig } from "./protocol/index.ts";
+import type { ConfigOutcome, ControlIdentity, FullConfig } from "./protocol/index.ts";
 import type { NodeStatus } from "../node/ports.ts";
 
 /** The sidecar's own certificate and key, and the CAs that it verifies peers against. */
@@ -23,9 +23,9 @@ export interface ControlledNode {
    * Applies a complete configuration. Each resource succeeds or fails on its own. Calls never
    * overlap, and the first one comes after `useCredentials`.
    */
-  configure(config: WholeConfig): Promise<ConfigOutcome>;
+  configure(config: FullConfig): Promise<ConfigOutcome>;
   /** Replaces the list of peers from the operator. */
-  usePeers(peers: readonly Peer[]): void;
+  setPeers(peers: readonly Peer[]): void;
   /**
    * Reports nodes that have certainly ended, so that this node takes over the queues of theirs that
    * it has replicas of.
@@ -33,7 +33,7 @@ export interface ControlledNode {
    */
   nodesEnded(nodeIds: readonly string[], terminated: readonly string[]): void;
   /** Sets the Kubernetes node that the pod runs on, or "" if that is not known. */
-  useMachine(kubeNode: string): void;
+  setKubeNode(kubeNode: string): void;
   /** Stops these capabilities from taking new items, and resumes all others. */
   quiesce(capabilities: ReadonlySet<string>): void;
   status(): NodeStatus;

@@ -24,7 +24,7 @@ export type StoredFile =
 export class StateFolder {
   readonly path: string;
   /** Writes are serialized, so that the last write to a file wins. */
-  #last: Promise<void> = Promise.resolve();
+  #lastWrite: Promise<void> = Promise.resolve();
 
   private constructor(path: string) {
     this.path = path;
@@ -62,38 +62,38 @@ export class StateFolder {
       const damage = errorMessage(error);
       return { found: false, damage: missing ? undefined : damage };
     }
-    return unwrap(bytes);
+    return decodeFile(bytes);
   }
 
   /** Replaces a file. @throws {ControlError} `STATE_UNWRITABLE`. */
   write(name: string, content: Uint8Array): Promise<void> {
-    return this.#then(async () => {
+    return this.#enqueue(async () => {
       const file = join(this.path, name);
-      await writeFile(`${file}.new`, wrap(content), { mode: 0o600 });
+      await writeFile(`${file}.new`, encodeFile(content), { mode: 0o600 });
       await rename(`${file}.new`, file);
     });
   }
 
   /** Removes a file, if it exists. */
   remove(name: string): Promise<void> {
-    return this.#then(() => rm(join(this.path, name), { force: true }));
+    return this.#enqueue(() => rm(join(this.path, name), { force: true }));
   }
 
-  #then(work: () => Promise<void>): Promise<void> {
-    const next = this.#last.then(work).catch((cause: unknown) => {
+  #enqueue(task: () => Promise<void>): Promise<void> {
+    const next = this.#lastWrite.then(task).catch((cause: unknown) => {
       const reason = errorMessage(cause);
       throw new ControlError("STATE_UNWRITABLE", `the state folder: ${reason}`, { cause });
     });
-    this.#last = next.catch(() => undefined);
+    this.#lastWrite = next.catch(() => undefined);
     return next;
   }
 }
 
-function wrap(content: Uint8Array): Buffer {
+function encodeFile(content: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(`${format} ${sha256(content)}\n`), content]);
 }
 
-function unwrap(bytes: Buffer): StoredFile {
+function decodeFile(bytes: Buffer): StoredFile {
   if (bytes.length > maxFileBytes) return damaged(`it has ${String(bytes.length)} bytes`);
   const end = bytes.indexOf("\n");
   const header = bytes.subarray(0, Math.max(0, end)).toString("latin1");

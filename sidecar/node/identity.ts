@@ -16,7 +16,7 @@ const clusterKeyBytes = 32;
  * The TLS credentials of the transport.
  * @throws {NodeError} `IDENTITY_INVALID`.
  */
-export async function credentialsOf(
+export async function loadCredentials(
   config: NodeConfig,
   nowEpochMs: number,
   logger: Logger,
@@ -56,13 +56,13 @@ export async function credentialsOf(
  * The key for the MAC of announcements.
  * @throws {NodeError} `IDENTITY_INVALID`.
  */
-export function announcementKeyOf(config: NodeConfig): AnnouncementKey {
+export function loadAnnouncementKey(config: NodeConfig): AnnouncementKey {
   const { clusterId, namespace, identity } = config;
   const file = identity?.clusterKeyFile ?? "";
   if (file === "" && identity?.noCa === true) {
     // Anybody can derive this key. It separates clusters, but does not keep attackers out.
-    const known = createHash("sha256").update(`spillway no-ca ${clusterId}`).digest();
-    return announcementKey(known, clusterId, namespace);
+    const publicKey = createHash("sha256").update(`spillway no-ca ${clusterId}`).digest();
+    return announcementKey(publicKey, clusterId, namespace);
   }
   return announcementKey(readClusterKey(required(file, "clusterKeyFile")), clusterId, namespace);
 }

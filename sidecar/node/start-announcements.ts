@@ -32,7 +32,7 @@ export interface AnnouncedNode {
   readonly fingerprint: string;
 }
 
-export interface AnnouncementsStart {
+export interface AnnouncementsDependencies {
   readonly logger: RootLogger;
   readonly metrics: Metrics;
   readonly health: Health;
@@ -52,7 +52,7 @@ export interface StartedAnnouncements {
 }
 
 /** A multicast group member that has not been started yet. */
-interface MulticastWay {
+interface MulticastSource {
   readonly member: MulticastGroupMember;
   readonly logger: Logger;
 }
@@ -67,24 +67,24 @@ const defaultPeriodMs = 5_000;
 export async function startAnnouncements(
   config: NodeConfig,
   announced: AnnouncedNode,
-  start: AnnouncementsStart,
+  dependencies: AnnouncementsDependencies,
 ): Promise<StartedAnnouncements> {
-  const announcements = announcementsOf(config, announced, start);
-  const way = multicastWay(config, announcements, start);
-  const multicastOff = await join(way, announcements, start.health);
-  const agent = start.agent && connectAgent(start.agent, announcements, start);
+  const announcements = createAnnouncements(config, announced, dependencies);
+  const source = createMulticastSource(config, announcements, dependencies);
+  const multicastOff = await join(source, announcements, dependencies.health);
+  const agent = dependencies.agent && connectAgent(dependencies.agent, announcements, dependencies);
   announcements.start();
-  return { announcements, member: way?.member, multicastOff, agent };
+  return { announcements, member: source?.member, multicastOff, agent };
 }
 
-function announcementsOf(
+function createAnnouncements(
   config: NodeConfig,
   { node, incarnation, sessionPort: peerPort, fingerprint }: AnnouncedNode,
-  start: AnnouncementsStart,
+  dependencies: AnnouncementsDependencies,
 ): Announcements {
   return new Announcements(
     {
-      key: start.key,
+      key: dependencies.key,
       nodeId: config.nodeId,
       incarnation,
       peerPort,
@@ -97,7 +97,7 @@ function announcementsOf(
       wallClock: realWallClock,
       timers: realTimers,
       random: realRandom,
-      logger: start.logger.forComponent("sidecar:announcements"),
+      logger: dependencies.logger.forComponent("sidecar:announcements"),
       updateNeighbours: (input) => {
         node.notify(input);
       },
@@ -105,15 +105,15 @@ function announcementsOf(
   );
 }
 
-function multicastWay(
+function createMulticastSource(
   { discovery }: NodeConfig,
   announcements: Announcements,
-  start: AnnouncementsStart,
-): MulticastWay | undefined {
+  dependencies: AnnouncementsDependencies,
+): MulticastSource | undefined {
   const settings = discovery?.multicast;
   if (settings === undefined) return undefined;
-  const logger = start.logger.forComponent("sidecar:multicast");
-  const metrics = start.metrics.register(multicastMetrics);
+  const logger = dependencies.logger.forComponent("sidecar:multicast");
+  const metrics = dependencies.metrics.register(multicastMetrics);
   const periodMs = durationToMs(settings.period);
   const member = new MulticastGroupMember(
     {
@@ -148,36 +148,36 @@ function multicastWay(
 
 /** @returns why multicast failed to start, or undefined if it runs or is not configured. */
 async function join(
-  way: MulticastWay | undefined,
+  source: MulticastSource | undefined,
   announcements: Announcements,
   health: Health,
 ): Promise<string | undefined> {
   try {
-    await way?.member.start();
+    await source?.member.start();
     return undefined;
   } catch (error) {
     const reason = errorMessage(error);
     const off = `multicast discovery is off: ${reason}`;
     health.set("multicast", off);
-    way?.logger.error({ err: error }, "multicast is off");
+    source?.logger.error({ err: error }, "multicast is off");
     announcements.remove("multicast");
     return off;
   }
 }
 
 function connectAgent(
-  agent: NonNullable<AnnouncementsStart["agent"]>,
+  agent: NonNullable<AnnouncementsDependencies["agent"]>,
   announcements: Announcements,
-  start: AnnouncementsStart,
+  dependencies: AnnouncementsDependencies,
 ): AgentConnection {
-  const metrics = start.metrics.register(agentMetrics);
+  const metrics = dependencies.metrics.register(agentMetrics);
   const connection = new AgentConnection(
     agent,
     {
       clock: realClock,
       timers: realTimers,
       random: realRandom,
-      logger: start.logger.forComponent("sidecar:agent"),
+      logger: dependencies.logger.forComponent("sidecar:agent"),
       metrics,
     },
     {

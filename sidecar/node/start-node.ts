@@ -24,7 +24,7 @@ import {
 import { type AnnouncementKey, announcementKey } from "../peers/signed-announcement.ts";
 import type { Announcements } from "../peers/announcements.ts";
 import type { Incompatible } from "../work/host-components.ts";
-import { announcementKeyOf, credentialsOf } from "./identity.ts";
+import { loadAnnouncementKey, loadCredentials } from "./identity.ts";
 import { collectNodeMetrics, nodeMetrics, observeItemTimes } from "../work/metrics.ts";
 import { LazyWriteAheadLog } from "../store/write-ahead-log.ts";
 import type { NamedPeer } from "../peers/neighbourhood.ts";
@@ -121,7 +121,7 @@ export async function startNode(
 ): Promise<RunningNode> {
   const identity = await openIdentity(config, components);
   const listening = await openListener(config, components, identity);
-  return begin(config, resources, components, { ...identity, ...listening });
+  return assembleNode(config, resources, components, { ...identity, ...listening });
 }
 
 /** Loads the node's incarnation and certificate. */
@@ -133,7 +133,7 @@ async function openIdentity(config: NodeConfig, components: StartNodeComponents)
   const handles = components.metrics.register(nodeMetrics);
   const logger = components.logger.forComponent("sidecar:transport");
   const factory = await createWebTransportFactory({
-    credentials: components.credentials ?? (await credentialsOf(config, nowMs, logger)),
+    credentials: components.credentials ?? (await loadCredentials(config, nowMs, logger)),
     logger,
     onRefusal: ({ code }) => {
       handles.peersRefused.inc({ code });
@@ -162,20 +162,20 @@ async function openListener(
 type OpenNode = OpenIdentity & Awaited<ReturnType<typeof openListener>>;
 
 /** Applies the first configuration, and starts announcements and session tiers. */
-async function begin(
+async function assembleNode(
   config: NodeConfig,
   resources: NodeResources,
   components: StartNodeComponents,
   open: OpenNode,
 ): Promise<RunningNode> {
   const { self, factory, transport, peerAddress } = open;
-  const told = new LateDemands();
+  const announcer = new DemandAnnouncer();
   const queueFile = new LazyWriteAheadLog(config, components.logger.forComponent("sidecar:node"));
   const usesMulticast = config.discovery?.multicast !== undefined;
-  const node = makeNode(components, { ...open, queueFile, usesMulticast }, told);
+  const node = createNode(components, { ...open, queueFile, usesMulticast }, announcer);
   node.configure(resources, config.discovery?.staticPeers ?? []);
   const announcing = await announce(config, components, { ...open, node });
-  told.tellTo(announcing?.announcements);
+  announcer.connect(announcing?.announcements);
   const network = { ...self, stateFolder: config.stateFolder, neighbourhood: node.neighbourhood };
   const place = { folder: config.sharedMemoryFolder, network };
   const tiers = await startTiers(place, resources.tiers, components);
@@ -183,7 +183,7 @@ async function begin(
   let draining = false;
   const drainOf = (part: Pick<Node, "drain">) => (): Promise<void> => {
     draining = true;
-    return within(durationToMs(config.drainGrace) ?? defaultDrainGraceMs, part.drain());
+    return waitAtMost(durationToMs(config.drainGrace) ?? defaultDrainGraceMs, part.drain());
   };
   return {
     service: serviceOf(node, tiers, components, drainOf({ drain: () => node.stopping() })),
@@ -220,7 +220,7 @@ async function begin(
         nowMs: realClock.nowMs(),
       }),
     unsavedItems: () => unsavedItemsOf(node),
-    drain: drainOf(bothOf(node, tiers)),
+    drain: drainOf(drainBoth(node, tiers)),
     close: async (reason) => {
       // Close the tiers first, because the fronts say goodbye on their channels.
       const tiersClosed = tiers.close();
@@ -248,10 +248,10 @@ function serviceOf(
   };
 }
 
-function makeNode(
+function createNode(
   components: StartNodeComponents,
   open: OpenNode & { readonly queueFile: LazyWriteAheadLog; readonly usesMulticast: boolean },
-  told: LateDemands,
+  announcer: DemandAnnouncer,
 ): Node {
   const { self, transport, handles, queueFile } = open;
   const logger = components.logger.forComponent("sidecar:node");
@@ -270,7 +270,7 @@ function makeNode(
     isStateKept: queueFile.isStateKept,
     logger,
     announceDemands: (demands) => {
-      told.tell(demands);
+      announcer.setDemands(demands);
     },
     onItemTimes: observeItemTimes(handles),
     onIncompatible: (incompatible) => {
@@ -283,16 +283,16 @@ function makeNode(
 }
 
 /** Buffers the list of demands until the announcements have started. */
-class LateDemands {
+class DemandAnnouncer {
   #demands: readonly DemandSummary[] = [];
   #announcements: Announcements | undefined;
 
-  tell(demands: readonly DemandSummary[]): void {
+  setDemands(demands: readonly DemandSummary[]): void {
     this.#demands = demands;
     this.#announcements?.setDemands(demands);
   }
 
-  tellTo(announcements: Announcements | undefined): void {
+  connect(announcements: Announcements | undefined): void {
     this.#announcements = announcements;
     announcements?.setDemands(this.#demands);
   }
@@ -333,26 +333,26 @@ function multicastSetup(started: StartedAnnouncements | undefined): MulticastSet
 
 function keyOf(config: NodeConfig, clusterKey: Uint8Array | undefined): AnnouncementKey {
   return clusterKey === undefined
-    ? announcementKeyOf(config)
+    ? loadAnnouncementKey(config)
     : announcementKey(clusterKey, config.clusterId, config.namespace);
 }
 
 /** HELLO, announcements and the certificate must name the same node. */
 function checkIdentity(
-  proven: { readonly clusterId: string; readonly namespace: string; readonly nodeId: string },
+  certified: { readonly clusterId: string; readonly namespace: string; readonly nodeId: string },
   self: { readonly clusterId: string; readonly namespace: string; readonly nodeId: string },
 ): void {
   for (const part of ["clusterId", "namespace", "nodeId"] as const) {
-    if (proven[part] !== self[part]) {
+    if (certified[part] !== self[part]) {
       throw new NodeError(
         "IDENTITY_INVALID",
-        `the certificate names ${part} ${proven[part]}, the configuration ${self[part]}`,
+        `the certificate names ${part} ${certified[part]}, the configuration ${self[part]}`,
       );
     }
   }
 }
 
-async function within(timeoutMs: number, work: Promise<void>): Promise<void> {
+async function waitAtMost(timeoutMs: number, work: Promise<void>): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<undefined>();
   const cancel = realTimers.after(timeoutMs, () => {
     resolve(undefined);
@@ -362,7 +362,7 @@ async function within(timeoutMs: number, work: Promise<void>): Promise<void> {
 }
 
 /** Drains the work, and sends the fronts of this relief node to other relief nodes. */
-function bothOf(node: Pick<Node, "drain">, tiers: Pick<Tiers, "leave">): Pick<Node, "drain"> {
+function drainBoth(node: Pick<Node, "drain">, tiers: Pick<Tiers, "leave">): Pick<Node, "drain"> {
   return {
     drain: async () => {
       await Promise.all([node.drain(), tiers.leave()]);

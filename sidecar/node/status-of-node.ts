@@ -8,7 +8,7 @@ import type { Hosts, MulticastProbe } from "../peers/multicast-probe.ts";
 import type { Node } from "../work/node.ts";
 
 /** The parts of the status that do not come from the `Node` itself. */
-export interface StatusFacts {
+export interface StatusInputs {
   readonly peerAddress: BoundPeerAddress;
   readonly multicast: MulticastProbe;
   readonly machines: Hosts;
@@ -19,20 +19,24 @@ export interface StatusFacts {
 }
 
 /** Walks the node's providers, channels and neighbours. */
-export function nodeStatus(node: Node, facts: StatusFacts): NodeStatus {
+export function nodeStatus(node: Node, inputs: StatusInputs): NodeStatus {
   const sessions = node.neighbourhood.connections();
   return {
     demands: [...node.demands.hosts.values()].map(demandStatus),
     capabilities: [...node.capabilities.hosts.values()].map(capabilityStatus),
-    tiers: facts.tiers,
-    multicast: facts.multicast.status(node.neighbourhood.neighbours(), facts.machines, facts.nowMs),
-    peerAddress: facts.peerAddress,
+    tiers: inputs.tiers,
+    multicast: inputs.multicast.status(
+      node.neighbourhood.neighbours(),
+      inputs.machines,
+      inputs.nowMs,
+    ),
+    peerAddress: inputs.peerAddress,
     openSessions: sessions.length,
     roundTrip: latencyOf(sessions.map(({ rttMs }) => rttMs).filter((ms) => ms !== undefined)),
-    draining: facts.draining,
+    draining: inputs.draining,
     lostNodes: [...new Set([...node.demands.hosts.values()].flatMap((host) => host.lostPods()))],
     missingNodes: node.sharing.directory.unconfirmed(),
-    certificateNotAfterMs: facts.certificateNotAfterMs,
+    certificateNotAfterMs: inputs.certificateNotAfterMs,
   };
 }
 

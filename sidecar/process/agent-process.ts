@@ -17,10 +17,10 @@ import {
   type ControlledNode,
   controlMetrics,
 } from "../control/index.ts";
-import type { ConfigOutcome, WholeConfig } from "../control/protocol/index.ts";
+import type { ConfigOutcome, FullConfig } from "../control/protocol/index.ts";
 import type { NodeStatus } from "../node/ports.ts";
 import { unconfiguredNode } from "./late-node.ts";
-import { listenerEndMs, Listeners, type SocketPlace } from "./listeners.ts";
+import { listenerCloseTimeoutMs, Listeners, type HostPort } from "./listeners.ts";
 import { MulticastGroupMember, multicastMetrics } from "../peers/multicast/index.ts";
 import { nextIncarnation } from "../../runtime/incarnation.ts";
 import {
@@ -43,9 +43,9 @@ export interface DiscoveryAgentOptions extends AgentArguments {
 }
 
 export interface AgentAddresses {
-  readonly admin?: SocketPlace;
+  readonly admin?: HostPort;
   /** Absent until there is a certificate. */
-  readonly sidecars?: SocketPlace;
+  readonly sidecars?: HostPort;
 }
 
 const noCertificate = "the operator has not issued a certificate yet";
@@ -103,7 +103,7 @@ export class DiscoveryAgent implements ControlledNode {
    * Shuts down gracefully.
    * @returns whether every step succeeded in time.
    */
-  end(reason: string): Promise<boolean> {
+  stop(reason: string): Promise<boolean> {
     this.#logger.info({ reason }, "ending");
     return this.#shutdown.run();
   }
@@ -117,15 +117,15 @@ export class DiscoveryAgent implements ControlledNode {
   }
 
   /** Applies nothing. A resource that selects this pod by mistake is not acknowledged. */
-  configure({ version }: WholeConfig): Promise<ConfigOutcome> {
-    return Promise.resolve({ version, acknowledged: [], inForce: [], tiers: [] });
+  configure({ version }: FullConfig): Promise<ConfigOutcome> {
+    return Promise.resolve({ version, acknowledged: [], appliedResources: [], tiers: [] });
   }
 
-  usePeers(): void {
+  setPeers(): void {
     // The agent dials no peers.
   }
 
-  useMachine(): void {
+  setKubeNode(): void {
     // The agent does not need to know its Kubernetes node.
   }
 
@@ -159,7 +159,7 @@ export class DiscoveryAgent implements ControlledNode {
 
   async #start(logger: RootLogger): Promise<void> {
     const { hostIp, adminPort } = this.#options;
-    this.#endLater("multicast", () => {
+    this.#onShutdown("multicast", () => {
       this.#group.stop();
     });
     await this.#group.start();
@@ -192,7 +192,7 @@ export class DiscoveryAgent implements ControlledNode {
         metrics: this.#metrics.register(controlMetrics),
       },
     );
-    this.#endLater("control stream", () => client.stop());
+    this.#onShutdown("control stream", () => client.stop());
   }
 
   async #listen(security: AgentSecurity): Promise<void> {
@@ -207,7 +207,7 @@ export class DiscoveryAgent implements ControlledNode {
       });
       const bound = await server.listen({ host: hostIp, port });
       this.#server = server;
-      this.#endLater("sidecars", () => server.close());
+      this.#onShutdown("sidecars", () => server.close());
       const sidecars = { host: bound.address, port: bound.port };
       this.#addresses = { ...this.#addresses, sidecars };
       this.#health.set("certificate", undefined);
@@ -218,8 +218,9 @@ export class DiscoveryAgent implements ControlledNode {
     }
   }
 
-  #endLater(name: string, end: () => Promise<void> | void): void {
-    if (!this.#shutdown.hasStarted) this.#shutdown.add({ name, timeoutMs: listenerEndMs, end });
+  #onShutdown(name: string, stop: () => Promise<void> | void): void {
+    if (!this.#shutdown.hasStarted)
+      this.#shutdown.add({ name, timeoutMs: listenerCloseTimeoutMs, end: stop });
   }
 }
 

@@ -15,8 +15,8 @@ interface SharedArguments {
 /** The sidecar is configured either by a file or by the operator. */
 export type Arguments = SharedArguments &
   (
-    | { readonly way: "file"; readonly configFile: string }
-    | { readonly way: "control"; readonly options: Omit<ControlledSidecarOptions, "failed"> }
+    | { readonly source: "file"; readonly configFile: string }
+    | { readonly source: "control"; readonly options: Omit<ControlledSidecarOptions, "failed"> }
   );
 
 const logLevels: readonly LogLevel[] = ["trace", "debug", "info", "warn", "error", "fatal"];
@@ -55,8 +55,8 @@ export function readArguments(args: readonly string[] = process.argv.slice(2)): 
     throw new TypeError("set either --config FILE or --control HOST:PORT");
   }
   return config === undefined
-    ? { ...shared, way: "control", options: controlOptions(values) }
-    : { ...shared, way: "file", configFile: config };
+    ? { ...shared, source: "control", options: controlOptions(values) }
+    : { ...shared, source: "file", configFile: config };
 }
 
 function parse(args: readonly string[]) {

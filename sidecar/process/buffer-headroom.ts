@@ -18,7 +18,7 @@ const busy = { bytes: 4 * 1_048_576, forMs: 10_000 } as const;
 const maxShare = 0.5;
 
 /** Call this only once. */
-export function keepBufferHeadroom(alarm: MemoryAlarm): void {
+export function maintainBufferHeadroom(alarm: MemoryAlarm): void {
   let lastBytes = getHeapStatistics().external_memory;
   let busyUntilMs = -Infinity;
   let percent = 0;

@@ -7,7 +7,7 @@ export interface ConfigFailure {
   /** The value that was found, truncated. */
   readonly value?: string;
   /** The limit or pattern that the value violates. */
-  readonly bound?: string;
+  readonly allowed?: string;
   /** One clause without a full stop. */
   readonly rule: string;
   /** The line in the YAML text, counted from 1. */
@@ -67,12 +67,12 @@ export function failureOf(
   fieldPath: string,
   rule: string,
   value?: string,
-  bound?: string,
+  allowed?: string,
 ): ConfigFailure {
   return {
     fieldPath,
     rule,
     value,
-    bound,
+    allowed,
   };
 }

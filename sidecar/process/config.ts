@@ -28,21 +28,21 @@ export function readNodeConfig(file: string): NodeConfig {
   }
   const result = parseNodeConfig(text);
   if (!result.ok) {
-    throw new ConfigError("CONFIG_INVALID", sentenceOf(file, result.failure));
+    throw new ConfigError("CONFIG_INVALID", formatFailure(file, result.failure));
   }
   return result.value;
 }
 
-function sentenceOf(file: string, failure: ConfigFailure): string {
+function formatFailure(file: string, failure: ConfigFailure): string {
   const at = failure.line === undefined ? file : `${file}:${failure.line}`;
   const field = failure.fieldPath === "" ? "the configuration" : failure.fieldPath;
   const value = failure.value === undefined ? "" : ` (it is ${JSON.stringify(failure.value)})`;
-  const bound = failure.bound === undefined ? "" : `; allowed: ${failure.bound}`;
-  return `${at}: ${field} ${failure.rule}${value}${bound}`;
+  const allowed = failure.allowed === undefined ? "" : `; allowed: ${failure.allowed}`;
+  return `${at}: ${field} ${failure.rule}${value}${allowed}`;
 }
 
 /** Editors and `rename` cause several events for one change, so events are debounced. */
-const settleMs = 20;
+const debounceMs = 20;
 
 /**
  * Calls `onChange` after each change of the file, including its replacement by a rename.
@@ -53,7 +53,7 @@ export function watchNodeConfig(file: string, onChange: () => void): () => void 
   const watcher = watch(dirname(file), (_event, name) => {
     if (name === null || name === basename(file)) {
       clearTimeout(timer);
-      timer = setTimeout(onChange, settleMs);
+      timer = setTimeout(onChange, debounceMs);
     }
   });
   // The folder is deleted when `spillway up` ends, so there is nothing left to watch.

@@ -14,7 +14,7 @@ import {
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { NodeService, NodeStatus } from "../node/ports.ts";
 import type { ControlCredentials, ControlledNode } from "../control/index.ts";
-import type { ConfigOutcome, WholeConfig } from "../control/protocol/index.ts";
+import type { ConfigOutcome, FullConfig } from "../control/protocol/index.ts";
 import type { Deliveries } from "../work/http/deliveries.ts";
 import { type NodeResources, type RunningNode, startNode } from "../node/index.ts";
 import type { Health, Metrics, RootLogger } from "../../runtime/index.ts";
@@ -22,7 +22,7 @@ import { type OwnPorts, Resources } from "./resources.ts";
 import type { CredentialOptions } from "../peers/transport/webtransport/index.ts";
 
 /** The settings that come from the pod, before the operator has sent any. */
-export interface PodPlace {
+export interface PodSettings {
   /** The folder for state that outlives the process. */
   readonly stateFolder: string;
   /** The quota of `stateFolder`. */
@@ -63,7 +63,7 @@ const noLatency = { count: 0, p50Us: 0, p99Us: 0 };
  * first configuration have arrived, and is updated whenever either changes.
  */
 export class LateControlledNode implements ControlledNode {
-  readonly #place: PodPlace;
+  readonly #pod: PodSettings;
   readonly #components: ControlledNodeComponents;
   readonly #resources: Resources;
   #credentials: CredentialOptions | undefined;
@@ -74,9 +74,9 @@ export class LateControlledNode implements ControlledNode {
   #quiesced: ReadonlySet<string> = new Set();
   #announcementKey: Uint8Array = new Uint8Array();
 
-  constructor(place: PodPlace, components: ControlledNodeComponents) {
-    this.#place = place;
-    this.#resources = new Resources(place.shmFolder ?? "", components.ownPorts);
+  constructor(pod: PodSettings, components: ControlledNodeComponents) {
+    this.#pod = pod;
+    this.#resources = new Resources(pod.shmFolder ?? "", components.ownPorts);
     this.#components = components;
   }
 
@@ -95,18 +95,18 @@ export class LateControlledNode implements ControlledNode {
     this.#credentials = options;
   }
 
-  async configure(whole: WholeConfig): Promise<ConfigOutcome> {
-    const { resources, acknowledged, inForce } = this.#resources.take(whole);
-    const config = create(NodeConfigSchema, this.#fixedPart(whole));
-    if (this.#node === undefined) await this.#start(config, resources, whole);
+  async configure(full: FullConfig): Promise<ConfigOutcome> {
+    const { resources, acknowledged, appliedResources } = this.#resources.update(full);
+    const config = create(NodeConfigSchema, this.#staticConfig(full));
+    if (this.#node === undefined) await this.#start(config, resources, full);
     else this.#node.configure(resources, config);
     this.#components.deliveries.configure(resources.capabilities);
-    this.#warnOfKey(whole.announcementKey);
+    this.#checkAnnouncementKey(full.announcementKey);
     const tiers = this.#node?.tiers.states() ?? [];
-    return { version: whole.version, acknowledged, inForce, tiers };
+    return { version: full.version, acknowledged, appliedResources, tiers };
   }
 
-  usePeers(peers: readonly Peer[]): void {
+  setPeers(peers: readonly Peer[]): void {
     this.#peers = peers;
     this.#kubeNodes = new Map(peers.map(({ nodeId, kubeNode }) => [nodeId, kubeNode]));
     this.#node?.configureControlPeers(this.#namedPeers());
@@ -116,10 +116,10 @@ export class LateControlledNode implements ControlledNode {
     this.#node?.nodesEnded(nodeIds, terminated);
   }
 
-  useMachine(kubeNode: string): void {
+  setKubeNode(kubeNode: string): void {
     if (kubeNode === this.#ownKubeNode) return;
     this.#ownKubeNode = kubeNode;
-    this.usePeers(this.#peers);
+    this.setPeers(this.#peers);
   }
 
   quiesce(capabilities: ReadonlySet<string>): void {
@@ -130,7 +130,7 @@ export class LateControlledNode implements ControlledNode {
   status(): NodeStatus {
     if (this.#node !== undefined) {
       const machines = { own: this.#ownKubeNode, of: (id: string) => this.#kubeNodes.get(id) };
-      return this.#node.status(this.#place.podIps, machines);
+      return this.#node.status(this.#pod.podIps, machines);
     }
     return {
       demands: [],
@@ -150,11 +150,11 @@ export class LateControlledNode implements ControlledNode {
     };
   }
 
-  async #start(config: NodeConfig, resources: NodeResources, whole: WholeConfig): Promise<void> {
-    const { clusterId, namespace } = whole.identity;
+  async #start(config: NodeConfig, resources: NodeResources, full: FullConfig): Promise<void> {
+    const { clusterId, namespace } = full.identity;
     const { logger, metrics, health, incarnation, memory } = this.#components;
-    const key = whole.announcementKey;
-    const agent = this.#place.discoveryAgent;
+    const key = full.announcementKey;
+    const agent = this.#pod.discoveryAgent;
     const credentials = this.#credentials;
     try {
       const node = await startNode(config, resources, {
@@ -167,7 +167,7 @@ export class LateControlledNode implements ControlledNode {
       });
       this.#node = node;
       this.#announcementKey = key;
-      this.usePeers(this.#peers);
+      this.setPeers(this.#peers);
       node.quiesce(this.#quiesced);
       this.#components.started(node);
     } catch (error) {
@@ -177,9 +177,9 @@ export class LateControlledNode implements ControlledNode {
   }
 
   /** The settings that cannot change while the node runs. Multicast needs an announcement key. */
-  #fixedPart({ identity, announcementKey }: WholeConfig) {
-    const { podIps, peerPort, multicast, shmFolder = "" } = this.#place;
-    const { queueFolder, stateFolder, stateBytes } = this.#place;
+  #staticConfig({ identity, announcementKey }: FullConfig) {
+    const { podIps, peerPort, multicast, shmFolder = "" } = this.#pod;
+    const { queueFolder, stateFolder, stateBytes } = this.#pod;
     const [only, ...others] = podIps;
     const host = only === undefined || others.length > 0 ? "::" : only;
     return {
@@ -204,7 +204,7 @@ export class LateControlledNode implements ControlledNode {
     });
   }
 
-  #warnOfKey(key: Uint8Array): void {
+  #checkAnnouncementKey(key: Uint8Array): void {
     const same = Buffer.compare(key, this.#announcementKey) === 0;
     const reason =
       "the key for announcements has changed. Restart the pod, so that others accept its announcements";

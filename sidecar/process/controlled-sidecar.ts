@@ -7,12 +7,12 @@ import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { writeFileSync } from "node:fs";
 import { apiMetrics } from "../http/metrics.ts";
 import { ControlClient, controlMetrics } from "../control/index.ts";
-import { LateControlledNode, type PodPlace } from "./controlled-node.ts";
+import { LateControlledNode, type PodSettings } from "./controlled-node.ts";
 import { Deliveries } from "../work/http/deliveries.ts";
 import { lateNode, unconfiguredNode } from "./late-node.ts";
-import { listenerEndMs, Listeners, type SocketPlace } from "./listeners.ts";
+import { listenerCloseTimeoutMs, Listeners, type HostPort } from "./listeners.ts";
 import type { RunningNode } from "../node/index.ts";
-import { openAppToken, openSharedMemory, openSocketPlace, takeQueueFolder } from "./pod-folders.ts";
+import { openAppToken, openSharedMemory, clearSocketPath, lockQueueFolder } from "./pod-folders.ts";
 import { nextIncarnation } from "../../runtime/incarnation.ts";
 import {
   createMetrics,
@@ -27,7 +27,7 @@ import {
 import type { OwnPorts } from "./resources.ts";
 import type { SidecarAddresses } from "./sidecar.ts";
 
-export interface ControlledSidecarOptions extends PodPlace {
+export interface ControlledSidecarOptions extends PodSettings {
   /** "HOST:PORT" of the operator's control listener. */
   readonly control: string;
   /** The pod's projected ServiceAccount token. */
@@ -39,14 +39,14 @@ export interface ControlledSidecarOptions extends PodPlace {
   /** The unix socket of the application API, at most 107 bytes. */
   readonly appSocket: string;
   /** A loopback port that also serves the application API. @default only the socket */
-  readonly appPort?: SocketPlace & {
+  readonly appPort?: HostPort & {
     /** The file from which applications read the bearer token for this port. */
     readonly tokenFile: string;
   };
   /** The listener for probes and metrics, on the pod's address. Port 0 picks a free one. */
-  readonly admin: SocketPlace;
+  readonly admin: HostPort;
   /** The listener for operations, on loopback. Port 0 picks a free one. */
-  readonly ops: SocketPlace;
+  readonly ops: HostPort;
   /** A file to which the bound addresses are written whenever they change, or "" for none. */
   readonly readyFile: string;
   /** The version of the sidecar program. */
@@ -134,7 +134,7 @@ export class ControlledSidecar {
     logger: RootLogger,
   ): Promise<ControlledSidecar> {
     const { queueFolder: volume } = options;
-    const queueFolder = volume === undefined ? undefined : takeQueueFolder(volume);
+    const queueFolder = volume === undefined ? undefined : lockQueueFolder(volume);
     const place = { ...withSharedMemory(options, logger), queueFolder };
     const sidecar = new ControlledSidecar(place, logger);
     await sidecar.#start();
@@ -168,7 +168,7 @@ export class ControlledSidecar {
   async #start(): Promise<void> {
     const { appSocket, appPort, ops } = this.#options;
     this.#endLater("node", async () => this.#running?.close("the sidecar ends"));
-    openSocketPlace(appSocket);
+    clearSocketPath(appSocket);
     await this.#listeners.openApp(appSocket);
     if (appPort !== undefined) {
       await this.#listeners.openAppPort(appPort, openAppToken(appPort.tokenFile));
@@ -224,7 +224,7 @@ export class ControlledSidecar {
   }
 
   #endLater(name: string, end: () => Promise<void>): void {
-    this.#shutdown.add({ name, timeoutMs: listenerEndMs, end });
+    this.#shutdown.add({ name, timeoutMs: listenerCloseTimeoutMs, end });
   }
 }
 

@@ -17,7 +17,7 @@ import {
 } from "../../runtime/index.ts";
 import { packageVersion } from "../../runtime/package-version.ts";
 
-export interface SocketPlace {
+export interface HostPort {
   readonly host: string;
   readonly port: number;
 }
@@ -33,7 +33,7 @@ export interface ListenerComponents {
 }
 
 /** The time for each listener to close. With the drain, a local shutdown stays below 10 s. */
-export const listenerEndMs = 1_500;
+export const listenerCloseTimeoutMs = 1_500;
 
 /** Opens the listeners of one sidecar. Call each method at most once. */
 export class Listeners {
@@ -55,7 +55,7 @@ export class Listeners {
   }
 
   /** @returns the bound address. @throws {ApiError} `LISTEN_FAILED`. */
-  async openAdmin(place: SocketPlace): Promise<SocketPlace> {
+  async openAdmin(address: HostPort): Promise<HostPort> {
     const { metrics, health, node } = this.#components;
     const admin = new AdminServer({
       ...this.#server,
@@ -63,14 +63,14 @@ export class Listeners {
       readiness: () => health.readiness(),
       isConfigured: () => node.configured,
     });
-    const { host, port } = await admin.listen(place);
-    this.#endLater("admin listener", () => admin.close());
+    const { host, port } = await admin.listen(address);
+    this.#onShutdown("admin listener", () => admin.close());
     return { host, port };
   }
 
   /** @returns the bound address. @throws {ApiError} `LISTEN_FAILED`. */
-  async openOps(place: SocketPlace): Promise<SocketPlace> {
-    const { host, port } = await this.#opsServer().listen(place);
+  async openOps(address: HostPort): Promise<HostPort> {
+    const { host, port } = await this.#opsServer().listen(address);
     return { host, port };
   }
 
@@ -83,7 +83,7 @@ export class Listeners {
   async openApp(socketPath: string): Promise<void> {
     const app = await AppServer.create(this.#appComponents());
     await app.listen(socketPath);
-    this.#endLater("app listener", () => app.close(listenerEndMs / 2));
+    this.#onShutdown("app listener", () => app.close(listenerCloseTimeoutMs / 2));
   }
 
   /**
@@ -92,16 +92,16 @@ export class Listeners {
    * @returns the bound address.
    * @throws {ApiError} `LISTEN_FAILED`.
    */
-  async openAppPort(place: SocketPlace, token: string): Promise<SocketPlace> {
+  async openAppPort(address: HostPort, token: string): Promise<HostPort> {
     const app = await AppServer.create(this.#appComponents(), { token });
-    const bound = await app.listenOnPort(place);
-    this.#endLater("app port", () => app.close(listenerEndMs / 2));
+    const bound = await app.listenOnPort(address);
+    this.#onShutdown("app port", () => app.close(listenerCloseTimeoutMs / 2));
     return bound;
   }
 
   #opsServer(): OpsServer {
     const ops = new OpsServer({ ...this.#server, version: packageVersion() });
-    this.#endLater("ops listener", () => ops.close());
+    this.#onShutdown("ops listener", () => ops.close());
     return ops;
   }
 
@@ -114,7 +114,7 @@ export class Listeners {
     };
   }
 
-  #endLater(name: string, end: () => Promise<void>): void {
-    this.#components.shutdown.add({ name, timeoutMs: listenerEndMs, end });
+  #onShutdown(name: string, end: () => Promise<void>): void {
+    this.#components.shutdown.add({ name, timeoutMs: listenerCloseTimeoutMs, end });
   }
 }

@@ -89,8 +89,8 @@ function checkListeners(config: NodeConfig): ConfigFailure | undefined {
 function checkSocket(path: string, socket = ""): ConfigFailure | undefined {
   const bytes = Buffer.byteLength(socket);
   if (bytes <= nodeConfigLimits.socketPathBytes) return undefined;
-  const bound = `${nodeConfigLimits.socketPathBytes} bytes`;
-  return failureOf(path, "is too long", `${bytes} bytes`, bound);
+  const allowed = `${nodeConfigLimits.socketPathBytes} bytes`;
+  return failureOf(path, "is too long", `${bytes} bytes`, allowed);
 }
 
 function checkPort(path: string, address: SocketAddress | undefined): ConfigFailure | undefined {
@@ -131,8 +131,8 @@ function checkDescriptorSets(config: NodeConfig): ConfigFailure | undefined {
     check: (set, path) => {
       const bytes = set.content.length;
       if (bytes > nodeConfigLimits.descriptorSetBytes) {
-        const bound = `${nodeConfigLimits.descriptorSetBytes} bytes`;
-        return failureOf(`${path}.content`, "is too long", `${bytes} bytes`, bound);
+        const allowed = `${nodeConfigLimits.descriptorSetBytes} bytes`;
+        return failureOf(`${path}.content`, "is too long", `${bytes} bytes`, allowed);
       }
       const hash = createHash("sha256").update(set.content).digest("hex");
       return hash === set.hash
@@ -142,8 +142,8 @@ function checkDescriptorSets(config: NodeConfig): ConfigFailure | undefined {
   });
 }
 
-function fail(fieldPath: string, rule: string, value: string, bound: string): ConfigResult {
-  return { ok: false, failure: failureOf(fieldPath, rule, value, bound) };
+function fail(fieldPath: string, rule: string, value: string, allowed: string): ConfigResult {
+  return { ok: false, failure: failureOf(fieldPath, rule, value, allowed) };
 }
 
 /** The line of the deepest part of the path that exists in the document. */

@@ -23,7 +23,7 @@ import { ControlError } from "../control/index.ts";
 import { tryLockFile } from "../sessions/shm/index.ts";
 
 /** The tokens that `openAppToken` generates: 256 bits in hex. */
-const tokenForm = /^[0-9a-f]{64}$/;
+const tokenPattern = /^[0-9a-f]{64}$/;
 const tokenLength = 64;
 const { O_CREAT, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = constants;
 
@@ -33,7 +33,7 @@ const { O_CREAT, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = const
  * @throws Node's file system errors.
  */
 export function openSharedMemory(folder: string): void {
-  inPlaceOfOthers(folder, () => {
+  withPathCleared(folder, () => {
     mkdirSync(folder, { recursive: true });
     // Set the mode explicitly, because mkdir applies the umask.
     withFile(openSync(folder, O_DIRECTORY | O_NOFOLLOW), (descriptor) => {
@@ -47,10 +47,10 @@ export function openSharedMemory(folder: string): void {
  * a program that impersonates the sidecar.
  * @throws Node's file system errors.
  */
-export function openSocketPlace(file: string): void {
+export function clearSocketPath(file: string): void {
   const found = lstatSync(file, { throwIfNoEntry: false });
   if (found?.isSocket() === true) unlinkSync(file);
-  else if (found !== undefined) setAside(file);
+  else if (found !== undefined) moveAside(file);
 }
 
 /**
@@ -60,7 +60,7 @@ export function openSocketPlace(file: string): void {
  * @returns a path that leads to this folder even if something else takes its name.
  * @throws {ControlError} `STATE_UNWRITABLE`, also if another sidecar holds the lock.
  */
-export function takeQueueFolder(volume: string): string {
+export function lockQueueFolder(volume: string): string {
   let folder: string;
   let lock: number;
   try {
@@ -80,8 +80,8 @@ export function takeQueueFolder(volume: string): string {
 
 /** @returns a descriptor of a folder that this start or an earlier one has created. */
 function openOwnFolder(path: string): number {
-  const own = userOfNew(path);
-  const folder = inPlaceOfOthers(path, () => {
+  const own = ownerOfNewFiles(path);
+  const folder = withPathCleared(path, () => {
     mkdirSync(path, { recursive: true, mode: 0o700 });
     const descriptor = openSync(path, O_DIRECTORY | O_NOFOLLOW);
     if (fstatSync(descriptor).uid === own) return descriptor;
@@ -94,8 +94,8 @@ function openOwnFolder(path: string): number {
 }
 
 /** The owner of files that we create next to `path`. Some volumes force a fixed owner. */
-function userOfNew(path: string): number {
-  const file = otherNameOf(path);
+function ownerOfNewFiles(path: string): number {
+  const file = randomSiblingPath(path);
   return withFile(openSync(file, "wx", 0o600), (descriptor) => {
     unlinkSync(file);
     return fstatSync(descriptor).uid;
@@ -108,17 +108,17 @@ function userOfNew(path: string): number {
  * @throws Node's file system errors.
  */
 export function openAppToken(file: string): string {
-  const kept = readToken(file);
-  if (kept !== undefined) return kept;
+  const existing = readToken(file);
+  if (existing !== undefined) return existing;
   const token = randomBytes(32).toString("hex");
   // Write and rename, because an application may read the file at any moment.
-  const unfinished = otherNameOf(file);
-  withFile(openSync(unfinished, "wx", 0o640), (descriptor) => {
+  const temporary = randomSiblingPath(file);
+  withFile(openSync(temporary, "wx", 0o640), (descriptor) => {
     fchmodSync(descriptor, 0o640);
     writeSync(descriptor, token);
   });
-  inPlaceOfOthers(file, () => {
-    renameSync(unfinished, file);
+  withPathCleared(file, () => {
+    renameSync(temporary, file);
   });
   return token;
 }
@@ -129,7 +129,7 @@ function readToken(file: string): string | undefined {
     return withFile(openSync(file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK), (descriptor) => {
       const bytes = Buffer.alloc(tokenLength + 1);
       const text = bytes.toString("latin1", 0, readSync(descriptor, bytes));
-      return tokenForm.test(text) ? text : undefined;
+      return tokenPattern.test(text) ? text : undefined;
     });
   } catch {
     return undefined;
@@ -145,21 +145,21 @@ function withFile<T>(descriptor: number, act: (descriptor: number) => T): T {
 }
 
 /** Runs `act`. If it fails and something exists at `path`, moves that away and tries once more. */
-function inPlaceOfOthers<T>(path: string, act: () => T): T {
+function withPathCleared<T>(path: string, act: () => T): T {
   try {
     return act();
   } catch (error) {
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) throw error;
-    setAside(path);
+    moveAside(path);
     return act();
   }
 }
 
-function setAside(path: string): void {
-  renameSync(path, otherNameOf(path));
+function moveAside(path: string): void {
+  renameSync(path, randomSiblingPath(path));
 }
 
 /** An unpredictable name next to `path`. */
-function otherNameOf(path: string): string {
+function randomSiblingPath(path: string): string {
   return `${path}.${randomBytes(8).toString("hex")}`;
 }

@@ -18,27 +18,27 @@ import type {
   Resource,
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { declarationsIn } from "../contract/contract-descriptors.ts";
-import type { ResourceInForce } from "../control/protocol/index.ts";
+import type { AppliedResource } from "../control/protocol/index.ts";
 import { checkWork, NodeError, type NodeResources } from "../node/index.ts";
-import { type ReadResource, readResource } from "./read-resource.ts";
+import { type ParsedResource, parseResource } from "./parse-resource.ts";
 
 /** A valid resource, with the descriptors that its contract names. */
-type GoodResource = ReadResource & {
-  readonly told: Resource;
+type ValidResource = ParsedResource & {
+  readonly source: Resource;
   readonly set: DescriptorSet | undefined;
   /** The number of names that the descriptors declare. */
   readonly names: number;
 };
 
-type Verdict = Pick<AcknowledgedResource, "applied" | "message">;
+type ApplyResult = Pick<AcknowledgedResource, "applied" | "message">;
 
 /** The result of validating a list of resources. */
-export interface TakenResources {
+export interface ValidatedResources {
   /** The resources to configure the node with. */
   readonly resources: NodeResources;
   /** Whether each resource was applied. For a tier, this does not cover creating its table. */
   readonly acknowledged: readonly AcknowledgedResource[];
-  readonly inForce: readonly ResourceInForce[];
+  readonly appliedResources: readonly AppliedResource[];
   /** One sentence for each resource that was refused. */
   readonly refusals: readonly string[];
 }
@@ -56,7 +56,7 @@ const maxMessageLength = 1_024;
 export class Resources {
   readonly #sharedMemoryFolder: string;
   readonly #ownPorts: OwnPorts;
-  #good: ReadonlyMap<string, GoodResource> = new Map();
+  #valid: ReadonlyMap<string, ValidResource> = new Map();
 
   /** @param sharedMemoryFolder The folder for session tables. If it is "", tiers are refused. */
   constructor(sharedMemoryFolder: string, ownPorts: OwnPorts = new Map()) {
@@ -65,67 +65,72 @@ export class Resources {
   }
 
   /** Validates the complete list of the sidecar's resources. */
-  take({
+  update({
     resources,
     descriptorSets,
   }: {
     readonly resources: readonly Resource[];
     readonly descriptorSets: readonly DescriptorSet[];
-  }): TakenResources {
+  }): ValidatedResources {
     const sets = new Map(descriptorSets.map((set) => [set.hash, set]));
-    const good = new Map<string, GoodResource>();
+    const valid = new Map<string, ValidResource>();
     const acknowledged: AcknowledgedResource[] = [];
     const refusals: string[] = [];
-    for (const told of resources) {
-      const key = keyOf(told);
+    for (const source of resources) {
+      const key = keyOf(source);
       // A file may contain the same name twice. The first one wins.
-      const before = good.has(key) ? undefined : this.#good.get(key);
-      const found = this.#judge(told, { sets, before, taken: good });
-      const kept = "refused" in found ? before : found;
-      if (kept !== undefined) good.set(key, kept);
-      const verdict = "refused" in found ? found.refused : inForceWithout(found.ignored);
-      const resource = versionOf(told);
-      acknowledged.push(create(AcknowledgedResourceSchema, { resource, ...verdict }));
-      if ("refused" in found) refusals.push(`${told.kind} ${told.name}: ${verdict.message}`);
+      const before = valid.has(key) ? undefined : this.#valid.get(key);
+      const found = this.#validate(source, { sets, before, accepted: valid });
+      const current = "refused" in found ? before : found;
+      if (current !== undefined) valid.set(key, current);
+      const result = "refused" in found ? found.refused : appliedIgnoring(found.ignored);
+      const resource = versionOf(source);
+      acknowledged.push(create(AcknowledgedResourceSchema, { resource, ...result }));
+      if ("refused" in found) refusals.push(`${source.kind} ${source.name}: ${result.message}`);
     }
-    this.#good = good;
-    return { resources: nodeResourcesOf(good), acknowledged, inForce: inForceOf(good), refusals };
+    this.#valid = valid;
+    return {
+      resources: nodeResourcesOf(valid),
+      acknowledged,
+      appliedResources: appliedResourcesOf(valid),
+      refusals,
+    };
   }
 
-  #judge(
-    told: Resource,
+  #validate(
+    source: Resource,
     {
       sets,
       before,
-      taken,
+      accepted,
     }: {
       readonly sets: ReadonlyMap<string, DescriptorSet>;
-      readonly before: GoodResource | undefined;
-      readonly taken: ReadonlyMap<string, GoodResource>;
+      readonly before: ValidResource | undefined;
+      readonly accepted: ReadonlyMap<string, ValidResource>;
     },
-  ): GoodResource | { readonly refused: Verdict } {
-    const { kind, name, descriptorSet: hash } = told;
+  ): ValidResource | { readonly refused: ApplyResult } {
+    const { kind, name, descriptorSet: hash } = source;
     const set = hash === "" ? undefined : sets.get(hash);
     if (hash !== "" && set === undefined) {
       const message = `its message descriptors ${hash.slice(0, 64)} have not arrived`;
       return { refused: { applied: Applied.CONTRACT_UNRESOLVED, message } };
     }
     // An operator upgrade may produce a new generation with the same content.
-    if (before !== undefined && sameContent(before.told, told)) return { ...before, told };
-    if ([...taken.values()].some((it) => it.kind === kind && it.told.name === name)) {
+    if (before !== undefined && sameContent(before.source, source)) return { ...before, source };
+    if ([...accepted.values()].some((it) => it.kind === kind && it.source.name === name)) {
       return refused(`there is another ${kind} with the name ${name}`);
     }
-    const read = readResource(told);
-    if ("refused" in read) return refused(read.refused);
-    const problem = this.#problemOfPlace(read);
+    const parsed = parseResource(source);
+    if ("refused" in parsed) return refused(parsed.refused);
+    const problem = this.#checkEnvironment(parsed);
     if (problem !== undefined) return refused(problem);
-    const refusal = refusalOfContract({ ...read, told, set, names: 0 });
+    const refusal = checkContract({ ...parsed, source, set, names: 0 });
     if (refusal !== undefined) return refusal;
     const names = set === undefined ? 0 : declarationsIn(set.content);
-    const others = new Map([...taken.values()].map((it) => [it.set?.hash, it.names]));
+    const others = new Map([...accepted.values()].map((it) => [it.set?.hash, it.names]));
     others.delete(set?.hash);
     const all = [...others.values()].reduce((sum, it) => sum + it, names);
-    if (all <= maxNames) return { ...read, told, set, names };
+    if (all <= maxNames) return { ...parsed, source, set, names };
     return refused(
       `the contracts of this pod declare ${all} names, but at most ${maxNames} are allowed. ` +
         "Keep only what the two messages need in contract.schema.",
@@ -133,16 +138,17 @@ export class Resources {
   }
 
   /** Finds settings that are valid in general, but cannot work in this sidecar. */
-  #problemOfPlace(read: ReadResource): string | undefined {
-    if (read.kind === "SessionTier" && !this.#sharedMemoryFolder.startsWith("/")) {
+  #checkEnvironment(parsed: ParsedResource): string | undefined {
+    if (parsed.kind === "SessionTier" && !this.#sharedMemoryFolder.startsWith("/")) {
       return "this sidecar has no shared memory, so it cannot keep sessions. Its log says why.";
     }
-    const { gateway } = read.kind === "SessionTier" ? (read.resource.settings.relief ?? {}) : {};
+    const { gateway } =
+      parsed.kind === "SessionTier" ? (parsed.resource.settings.relief ?? {}) : {};
     if (gateway !== undefined && !URL.canParse(gateway.url)) {
       return `relief.gateway.url is ${gateway.url}, which is not a valid URL. Correct it.`;
     }
     // The sidecar posts to this port. If the port were its own, it would execute those requests.
-    const target = postedTo(read);
+    const target = localPostTarget(parsed);
     const use = this.#ownPorts.get(target?.port ?? 0);
     if (target === undefined || use === undefined) return undefined;
     return (
@@ -153,23 +159,24 @@ export class Resources {
 }
 
 /** The names and addresses of loopback, as `URL` normalizes them. */
-const isThisPod = /^(localhost|127\.[0-9.]+|0\.0\.0\.0)$/;
+const loopbackPattern = /^(localhost|127\.[0-9.]+|0\.0\.0\.0)$/;
 
 /** The port in this pod that a resource makes the sidecar post to, if any. */
-function postedTo(
-  read: ReadResource,
+function localPostTarget(
+  parsed: ParsedResource,
 ): { readonly field: string; readonly port: number; readonly listener: string } | undefined {
-  if (read.kind === "Capability") {
-    const { port } = read.resource.settings.deliver ?? {};
+  if (parsed.kind === "Capability") {
+    const { port } = parsed.resource.settings.deliver ?? {};
     return port === undefined
       ? undefined
       : { field: "deliver.port", port, listener: "the application" };
   }
-  const gateway = read.kind === "SessionTier" ? read.resource.settings.relief?.gateway : undefined;
+  const gateway =
+    parsed.kind === "SessionTier" ? parsed.resource.settings.relief?.gateway : undefined;
   if (gateway === undefined) return undefined;
   const { hostname, port } = new URL(gateway.url);
   // The sidecar's pod-local listeners reject requests for any other host name.
-  if (!isThisPod.test(hostname)) return undefined;
+  if (!loopbackPattern.test(hostname)) return undefined;
   return {
     field: "the port of relief.gateway.url",
     port: Number(port),
@@ -191,11 +198,11 @@ function sameContent(a: Resource, b: Resource): boolean {
   return isSame && isDeepStrictEqual([a.sharing, a.roster], [b.sharing, b.roster]);
 }
 
-function refused(message: string): { readonly refused: Verdict } {
+function refused(message: string): { readonly refused: ApplyResult } {
   return { refused: { applied: Applied.REFUSED, message: message.slice(0, maxMessageLength) } };
 }
 
-function inForceWithout(ignored: readonly string[]): Verdict {
+function appliedIgnoring(ignored: readonly string[]): ApplyResult {
   const message =
     ignored.length === 0
       ? ""
@@ -204,12 +211,12 @@ function inForceWithout(ignored: readonly string[]): Verdict {
 }
 
 /** Checks a contract as if its resource were the node's only one. */
-function refusalOfContract(good: GoodResource): { readonly refused: Verdict } | undefined {
-  if (good.set !== undefined && hashOf(good.set) !== good.set.hash) {
+function checkContract(valid: ValidResource): { readonly refused: ApplyResult } | undefined {
+  if (valid.set !== undefined && hashOf(valid.set) !== valid.set.hash) {
     return refused("its message descriptors do not have the SHA-256 that names them");
   }
   try {
-    checkWork(nodeResourcesOf(new Map([["", good]])));
+    checkWork(nodeResourcesOf(new Map([["", valid]])));
     return undefined;
   } catch (error) {
     if (!(error instanceof NodeError)) throw error;
@@ -222,8 +229,8 @@ function hashOf({ content }: DescriptorSet): string {
   return createHash("sha256").update(content).digest("hex");
 }
 
-function nodeResourcesOf(good: ReadonlyMap<string, GoodResource>): NodeResources {
-  const all = [...good.values()];
+function nodeResourcesOf(valid: ReadonlyMap<string, ValidResource>): NodeResources {
+  const all = [...valid.values()];
   const sets = new Map(
     all.flatMap(({ set }) => (set === undefined ? [] : [[set.hash, set] as const])),
   );
@@ -235,10 +242,10 @@ function nodeResourcesOf(good: ReadonlyMap<string, GoodResource>): NodeResources
   };
 }
 
-function inForceOf(good: ReadonlyMap<string, GoodResource>): ResourceInForce[] {
-  return [...good.values()].map(({ kind, told }) => ({
+function appliedResourcesOf(valid: ReadonlyMap<string, ValidResource>): AppliedResource[] {
+  return [...valid.values()].map(({ kind, source }) => ({
     kind,
-    resource: versionOf(told),
-    name: told.name,
+    resource: versionOf(source),
+    name: source.name,
   }));
 }

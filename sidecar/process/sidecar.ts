@@ -11,10 +11,10 @@ import { apiMetrics } from "../http/metrics.ts";
 import { readNodeConfig, watchNodeConfig } from "./config.ts";
 import { Deliveries } from "../work/http/deliveries.ts";
 import { isAcceptedByOwnUser } from "../work/http/own-listener.ts";
-import { listenerEndMs, Listeners, type SocketPlace } from "./listeners.ts";
+import { listenerCloseTimeoutMs, Listeners, type HostPort } from "./listeners.ts";
 import { type RunningNode, startNode } from "../node/index.ts";
 import { Resources } from "./resources.ts";
-import { keepUnsavedFile } from "./unsaved-file.ts";
+import { maintainUnsavedFile } from "./unsaved-file.ts";
 import {
   createMetrics,
   Health,
@@ -30,10 +30,10 @@ import { errorMessage } from "../../runtime/error-message.ts";
 
 /** The addresses of a sidecar's open listeners. This is the content of its ready file. */
 export interface SidecarAddresses {
-  readonly peer?: SocketPlace;
+  readonly peer?: HostPort;
   readonly appSocket?: string;
-  readonly admin?: SocketPlace;
-  readonly ops?: SocketPlace;
+  readonly admin?: HostPort;
+  readonly ops?: HostPort;
 }
 
 interface SidecarParts {
@@ -78,7 +78,7 @@ export class Sidecar {
     const health = new Health();
     const shutdown = new Shutdown({ timers: realTimers, logger });
     const resources = new Resources(config.sharedMemoryFolder);
-    const taken = resources.take(config);
+    const taken = resources.update(config);
     tellRefusals(health, taken.refusals);
     const node = await startNode(config, taken.resources, {
       logger: rootLogger,
@@ -88,7 +88,7 @@ export class Sidecar {
     });
     shutdown.add({
       name: "node",
-      timeoutMs: listenerEndMs,
+      timeoutMs: listenerCloseTimeoutMs,
       end: () => node.close("the sidecar ends"),
     });
     const api = rootLogger.forComponent("sidecar:api");
@@ -163,7 +163,7 @@ export class Sidecar {
     const { config, node, logger, shutdown } = this.#parts;
     const path = config.listeners?.unsavedFile ?? "";
     if (path === "") return;
-    const end = keepUnsavedFile(path, node, { timers: realTimers, logger });
+    const end = maintainUnsavedFile(path, node, { timers: realTimers, logger });
     shutdown.add({ name: "count of unsaved items", timeoutMs: 100, end });
   }
 
@@ -181,7 +181,7 @@ export class Sidecar {
     const { configFile, logger, node, resources, health, deliveries } = this.#parts;
     try {
       const config = readNodeConfig(configFile);
-      const taken = resources.take(config);
+      const taken = resources.update(config);
       node.configure(taken.resources, config);
       deliveries.configure(taken.resources.capabilities);
       tellRefusals(health, taken.refusals);
@@ -214,6 +214,6 @@ function fixedPart(config: NodeConfig): NodeConfig {
   return fixed;
 }
 
-function plain({ host, port }: SocketPlace): SocketPlace {
+function plain({ host, port }: HostPort): HostPort {
   return { host, port };
 }

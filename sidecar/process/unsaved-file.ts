@@ -10,7 +10,7 @@ import type { RunningNode } from "../node/index.ts";
 const periodMs = 250;
 
 /** @returns a function that writes the file one last time and stops updating it. */
-export function keepUnsavedFile(
+export function maintainUnsavedFile(
   path: string,
   node: Pick<RunningNode, "unsavedItems">,
   { timers, logger }: { readonly timers: Timers; readonly logger: Logger },

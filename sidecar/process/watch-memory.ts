@@ -3,7 +3,7 @@ import { type GarbageCollector, garbageCollector } from "../../runtime/garbage-c
 import { type Logger, realClock, realTimers } from "../../runtime/index.ts";
 import { type MemoryAlarm, MemoryMonitor, readMemoryUse } from "../../runtime/memory-alarm.ts";
 import { memoryLimitBytes } from "../../runtime/memory-limit.ts";
-import { keepBufferHeadroom } from "./buffer-headroom.ts";
+import { maintainBufferHeadroom } from "./buffer-headroom.ts";
 
 const warnEveryMs = 60_000;
 
@@ -24,7 +24,7 @@ export function watchMemory(logger: Logger): MemoryAlarm {
       trim?.();
     },
   });
-  keepBufferHeadroom(alarm);
+  maintainBufferHeadroom(alarm);
   let warnAtMs = -Infinity;
   let isLoading = false;
   alarm.listen(({ share, limitBytes, excessBytes }) => {

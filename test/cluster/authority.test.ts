@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { mutatingWebhook } from "../../operator/injection/index.ts";
-import { encodeAuthority } from "../../operator/control/authority-state.ts";
+import { encodeCaState } from "../../operator/control/ca-state.ts";
 import { createCa } from "../../runtime/certificate.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings, plainPod } from "../support/injection-settings.ts";
@@ -315,5 +315,5 @@ async function anotherAuthority(): Promise<Readonly<Record<string, string>>> {
   const validity = { nowMs: Date.now(), validForMs: 365 * 24 * 3_600_000 };
   const current = await createCa({ clusterId: "cluster", ...validity });
   const announcementSecret = randomBytes(32).toString("base64");
-  return encodeAuthority({ current, announcementSecret });
+  return encodeCaState({ current, announcementSecret });
 }

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { injectedPod, type Json, mutatingWebhook } from "../../operator/injection/index.ts";
-import { type AuthorityState, encodeAuthority } from "../../operator/control/authority-state.ts";
+import { type CaState, encodeCaState } from "../../operator/control/ca-state.ts";
 import { createCa } from "../../runtime/certificate.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings, plainPod } from "../support/injection-settings.ts";
@@ -50,7 +50,7 @@ beforeAll(async () => {
     apiVersion: "v1",
     kind: "Secret",
     metadata: { name: "spillway-authority" },
-    stringData: encodeAuthority(await authorityThatChanges()),
+    stringData: encodeCaState(await authorityThatChanges()),
   });
   for (const [index, port] of ports.entries()) {
     const args = ["--injection=webhook", `--webhook-port=${port}`];
@@ -77,7 +77,7 @@ async function installWebhook(port: number): Promise<void> {
 }
 
 /** Another authority signs a little after the operators have started. */
-async function authorityThatChanges(): Promise<AuthorityState> {
+async function authorityThatChanges(): Promise<CaState> {
   const nowMs = Date.now();
   const validity = { clusterId: "cluster", validForMs: 365 * 24 * hourMs };
   return {

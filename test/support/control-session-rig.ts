@@ -12,8 +12,8 @@ import {
 import {
   type ControlEffect,
   type ControlInput,
-  ControlSession,
-  type ControlSessionOptions,
+  ControlEngine,
+  type ControlEngineOptions,
   type ResourceKind,
 } from "../../sidecar/control/protocol/index.ts";
 import type { TierState } from "../../sidecar/sessions/tier-state.ts";
@@ -25,15 +25,15 @@ type Answer = NonNullable<MessageInitShape<typeof AttachResponseSchema>["kind"]>
 
 /** Time stands still unless `pass` is called. */
 export class ControlSessionRig {
-  readonly session: ControlSession;
+  readonly session: ControlEngine;
   nowMs = 1_000;
   /** What each look finds. */
   status: NodeStatus = nodeStatus({ demands: [], capabilities: [] });
   /** Every effect since the start. */
   readonly effects: ControlEffect[] = [];
 
-  constructor(options: Partial<ControlSessionOptions> = {}, random = 0.5) {
-    this.session = new ControlSession(
+  constructor(options: Partial<ControlEngineOptions> = {}, random = 0.5) {
+    this.session = new ControlEngine(
       {
         sidecarVersion: "1.0.0",
         incarnation: 3,
@@ -112,15 +112,15 @@ export class ControlSessionRig {
   /** The last `configure` was carried out: everything in it is in force, tables apart. */
   configured(tiers: readonly TierState[] = []): void {
     const { config } = this.last("configure");
-    const inForce = config.resources.map(({ kind, name, uid, generation }) => ({
+    const appliedResources = config.resources.map(({ kind, name, uid, generation }) => ({
       kind: kind as ResourceKind,
       resource: create(ResourceVersionSchema, { uid, generation }),
       name,
     }));
-    const acknowledged = inForce.map(({ resource }) =>
+    const acknowledged = appliedResources.map(({ resource }) =>
       create(AcknowledgedResourceSchema, { resource, applied: Applied.IN_FORCE }),
     );
-    const outcome = { version: config.version, acknowledged, inForce, tiers };
+    const outcome = { version: config.version, acknowledged, appliedResources, tiers };
     this.handle({ type: "configured", outcome });
   }
 

@@ -1,6 +1,6 @@
 /** An authority that is due for replacement, as it stands in its Secret. */
 import { randomBytes } from "node:crypto";
-import { encodeAuthority } from "../../operator/control/authority-state.ts";
+import { encodeCaState } from "../../operator/control/ca-state.ts";
 import { createCa } from "../../runtime/certificate.ts";
 
 const dayMs = 86_400_000;
@@ -12,7 +12,7 @@ export async function dueAuthority(clusterId: string): Promise<Readonly<Record<s
     current: await createCa({ clusterId, nowMs, validForMs: 365 * dayMs }),
     announcementSecret: randomBytes(32).toString("base64"),
   };
-  const data = Object.entries(encodeAuthority(state)).map(
+  const data = Object.entries(encodeCaState(state)).map(
     ([key, text]) => [key, Buffer.from(text).toString("base64")] as const,
   );
   return Object.fromEntries(data);

@@ -4,7 +4,7 @@ import { ControlHub } from "../../operator/control/control-hub.ts";
 import type { HubEffect, HubInput, StreamId } from "../../operator/control/hub-messages.ts";
 import type { HubOptions } from "../../operator/control/hub-options.ts";
 import type { PodAssignment } from "../../operator/control/pod-assignment.ts";
-import type { Answer } from "../../operator/control/session.ts";
+import type { ResponseKind } from "../../operator/control/attachment.ts";
 import {
   AttachRequestSchema,
   HelloSchema,
@@ -84,8 +84,8 @@ export class HubRig {
   }
 
   /** Everything that a stream is to be told now. */
-  takeAll(stream: StreamId): Answer[] {
-    const all: Answer[] = [];
+  takeAll(stream: StreamId): ResponseKind[] {
+    const all: ResponseKind[] = [];
     for (let next = this.#take(stream); next !== undefined; next = this.#take(stream)) {
       all.push(next);
     }
@@ -108,7 +108,7 @@ export class HubRig {
     return { pod, stream };
   }
 
-  #take(stream: StreamId): Answer | undefined {
+  #take(stream: StreamId): ResponseKind | undefined {
     return this.hub.take(stream, this.nowMs);
   }
 
@@ -121,15 +121,15 @@ export class HubRig {
   }
 }
 
-type Kind = NonNullable<Answer["case"]>;
-type Told<K extends Kind> = Extract<Answer, { case: K }>["value"];
+type Kind = NonNullable<ResponseKind["case"]>;
+type Told<K extends Kind> = Extract<ResponseKind, { case: K }>["value"];
 
 /** @returns what was told of one kind. @throws when it was told twice or not at all. */
-export function only<K extends Kind>(answers: readonly Answer[], kind: K): Told<K> {
+export function only<K extends Kind>(answers: readonly ResponseKind[], kind: K): Told<K> {
   const found: unknown[] = answers.filter((it) => it.case === kind).map((it) => it.value);
   if (found.length !== 1) throw new Error(`${found.length} of ${kind}`);
   return found[0] as Told<K>;
 }
 
 /** What was told, by kind, in order. */
-export const kinds = (answers: readonly Answer[]) => answers.map((it) => it.case);
+export const kinds = (answers: readonly ResponseKind[]) => answers.map((it) => it.case);

@@ -33,7 +33,7 @@ export interface FreshToken {
 export type ResourceKind = "Demand" | "Capability" | "SessionTier";
 
 /** A resource that the node has applied. */
-export interface ResourceInForce {
+export interface AppliedResource {
   readonly kind: ResourceKind;
   readonly name: string;
   /** The uid and the applied generation, which is an older one if the latest was refused. */
@@ -45,7 +45,7 @@ export interface ConfigOutcome {
   readonly version: Version;
   /** Whether each resource was applied. For a tier, this does not cover creating its table. */
   readonly acknowledged: readonly AcknowledgedResource[];
-  readonly inForce: readonly ResourceInForce[];
+  readonly appliedResources: readonly AppliedResource[];
   /** The state of the session tables so far. Later samples report the rest. */
   readonly tiers: readonly TierState[];
 }
@@ -65,7 +65,7 @@ export type ControlInput =
   /** The result of `readToken`. `fresh` is undefined if there is no token to send. */
   | { readonly type: "token"; readonly fresh: FreshToken | undefined }
   /** The result of `createRequest`: the DER of a CertificationRequest for a new key. */
-  | { readonly type: "requestMade"; readonly request: Uint8Array }
+  | { readonly type: "requestCreated"; readonly request: Uint8Array }
   /** The result of `useCertificate`. */
   | {
       readonly type: "certificateUsed";
@@ -82,7 +82,7 @@ export type ControlInput =
   | { readonly type: "stop" };
 
 /** A complete configuration to apply. */
-export interface WholeConfig {
+export interface FullConfig {
   readonly version: Version;
   readonly identity: ControlIdentity;
   readonly resources: readonly Resource[];
@@ -109,9 +109,9 @@ export type ControlEffect =
    * Read the token file and respond with `token`. A token that has already been sent counts as
    * fresh only if `resend` is set.
    */
-  | { readonly type: "readToken"; readonly again: boolean }
+  | { readonly type: "readToken"; readonly resend: boolean }
   /** Generate a key and a certificate request for it. Respond with `requestCreated`. */
-  | { readonly type: "makeRequest" }
+  | { readonly type: "createRequest" }
   /**
    * Use this certificate and trust bundle from the next handshake on. Respond with
    * `certificateUsed`.
@@ -128,7 +128,7 @@ export type ControlEffect =
       readonly renewAfterMs: number | undefined;
     }
   /** Apply this and respond with `configured`. Only emitted once a certificate is in use. */
-  | { readonly type: "configure"; readonly config: WholeConfig }
+  | { readonly type: "configure"; readonly config: FullConfig }
   /** The complete list of peers. Only emitted after the first `configure`. */
   | { readonly type: "peers"; readonly peers: readonly Peer[] }
   /** These nodes have certainly ended. */
@@ -138,7 +138,7 @@ export type ControlEffect =
       readonly terminated: readonly string[];
     }
   /** The Kubernetes node that each Welcome names, or "" if it is not known. */
-  | { readonly type: "machine"; readonly kubeNode: string }
+  | { readonly type: "kubeNode"; readonly kubeNode: string }
   /** Stop the capabilities with these names from taking new items, and resume all others. */
   | { readonly type: "quiesce"; readonly capabilities: ReadonlySet<string> }
   /** Read the node's status and respond with `sampled`. */
@@ -146,15 +146,15 @@ export type ControlEffect =
   /** Write the cached configuration or peers to disk, for a restart. */
   | { readonly type: "store"; readonly what: "config" | "peers" }
   | {
-      readonly type: "note";
+      readonly type: "log";
       readonly level: "info" | "warn";
-      readonly event: ControlNote;
+      readonly event: ControlLogEvent;
       /** One sentence. */
       readonly detail: string;
     };
 
 /** The values of the log field `event`. */
-export type ControlNote =
+export type ControlLogEvent =
   | "attached"
   | "lost"
   | "leader"

@@ -1,17 +1,17 @@
 /** The limits and timeouts of the sidecar's side of the protocol. docs/limits.md lists them. */
 export const controlLimits = {
   /** Cached descriptor sets. One more forces a reconnect and a full snapshot. */
-  descriptorSets: 512,
+  maxDescriptorSets: 512,
   /** Cached peers. Any more are ignored. */
-  peers: 2_048,
+  maxPeers: 2_048,
   /** Lost nodes in one report. */
-  lostNodes: 64,
+  maxLostNodes: 64,
   /** Taken-over queues in one report, for each Demand. */
-  takenOver: 16,
+  maxTakenOver: 16,
   /** How long a stopping sidecar waits for the operator to read its last report. */
-  lastReportMs: 1_000,
+  lastReportTimeoutMs: 1_000,
   /** Consecutive redirects that are followed before the configured address is tried again. */
-  leaderHops: 3,
+  maxRedirects: 3,
   /** An attempt to connect fails if no Welcome arrives within this time. */
   welcomeTimeoutMs: 10_000,
   /** The jitter after a lost stream, so that sidecars do not all reach a new operator at once. */
@@ -27,15 +27,15 @@ export const controlLimits = {
   /** A stream that lasted this long resets the backoff. */
   steadyAfterMs: 10_000,
   /** A certificate request without a response is repeated after this time. */
-  certificateAnswerMs: 30_000,
+  certificateTimeoutMs: 30_000,
   /** The minimum wait after a refused certificate request. The operator may ask for more. */
   certificateRetryMs: 5_000,
   /** The sidecar looks for a fresh token when this fraction of the old one's lifetime is left. */
-  tokenPartLeft: 0.2,
+  tokenRenewFraction: 0.2,
   /** The interval at which the token file is polled until it holds a fresh token. */
   tokenRetryMs: 5_000,
   /** An application is reported as not taking items only after this time, since pulls have gaps. */
   pullPauseMs: 10_000,
   /** The minimum interval between samples of the node's status. */
-  sampleMs: 250,
+  sampleIntervalMs: 250,
 } as const;

@@ -7,12 +7,12 @@ export type {
   ControlEffect,
   ControlIdentity,
   ControlInput,
-  ControlNote,
+  ControlLogEvent,
   FreshToken,
-  ResourceInForce,
+  AppliedResource,
   ResourceKind,
-  WholeConfig,
+  FullConfig,
 } from "./control-events.ts";
 export { controlLimits } from "./control-limits.ts";
-export { ControlSession, type ControlSessionOptions } from "./control-session.ts";
-export { HeldConfig, type StoredConfig } from "./held-config.ts";
+export { ControlEngine, type ControlEngineOptions } from "./control-engine.ts";
+export { ConfigCache, type StoredConfig } from "./config-cache.ts";

@@ -5,28 +5,28 @@ import {
   AttachRequestSchema,
   type Hello,
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
-import type { HeldConfig } from "./held-config.ts";
+import type { ConfigCache } from "./config-cache.ts";
 import type { BoundPeerAddress } from "../../node/ports.ts";
 
 /** A message from the sidecar to the operator. */
 export type RequestKind = Exclude<AttachRequest["kind"], { case: undefined }>;
 
-export function toOperator(kind: RequestKind): AttachRequest {
+export function attachRequest(kind: RequestKind): AttachRequest {
   return create(AttachRequestSchema, { kind });
 }
 
 /** Builds the first message of a stream, which names the cached versions. */
-export function helloOf(
+export function createHello(
   self: Pick<Hello, "sidecarVersion" | "incarnation">,
-  held: HeldConfig,
+  cache: ConfigCache,
   peerAddress: BoundPeerAddress | undefined,
 ): AttachRequest {
-  const { configVersion, peersVersion } = held;
+  const { configVersion, peersVersion } = cache;
   const value = {
     ...self,
     configVersion,
     peersVersion,
-    descriptorSets: held.descriptorSets().map(({ hash }) => hash),
+    descriptorSets: cache.descriptorSets().map(({ hash }) => hash),
     ...(peerAddress === undefined ? {} : { peerAddress: peerAddressOf(peerAddress) }),
   };
   return create(AttachRequestSchema, { kind: { case: "hello", value } });

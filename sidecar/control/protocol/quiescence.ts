@@ -20,7 +20,7 @@ export class Quiescence {
   #sequence = 0n;
   #uids: readonly string[] = [];
   #untilMs = Infinity;
-  #confirmed = "";
+  #lastConfirmed = "";
 
   /** When the order expires. */
   nextDeadlineMs(): number {
@@ -28,17 +28,17 @@ export class Quiescence {
   }
 
   /** Whether the current order names any capability. */
-  get asked(): boolean {
+  get isActive(): boolean {
     return this.#uids.length > 0;
   }
 
   /** Replaces the current order. */
-  take(quiesce: Quiesce, nowMs: number): void {
+  apply(quiesce: Quiesce, nowMs: number): void {
     this.#sequence = quiesce.sequence;
     this.#uids = quiesce.capabilityUids;
     const ttlMs = durationToMs(quiesce.ttl) ?? 0;
     this.#untilMs = this.#uids.length === 0 ? Infinity : nowMs + ttlMs;
-    this.#confirmed = "";
+    this.#lastConfirmed = "";
   }
 
   /** @returns whether the order has just expired, so that all capabilities resume. */
@@ -59,18 +59,18 @@ export class Quiescence {
    * @returns undefined if there is no order, or if the same confirmation was already sent.
    */
   confirm(status: NodeStatus, nameOf: NameOf): QuiesceConfirmation | undefined {
-    if (!this.asked) return undefined;
+    if (!this.isActive) return undefined;
     const byName = new Map(status.capabilities.map((each) => [each.name, each]));
     const capabilities = this.#uids.map((uid) => confirmed(uid, byName.get(nameOf(uid) ?? "")));
-    const said = JSON.stringify([String(this.#sequence), capabilities.map(({ idle }) => idle)]);
-    if (said === this.#confirmed) return undefined;
-    this.#confirmed = said;
+    const key = JSON.stringify([String(this.#sequence), capabilities.map(({ idle }) => idle)]);
+    if (key === this.#lastConfirmed) return undefined;
+    this.#lastConfirmed = key;
     return create(QuiesceConfirmationSchema, { sequence: this.#sequence, capabilities });
   }
 
   /** The next stream needs the confirmation again. */
   streamLost(): void {
-    this.#confirmed = "";
+    this.#lastConfirmed = "";
   }
 }
 

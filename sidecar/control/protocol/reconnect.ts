@@ -10,7 +10,7 @@ import { controlLimits } from "./control-limits.ts";
 import { durationToMs } from "../../../runtime/pure/duration-message.ts";
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
-export interface NextOpening {
+export interface NextAttempt {
   readonly delayMs: number;
   /** The leader's "HOST:PORT", or undefined for the configured address. */
   readonly address: string | undefined;
@@ -19,19 +19,19 @@ export interface NextOpening {
 export class Reconnect {
   readonly #random: Random;
   #failures = 0;
-  #hops = 0;
+  #redirects = 0;
   /** The remaining time for attempts at short intervals. */
-  #handOverMs = 0;
+  #handOverLeftMs = 0;
 
   constructor(random: Random) {
     this.#random = random;
   }
 
   /** Records that a stream was attached, and for how long. */
-  held(heldMs: number): void {
-    this.#hops = 0;
-    this.#handOverMs = 0;
-    if (heldMs >= controlLimits.steadyAfterMs) this.#failures = 0;
+  streamLasted(lastedMs: number): void {
+    this.#redirects = 0;
+    this.#handOverLeftMs = 0;
+    if (lastedMs >= controlLimits.steadyAfterMs) this.#failures = 0;
   }
 
   /**
@@ -39,18 +39,18 @@ export class Reconnect {
    * @param wasOpen Whether the stream had received Welcome.
    * @param refusal The operator's refusal, if it sent one.
    */
-  next(wasOpen: boolean, refusal: Refusal | undefined): NextOpening {
+  next(wasOpen: boolean, refusal: Refusal | undefined): NextAttempt {
     const leader = this.#leaderOf(refusal);
     if (leader !== undefined) {
-      this.#hops += 1;
+      this.#redirects += 1;
       return { delayMs: 0, address: leader };
     }
-    this.#hops = 0;
+    this.#redirects = 0;
     const stepMs = this.#handOverStepMs(refusal);
     if (stepMs !== undefined) return { delayMs: stepMs, address: undefined };
     this.#failures += 1;
-    const leastMs = durationToMs(refusal?.retryAfter) ?? 0;
-    return { delayMs: leastMs + this.#jitterMs(wasOpen, refusal), address: undefined };
+    const minDelayMs = durationToMs(refusal?.retryAfter) ?? 0;
+    return { delayMs: minDelayMs + this.#jitterMs(wasOpen, refusal), address: undefined };
   }
 
   /**
@@ -61,31 +61,31 @@ export class Reconnect {
    */
   #handOverStepMs(refusal: Refusal | undefined): number | undefined {
     const { handOverMs, handOverStepMs } = controlLimits;
-    const leastMs = durationToMs(refusal?.retryAfter);
+    const minDelayMs = durationToMs(refusal?.retryAfter);
     if (refusal?.code === RefusalCode.STOPPING) {
-      this.#handOverMs = leastMs === undefined ? handOverMs : 0;
-      return leastMs === undefined ? this.#random.next() * handOverStepMs : undefined;
+      this.#handOverLeftMs = minDelayMs === undefined ? handOverMs : 0;
+      return minDelayMs === undefined ? this.#random.next() * handOverStepMs : undefined;
     }
-    const goesOn = refusal === undefined || refusal.code === RefusalCode.NOT_LEADER;
-    if (!goesOn || this.#handOverMs <= 0) return undefined;
-    const stepMs = (leastMs ?? handOverStepMs / 2) + (this.#random.next() * handOverStepMs) / 2;
-    this.#handOverMs -= stepMs;
+    const continues = refusal === undefined || refusal.code === RefusalCode.NOT_LEADER;
+    if (!continues || this.#handOverLeftMs <= 0) return undefined;
+    const stepMs = (minDelayMs ?? handOverStepMs / 2) + (this.#random.next() * handOverStepMs) / 2;
+    this.#handOverLeftMs -= stepMs;
     return stepMs;
   }
 
   #leaderOf(refusal: Refusal | undefined): string | undefined {
     const address = refusal?.leaderAddress ?? "";
-    const isHop = refusal?.code === RefusalCode.NOT_LEADER && address !== "";
-    return isHop && this.#hops < controlLimits.leaderHops ? address : undefined;
+    const isRedirect = refusal?.code === RefusalCode.NOT_LEADER && address !== "";
+    return isRedirect && this.#redirects < controlLimits.maxRedirects ? address : undefined;
   }
 
   #jitterMs(wasOpen: boolean, refusal: Refusal | undefined): number {
     const { backoffInitialMs: initialMs, backoffMaxMs: maxMs, reconnectJitterMs } = controlLimits;
     const backoffMs = backoffCeilingMs({ initialMs, maxMs }, this.#failures + 1);
     const spread = wasOpen || refusal?.retryAfter !== undefined;
-    const boundMs = spread ? Math.max(backoffMs, reconnectJitterMs) : backoffMs;
+    const maxJitterMs = spread ? Math.max(backoffMs, reconnectJitterMs) : backoffMs;
     // Otherwise two sidecars with the same pod identity would replace each other in a tight loop.
     const replaced = refusal?.code === RefusalCode.REPLACED ? reconnectJitterMs : 0;
-    return replaced + this.#random.next() * boundMs;
+    return replaced + this.#random.next() * maxJitterMs;
   }
 }

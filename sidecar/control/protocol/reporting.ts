@@ -18,7 +18,7 @@ import type { TierState } from "../../sessions/tier-state.ts";
 import type { CapabilityStatus, DemandStatus } from "../../work/work-status.ts";
 import type { LatencyStatus, NodeStatus } from "../../node/ports.ts";
 
-export interface ReportPace {
+export interface ReportIntervals {
   /** The maximum time between reports. */
   readonly intervalMs: number;
   /** The minimum time between reports. */
@@ -30,7 +30,7 @@ export type ResourceOf = (kind: ResourceKind, name: string) => ResourceVersion |
 
 /** Schedules the samples and reports of one stream. */
 export class Reporting {
-  readonly #pace: ReportPace;
+  readonly #intervals: ReportIntervals;
   #sampleAtMs: number;
   #lastSentMs = -Infinity;
   #lastUrgent = "";
@@ -39,8 +39,8 @@ export class Reporting {
   #deliveringMs: ReadonlyMap<string, number> = new Map();
 
   /** The first sample is due immediately. */
-  constructor(pace: ReportPace, nowMs: number) {
-    this.#pace = pace;
+  constructor(intervals: ReportIntervals, nowMs: number) {
+    this.#intervals = intervals;
     this.#sampleAtMs = nowMs;
   }
 
@@ -49,14 +49,15 @@ export class Reporting {
   }
 
   /** Makes a sample due now, because something has happened that should be reported. */
-  hurry(nowMs: number): void {
+  sampleSoon(nowMs: number): void {
     this.#sampleAtMs = Math.min(this.#sampleAtMs, nowMs);
   }
 
   /** @returns whether to sample the node now. If so, the next sample is scheduled. */
   takeSample(nowMs: number): boolean {
     if (nowMs < this.#sampleAtMs) return false;
-    this.#sampleAtMs = nowMs + Math.max(this.#pace.minIntervalMs, controlLimits.sampleMs);
+    this.#sampleAtMs =
+      nowMs + Math.max(this.#intervals.minIntervalMs, controlLimits.sampleIntervalMs);
     return true;
   }
 
@@ -64,16 +65,16 @@ export class Reporting {
    * Builds a report from a sample.
    * @returns undefined if no report is due and nothing urgent has changed.
    */
-  report(seen: NodeStatus, resourceOf: ResourceOf, quiesced: ReadonlySet<string>, nowMs: number) {
-    const status = this.#withoutPauses(seen, nowMs);
+  report(sample: NodeStatus, resourceOf: ResourceOf, quiesced: ReadonlySet<string>, nowMs: number) {
+    const status = this.#withoutPauses(sample, nowMs);
     const sinceMs = nowMs - this.#lastSentMs;
-    const urgent = urgentOf(status, resourceOf, quiesced);
-    const isDue = sinceMs >= this.#pace.intervalMs - controlLimits.sampleMs;
+    const urgent = urgentKey(status, resourceOf, quiesced);
+    const isDue = sinceMs >= this.#intervals.intervalMs - controlLimits.sampleIntervalMs;
     const atRisk = atRiskOf(status);
     const hasNews =
       urgent !== this.#lastUrgent ||
       atRisk.some((count, at) => isFarFrom(this.#lastAtRisk[at] ?? 0, count));
-    if (!isDue && (!hasNews || sinceMs < this.#pace.minIntervalMs)) return undefined;
+    if (!isDue && (!hasNews || sinceMs < this.#intervals.minIntervalMs)) return undefined;
     this.#lastAtRisk = atRisk;
     this.#lastSentMs = nowMs;
     this.#lastUrgent = urgent;
@@ -129,8 +130,8 @@ export function reportOf(
     openSessions: status.openSessions,
     roundTrip: latencyReport(status.roundTrip),
     draining: status.draining,
-    lostNodes: status.lostNodes?.slice(0, controlLimits.lostNodes) ?? [],
-    missingNodes: status.missingNodes?.slice(0, controlLimits.lostNodes) ?? [],
+    lostNodes: status.lostNodes?.slice(0, controlLimits.maxLostNodes) ?? [],
+    missingNodes: status.missingNodes?.slice(0, controlLimits.maxLostNodes) ?? [],
     certificateNotAfterMs: BigInt(Math.round(status.certificateNotAfterMs)),
   });
 }
@@ -153,7 +154,7 @@ function demandReport(demand: DemandStatus) {
     fillPermille: demand.fillPermille,
     unsavedItems: BigInt(demand.unsavedItems ?? 0),
     isOnDisk: demand.isOnDisk ?? false,
-    takenOver: demand.takenOver?.slice(-controlLimits.takenOver) ?? [],
+    takenOver: demand.takenOver?.slice(-controlLimits.maxTakenOver) ?? [],
     connectedProviders: connectedProviders.slice(0, 1_000),
     ...(demand.copy && { copy: { ...demand.copy, items: BigInt(demand.copy.items) } }),
   };
@@ -200,7 +201,7 @@ function isFarFrom(reported: number, count: number): boolean {
 }
 
 /** Serializes the values whose changes are reported immediately, for comparison. */
-function urgentOf(
+function urgentKey(
   status: NodeStatus,
   resourceOf: ResourceOf,
   quiesced: ReadonlySet<string>,

@@ -5,14 +5,14 @@ import { controlLimits } from "./control-limits.ts";
  * its lifetime is left. From then on, the file is polled until it holds a new one.
  */
 export class TokenRenewal {
-  #leftMs: number;
+  #remainingMs: number;
   #dueMs: number;
-  #again = false;
+  #resend = false;
 
   /** @param remainingMs The token's remaining lifetime, or Infinity if it does not expire. */
-  constructor(leftMs: number, nowMs: number) {
-    this.#leftMs = leftMs;
-    this.#dueMs = dueOf(leftMs, nowMs);
+  constructor(remainingMs: number, nowMs: number) {
+    this.#remainingMs = remainingMs;
+    this.#dueMs = dueOf(remainingMs, nowMs);
   }
 
   nextDeadlineMs(): number {
@@ -20,12 +20,12 @@ export class TokenRenewal {
   }
 
   /** Whether the last token must be sent again, because the operator could not review it. */
-  get again(): boolean {
-    return this.#again;
+  get resend(): boolean {
+    return this.#resend;
   }
 
   /** @returns whether to read the token file now. If so, the next read is scheduled. */
-  take(nowMs: number): boolean {
+  takeDue(nowMs: number): boolean {
     if (nowMs < this.#dueMs) return false;
     this.#dueMs = nowMs + controlLimits.tokenRetryMs;
     return true;
@@ -35,10 +35,10 @@ export class TokenRenewal {
    * Records that a fresh token was sent.
    * @param remainingMs If undefined, the lifetime of the previous token is assumed.
    */
-  shown(leftMs: number | undefined, nowMs: number): void {
-    this.#leftMs = leftMs ?? this.#leftMs;
-    this.#again = false;
-    this.#dueMs = Math.max(dueOf(this.#leftMs, nowMs), nowMs + controlLimits.tokenRetryMs);
+  sent(remainingMs: number | undefined, nowMs: number): void {
+    this.#remainingMs = remainingMs ?? this.#remainingMs;
+    this.#resend = false;
+    this.#dueMs = Math.max(dueOf(this.#remainingMs, nowMs), nowMs + controlLimits.tokenRetryMs);
   }
 
   /**
@@ -46,11 +46,11 @@ export class TokenRenewal {
    * @param retryAfterMs The minimum wait before it is sent again.
    */
   notReviewed(retryAfterMs: number, nowMs: number): void {
-    this.#again = true;
+    this.#resend = true;
     this.#dueMs = nowMs + Math.max(retryAfterMs, controlLimits.tokenRetryMs);
   }
 }
 
-function dueOf(leftMs: number, nowMs: number): number {
-  return nowMs + leftMs * (1 - controlLimits.tokenPartLeft);
+function dueOf(remainingMs: number, nowMs: number): number {
+  return nowMs + remainingMs * (1 - controlLimits.tokenRenewFraction);
 }

@@ -1,6 +1,10 @@
 /** The operator's end of the control stream in a process of its own, told by its parent. */
 import { createHash } from "node:crypto";
-import { Authority, ControlPlane, type DesiredDemand } from "../../../operator/control/index.ts";
+import {
+  CertificateAuthority,
+  ControlPlane,
+  type DesiredDemand,
+} from "../../../operator/control/index.ts";
 import {
   createMetrics,
   realClock,
@@ -50,13 +54,13 @@ function demandsOf(workload: number): DesiredDemand[] {
   });
 }
 
-const authority = await Authority.open(
+const authority = await CertificateAuthority.open(
   { secrets: new MemorySecret(), wallClock: realWallClock },
   { clusterId: "bench" },
 );
 const plane = await ControlPlane.start(
   {
-    authority,
+    ca: authority,
     reviews: new TrustingReviews(),
     clock: realClock,
     wallClock: realWallClock,
@@ -69,7 +73,7 @@ const plane = await ControlPlane.start(
   {
     listen: { host: "127.0.0.1", port: 0 },
     // All of them have one address here.
-    reviewsOfAddress: { perSecond: 50, burst: 50 },
+    reviewsPerAddress: { perSecond: 50, burst: 50 },
   },
 );
 plane.lead();

@@ -51,7 +51,7 @@ async function rig(roles: readonly string[] = ["discovery-agent"]): Promise<Rig>
     createLogger({ level: "fatal" }),
   );
   onTestFinished(async () => {
-    await agent.end("the test ends it");
+    await agent.stop("the test ends it");
   });
   const adminUrl = `http://${host}:${String(agent.addresses.admin?.port)}`;
   const place = await eventually(() => agent.addresses.sidecars, { what: "a certificate" });
@@ -122,7 +122,7 @@ describe("a discovery agent", () => {
 
   it("ends in order", async () => {
     const { agent, adminUrl } = await rig();
-    await expect(agent.end("now")).resolves.toBe(true);
+    await expect(agent.stop("now")).resolves.toBe(true);
     await expect(fetch(`${adminUrl}/healthz`)).rejects.toThrow();
   });
 });

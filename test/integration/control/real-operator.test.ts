@@ -3,7 +3,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { isIPv6 } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
 import {
-  Authority,
+  CertificateAuthority,
   ControlPlane,
   type ControlPlaneOptions,
   defaultRotationPolicy,
@@ -61,7 +61,7 @@ function echoCapability(): DesiredCapability {
 
 interface Operator {
   readonly plane: ControlPlane;
-  readonly authority: Authority;
+  readonly authority: CertificateAuthority;
   /** Its pods have this address too. */
   readonly host: string;
   readonly address: string;
@@ -76,14 +76,14 @@ async function startOperator(
   over: Partial<ControlPlaneOptions> = {},
   secrets = new MemorySecret(),
 ): Promise<Operator> {
-  const authority = await Authority.open(
+  const ca = await CertificateAuthority.open(
     { secrets, wallClock: realWallClock },
     { clusterId: "test", rotation: quickRotation },
   );
   const metrics = createMetrics();
   const plane = await ControlPlane.start(
     {
-      authority,
+      ca,
       reviews: new TrustingReviews(),
       clock: realClock,
       wallClock: realWallClock,
@@ -99,7 +99,7 @@ async function startOperator(
   plane.lead();
   const host = over.listen?.host ?? "127.0.0.1";
   const address = `${isIPv6(host) ? `[${host}]` : host}:${String(plane.port)}`;
-  return { plane, authority, host, address, trustBundlePem: authority.bundlePem, metrics };
+  return { plane, authority: ca, host, address, trustBundlePem: ca.bundlePem, metrics };
 }
 
 interface Selected {
@@ -165,7 +165,7 @@ describe("sidecars of a real operator", () => {
       expect(await other.call({ path })).toMatchObject({ status: 503 });
       return operator.plane.sidecar(other.nodeId)?.report?.missingNodes.includes(gone.nodeId);
     });
-    operator.plane.tellEnded(other.nodeId, [], [gone.nodeId]);
+    operator.plane.notifyNodesEnded(other.nodeId, [], [gone.nodeId]);
     await eventually(async () => (await other.call({ path })).text.includes("QUEUE_LOST"));
   });
 
@@ -238,7 +238,7 @@ describe("sidecars of a real operator", () => {
     await operator.plane.rotate();
     await eventually(
       async () => {
-        await operator.plane.tend();
+        await operator.plane.maintainCa();
         return !operator.authority.bundlePem.includes(signerPem);
       },
       { what: "the end of the old authority", intervalMs: 100 },
@@ -260,7 +260,7 @@ describe("sidecars of a real operator", () => {
     await works(producer, provider);
     const { signerPem } = operator.authority;
     await secrets.write(await anotherAuthority(), secrets.stored?.version);
-    await operator.plane.tend();
+    await operator.plane.maintainCa();
     expect(operator.authority.bundlePem).not.toContain(signerPem);
     await works(producer, provider);
     await provider.stop();
@@ -294,7 +294,7 @@ describe("sidecars of a real operator", () => {
 /** What the Secret of another installation of the same cluster holds. */
 async function anotherAuthority(): Promise<Readonly<Record<string, string>>> {
   const secrets = new MemorySecret();
-  await Authority.open({ secrets, wallClock: realWallClock }, { clusterId: "test" });
+  await CertificateAuthority.open({ secrets, wallClock: realWallClock }, { clusterId: "test" });
   return secrets.stored?.data ?? {};
 }
 

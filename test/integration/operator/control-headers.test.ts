@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Authority, ControlPlane } from "../../../operator/control/index.ts";
+import { CertificateAuthority, ControlPlane } from "../../../operator/control/index.ts";
 import {
   createMetrics,
   realClock,
@@ -14,13 +14,13 @@ import { MemorySecret, TrustingReviews } from "../../support/control-rig.ts";
 
 test("a huge timeout makes Node write no warning into the log", async () => {
   const wallClock = realWallClock;
-  const authority = await Authority.open(
+  const ca = await CertificateAuthority.open(
     { secrets: new MemorySecret(), wallClock },
     { clusterId: "c1" },
   );
   const plane = await ControlPlane.start(
     {
-      authority,
+      ca,
       reviews: new TrustingReviews(),
       clock: realClock,
       wallClock,
@@ -33,7 +33,7 @@ test("a huge timeout makes Node write no warning into the log", async () => {
     { listen: { host: "127.0.0.1", port: 0 } },
   );
   const warn = vi.spyOn(process, "emitWarning");
-  const options = { ca: authority.bundlePem, servername: "control.spillway.dev" };
+  const options = { ca: ca.bundlePem, servername: "control.spillway.dev" };
   const connection = connect(`https://127.0.0.1:${plane.port.toString()}`, options);
   onTestFinished(async () => {
     warn.mockRestore();

@@ -5,7 +5,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:tls";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import {
-  Authority,
+  CertificateAuthority,
   ControlPlane,
   type ControlPlaneComponents,
   type ControlPlaneOptions,
@@ -41,7 +41,7 @@ const inAnHourMs = Date.now() + 3_600_000;
 const closing: (() => void | Promise<void>)[] = [];
 
 let plane: ControlPlane;
-let authority: Authority;
+let authority: CertificateAuthority;
 let reviews: TrustingReviews;
 let changedBundles: string[];
 let secrets: MemorySecret;
@@ -59,10 +59,13 @@ async function startPlane(
   aheadMs = 0;
   secrets = new MemorySecret();
   metrics = createMetrics();
-  authority = await Authority.open({ secrets, wallClock: realWallClock }, { clusterId: "c1" });
+  authority = await CertificateAuthority.open(
+    { secrets, wallClock: realWallClock },
+    { clusterId: "c1" },
+  );
   const started = await ControlPlane.start(
     {
-      authority,
+      ca: authority,
       reviews,
       clock,
       wallClock: realWallClock,
@@ -323,7 +326,7 @@ describe("a stream is refused", () => {
 
 describe("the listener", () => {
   test("is not believed by a client that trusts another authority", async () => {
-    const other = await Authority.open(
+    const other = await CertificateAuthority.open(
       { secrets: new MemorySecret(), wallClock: realWallClock },
       { clusterId: "c1" },
     );
@@ -342,8 +345,10 @@ describe("the listener", () => {
     sidecar().attach(tokenOf(after, inAnHourMs));
     await eventually(() => expect(plane.streamCount).toBe(2));
     expect(attached.ended).toBe(false);
-    const { maxWithoutStream } = controlLimits;
-    await eventually(() => expect(crowd.openCount).toBeLessThanOrEqual(maxWithoutStream));
+    const { maxConnectionsWithoutStream } = controlLimits;
+    await eventually(() =>
+      expect(crowd.openCount).toBeLessThanOrEqual(maxConnectionsWithoutStream),
+    );
   });
 
   test.each(["leads", "follows"])(
@@ -354,7 +359,7 @@ describe("the listener", () => {
       Object.assign(secrets, { read: away, write: away });
       const first = await certificateOf(plane.port);
       aheadMs = 8 * 3_600_000;
-      await plane.tend().catch(() => undefined);
+      await plane.maintainCa().catch(() => undefined);
       const renewed = await certificateOf(plane.port);
       expect(renewed.checkIssued(new X509Certificate(authority.bundlePem))).toBe(true);
       expect(renewed.serialNumber).not.toBe(first.serialNumber);
@@ -405,7 +410,7 @@ describe("the listener", () => {
     const before = secrets.stored?.data;
     const looksTwice = async (): Promise<void> => {
       secrets.stored = undefined;
-      for (let looks = 0; looks < 2; looks += 1) await plane.tend();
+      for (let looks = 0; looks < 2; looks += 1) await plane.maintainCa();
     };
     await looksTwice();
     expect(secrets.stored?.data).toEqual(before);

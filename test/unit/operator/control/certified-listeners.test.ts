@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
-import { Authority } from "../../../../operator/control/index.ts";
+import { CertificateAuthority } from "../../../../operator/control/index.ts";
 import { CertifiedListeners } from "../../../../operator/control/certified-listeners.ts";
 import { MemorySecret } from "../../../support/control-rig.ts";
 import { FakeClock } from "../../../support/fake-clock.ts";
@@ -11,11 +11,11 @@ async function rig() {
   const clock = new FakeClock();
   const epochMs = Date.parse("2026-01-01T00:00:00Z");
   const wallClock = { nowEpochMs: () => epochMs + clock.nowMs() };
-  const authority = await Authority.open(
+  const ca = await CertificateAuthority.open(
     { secrets: new MemorySecret(), wallClock },
     { clusterId: "test" },
   );
-  const listeners = new CertifiedListeners({ authority, clock });
+  const listeners = new CertifiedListeners({ ca, clock });
   const listener = (...dnsNames: string[]) => {
     const seen: X509Certificate[] = [];
     return {
@@ -26,7 +26,7 @@ async function rig() {
       },
     };
   };
-  return { clock, authority, listeners, listener };
+  return { clock, authority: ca, listeners, listener };
 }
 
 test("a listener gets a certificate of its own names as it is added, and no others", async () => {
@@ -60,7 +60,7 @@ test("each is renewed at once when another authority signs", async () => {
   expect(await listeners.renew()).toBe(false);
   clock.advance(25 * hourMs);
   only.seen.length = 0;
-  await authority.tend();
+  await authority.advanceRotation();
   expect(await listeners.renew()).toBe(true);
   expect(only.seen).toHaveLength(1);
   expect(only.seen[0]?.verify(new X509Certificate(authority.signerPem).publicKey)).toBe(true);

@@ -40,7 +40,7 @@ test("know where each request comes from; of one that is gone, nothing", async (
   client.close();
 });
 
-test.each(["close", "cut"] as const)("%s: they end", async (how) => {
+test.each(["close", "destroy"] as const)("%s: they end", async (how) => {
   const { client, connections } = await rig();
   await once(client, "remoteSettings");
   const closed = once(client, "close");
@@ -56,7 +56,7 @@ test("one without a stream of a proven pod is closed after 10 s, whatever it ask
   await time.elapse(3_600_000);
   expect(client.closed).toBe(false);
   connections.detached(accepted[0]);
-  connections.asked(accepted[0]);
+  connections.requestReceived(accepted[0]);
   await time.elapse(10_000);
   await closed;
 });

@@ -17,7 +17,7 @@ describe("who is refused", () => {
     const refused = { code: RefusalCode.NOT_LEADER, leaderAddress: "10.0.0.2:17079" };
     expect(rig.ended.get(stream)).toMatchObject(refused);
     expect(rig.ended.get(rig.attach(testPod()))).toMatchObject(refused);
-    expect(new HubRig().hub.refusesAll()?.code).toBe(RefusalCode.NOT_LEADER);
+    expect(new HubRig().hub.refusalForAll()?.code).toBe(RefusalCode.NOT_LEADER);
   });
 
   test("everybody, while it stops", () => {

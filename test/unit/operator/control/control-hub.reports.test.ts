@@ -179,12 +179,12 @@ describe("certificates", () => {
   test("one at a time, three at once, then one in 30 s; by the pod, not by the stream", () => {
     const rig = HubRig.leading();
     const { pod } = rig.attached();
-    const answer = create(CertificateSchema, { certificatePem: "x" });
+    const response = create(CertificateSchema, { certificatePem: "x" });
     const ask = () => {
       const stream = rig.attach(pod);
       rig.takeAll(stream);
       rig.send(stream, request);
-      rig.tell({ type: "issued", stream, answer });
+      rig.tell({ type: "issued", stream, response });
       return rig.takeAll(stream).filter((it) => it.case === "certificate" || it.case === "refusal");
     };
     for (let count = 0; count < 3; count++) expect(kinds(ask())).toEqual(["certificate"]);

@@ -6,7 +6,7 @@
  */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Answer } from "../../../../operator/control/session.ts";
+import type { ResponseKind } from "../../../../operator/control/attachment.ts";
 import type { Version } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { testCapability, testDemand, testPod, type TestPod } from "../../../support/control-rig.ts";
 import { HubRig } from "../../../support/hub-rig.ts";
@@ -79,7 +79,7 @@ class Model {
     };
   }
 
-  receive(answer: Answer): void {
+  receive(answer: ResponseKind): void {
     if (answer.case === "descriptorSet") this.descriptorSets.add(answer.value.hash);
     if (answer.case === "configDelta") {
       const { base, version, resources, removed, trustBundle } = answer.value;
@@ -156,7 +156,7 @@ class World {
   }
 
   /** Authority rule: at the moment it is told, each resource selects the pod. */
-  #onlyItsOwn(index: number, answer: Answer): void {
+  #onlyItsOwn(index: number, answer: ResponseKind): void {
     if (answer.case !== "configDelta") return;
     const own = assignmentOf(this.wanted[index] ?? nothing);
     const uids = new Set([...own.demands, ...own.capabilities].map((it) => it.uid));

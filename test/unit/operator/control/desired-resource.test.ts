@@ -1,25 +1,25 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { keptDemand, sharedTier } from "../../../../operator/control/desired-resource.ts";
-import type { Answer } from "../../../../operator/control/session.ts";
+import { retainedDemand, sharedTier } from "../../../../operator/control/desired-resource.ts";
+import type { ResponseKind } from "../../../../operator/control/attachment.ts";
 import {
   AcknowledgementSchema,
   ReportSchema,
 } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { SharingSchema } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
-import { HeldConfig } from "../../../../sidecar/control/protocol/index.ts";
+import { ConfigCache } from "../../../../sidecar/control/protocol/index.ts";
 import { testCapability, testDemand, testPod, testTier } from "../../../support/control-rig.ts";
 import { HubRig } from "../../../support/hub-rig.ts";
 import { readable, storedDemand } from "../../../support/reconcile-rig.ts";
 
-function take(held: HeldConfig, told: readonly Answer[]): void {
+function take(held: ConfigCache, told: readonly ResponseKind[]): void {
   for (const it of told) {
-    if (it.case === "descriptorSet") held.takeDescriptorSet(it.value);
-    else if (it.case === "configDelta") expect(held.takeConfig(it.value)).toBe("taken");
+    if (it.case === "descriptorSet") held.addDescriptorSet(it.value);
+    else if (it.case === "configDelta") expect(held.applyConfig(it.value)).toBe("taken");
   }
 }
 
-function uids(held: HeldConfig) {
+function uids(held: ConfigCache) {
   return held.resources().map(({ uid }) => uid);
 }
 
@@ -27,7 +27,7 @@ function uids(held: HeldConfig) {
 function heldOf(demands: readonly ReturnType<typeof testDemand>[]) {
   const before = HubRig.leading();
   const pod = before.assign(testPod(), { demands: [...demands] });
-  const held = new HeldConfig();
+  const held = new ConfigCache();
   take(held, before.takeAll(before.attach(pod)));
   return { pod, held };
 }
@@ -39,7 +39,7 @@ test("what a new operator cannot tell is left as the sidecar holds it, until it 
 
   const after = HubRig.leading();
   const { uid, namespace, name } = first;
-  const kept = keptDemand({ uid, namespace, name, spec: readable(storedDemand()).spec });
+  const kept = retainedDemand({ uid, namespace, name, spec: readable(storedDemand()).spec });
   after.assign(pod, { demands: [kept], unreadUids: [second.uid] });
   const { configVersion } = held;
   const stream = after.attach(pod, configVersion === undefined ? {} : { configVersion });
@@ -55,7 +55,7 @@ test("what a new operator cannot tell is left as the sidecar holds it, until it 
 test("what is left as it is has its reports, like anything that is told", () => {
   const rig = HubRig.leading();
   const { uid, namespace, name, route } = testDemand();
-  const kept = keptDemand({ uid, namespace, name, spec: readable(storedDemand()).spec });
+  const kept = retainedDemand({ uid, namespace, name, spec: readable(storedDemand()).spec });
   expect(kept.route).toBe(route);
   const { pod, stream } = rig.attached({ demands: [kept], unreadUids: ["unread"] });
   const demands = [uid, "unread"].map((each) => ({ resource: { uid: each, generation: 1n } }));
@@ -68,7 +68,7 @@ test("what is left as it is has its reports, like anything that is told", () => 
 test("a sidecar is told as a host of what is left as it is once it says that it holds it", () => {
   const rig = HubRig.leading();
   const { uid, namespace, name } = testDemand();
-  const kept = keptDemand({ uid, namespace, name, spec: readable(storedDemand()).spec });
+  const kept = retainedDemand({ uid, namespace, name, spec: readable(storedDemand()).spec });
   const provider = rig.attached({ capabilities: [testCapability()] }, testPod("worker-0"));
   const pod = rig.assign(testPod(), { demands: [kept], ips: ["10.0.0.8"] });
   const stream = rig.attach(pod, { peerAddress: { addresses: ["10.0.0.8"], port: 7_000 } });
@@ -92,9 +92,9 @@ test("what is left as it is differs by resource, and by what peers are told of i
   const spec = readable(storedDemand()).spec;
   const names = { namespace: "shop", name: "thumbnails" };
   const digests = [
-    keptDemand({ ...names, uid: "a", spec }),
-    keptDemand({ ...names, uid: "b", spec }),
-    keptDemand({ ...names, uid: "a", spec: { ...spec, maxProviders: spec.maxProviders + 1 } }),
+    retainedDemand({ ...names, uid: "a", spec }),
+    retainedDemand({ ...names, uid: "b", spec }),
+    retainedDemand({ ...names, uid: "a", spec: { ...spec, maxProviders: spec.maxProviders + 1 } }),
   ].map(({ part }) => part.digest);
   expect(new Set(digests).size).toBe(3);
 });

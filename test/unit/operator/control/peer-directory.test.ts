@@ -32,7 +32,7 @@ test("pods with the same routes share one set; it changes when it is refreshed",
   const directory = new PeerDirectory();
   for (const pod of ["p", "q"]) directory.setRoutes(podOf(pod), new Set(routes.slice(0, 1)));
   expect(peersOf(directory, "p")).toEqual([]);
-  directory.setHost("h", host("h", [0]));
+  directory.setServer("h", host("h", [0]));
   expect(directory.isStale).toBe(true);
   expect(peersOf(directory, "p")).toEqual([]);
   expect(directory.refresh()).toEqual(["p", "q"]);
@@ -49,7 +49,7 @@ test("thousands of pods that are told of others take no memory for each of these
   }
   const partOf = (pod: string) => directory.peersOf(pod)?.latest.parts.get("h");
   for (const pod of ["p", "q"]) expect(partOf(pod)).toBeUndefined();
-  directory.setHost("h", host("h", [0]));
+  directory.setServer("h", host("h", [0]));
   // The third one has no sidecar that asks.
   expect(directory.refresh()).toEqual(["p", "q"]);
   expect(partOf("p")).toBeDefined();
@@ -58,21 +58,21 @@ test("thousands of pods that are told of others take no memory for each of these
 
 test("a host that says the same again makes nothing stale", () => {
   const directory = new PeerDirectory();
-  directory.setHost("h", host("h", [0]));
+  directory.setServer("h", host("h", [0]));
   directory.refresh();
-  directory.setHost("h", host("h", [0]));
+  directory.setServer("h", host("h", [0]));
   expect(directory.isStale).toBe(false);
-  directory.setHost("h", host("h", [0], 2n));
+  directory.setServer("h", host("h", [0], 2n));
   expect(directory.isStale).toBe(true);
   directory.refresh();
-  directory.setHost("h", { ...host("h", [0], 2n), kubeNode: "machine-2" });
+  directory.setServer("h", { ...host("h", [0], 2n), kubeNode: "machine-2" });
   expect(directory.isStale).toBe(true);
 });
 
 test("a host is told with the machine that it runs on", () => {
   const directory = new PeerDirectory();
   directory.setRoutes(podOf("p"), new Set(routes));
-  directory.setHost("h", host("h", [0]));
+  directory.setServer("h", host("h", [0]));
   directory.refresh();
   const told = [...(directory.peersOf("p")?.latest.parts.values() ?? [])];
   expect(told.map(({ value }) => value.kubeNode)).toEqual(["machine-1"]);
@@ -83,7 +83,7 @@ test("of 3,000 hosts 2,048 are told, whoever asks the same ones", () => {
     const directory = new PeerDirectory();
     directory.setRoutes(podOf("p"), new Set(routes));
     const ids = Array.from({ length: 3_000 }, (_, index) => `h-${index.toString()}`);
-    for (const id of turn === 0 ? ids : ids.toReversed()) directory.setHost(id, host(id, [0]));
+    for (const id of turn === 0 ? ids : ids.toReversed()) directory.setServer(id, host(id, [0]));
     directory.refresh();
     return directory.peersOf("p")?.latest;
   });
@@ -100,7 +100,7 @@ test("one namespace whose pods all look for others costs what its share is", () 
     }),
   );
   const names = Array.from({ length: 300 }, (_, index) => `h-${String(index)}`);
-  for (const name of names) directory.setHost(name, { ...host(name, []), serves: queues });
+  for (const name of names) directory.setServer(name, { ...host(name, []), serves: queues });
   const told = (pod: string) =>
     [...(directory.peersOf(pod)?.latest.parts.values() ?? [])].reduce(
       (sum, { value }) => sum + value.demands.length,
@@ -141,7 +141,7 @@ test("whatever comes and goes, after a refresh it is what a plain search finds",
           hosts.delete(it.gone);
           readers.delete(it.gone);
         } else if ("name" in it) {
-          directory.setHost(it.name, it.held === null ? undefined : host(it.name, it.held));
+          directory.setServer(it.name, it.held === null ? undefined : host(it.name, it.held));
           hosts.set(it.name, it.held ?? []);
         } else {
           directory.setRoutes(

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { readToken } from "../../../../operator/control/token-claims.ts";
+import { parseToken } from "../../../../operator/control/token-claims.ts";
 import { testPod, tokenOf } from "../../../support/control-rig.ts";
 
 const nowMs = 1_800_000_000_000;
@@ -28,18 +28,18 @@ function token(over: Readonly<Record<string, unknown>> = {}): string {
 const part = (value: unknown): string => Buffer.from(JSON.stringify(value)).toString("base64url");
 
 test("a pod's token is read up to its end", () => {
-  expect(readToken(token(), nowMs)).toEqual({
+  expect(parseToken(token(), nowMs)).toEqual({
     ok: true,
     podUid: "5f3a7b1e",
-    endMs: nowMs + 3_600_000,
+    expiresAtMs: nowMs + 3_600_000,
   });
-  expect(readToken(token({ aud: "spillway.dev" }), nowMs).ok).toBe(true);
-  expect(readToken(token({ aud: ["other", "spillway.dev"] }), nowMs).ok).toBe(true);
-  expect(readToken(tokenOf(pod, nowMs + 1_000), nowMs).ok).toBe(true);
+  expect(parseToken(token({ aud: "spillway.dev" }), nowMs).ok).toBe(true);
+  expect(parseToken(token({ aud: ["other", "spillway.dev"] }), nowMs).ok).toBe(true);
+  expect(parseToken(tokenOf(pod, nowMs + 1_000), nowMs).ok).toBe(true);
 });
 
 test("one that has just ended may be good by the API server's clock", () => {
-  expect(readToken(tokenOf(pod, nowMs - 299_000), nowMs).ok).toBe(true);
+  expect(parseToken(tokenOf(pod, nowMs - 299_000), nowMs).ok).toBe(true);
 });
 
 const bound = { namespace: "shop", pod: { name: "web-0", uid: "5f3a7b1e" } };
@@ -66,14 +66,14 @@ test.each([
   ["a pod without uid", token({ "kubernetes.io": { ...bound, pod: { name: "a" } } }), "not bound"],
   ["a uid that is none", token({ "kubernetes.io": { ...bound, pod: { uid: 7 } } }), "not bound"],
 ])("%s: there is nothing to ask the API server", (_, shown, reason) => {
-  expect(readToken(shown, nowMs)).toEqual({ ok: false, reason: expect.stringContaining(reason) });
+  expect(parseToken(shown, nowMs)).toEqual({ ok: false, reason: expect.stringContaining(reason) });
 });
 
 test("whatever is shown, it is read", () => {
   const claims = fc.json().map((json) => `a.${Buffer.from(json).toString("base64url")}.b`);
   fc.assert(
     fc.property(fc.oneof(fc.string(), claims), (shown) => {
-      expect(readToken(shown, nowMs).ok).toBe(false);
+      expect(parseToken(shown, nowMs).ok).toBe(false);
     }),
   );
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { type Reviewed, TokenReviewer } from "../../../../operator/control/token-reviewer.ts";
+import { type Review, TokenReviewer } from "../../../../operator/control/token-reviewer.ts";
 import type { TokenReviewStatus } from "../../../../operator/control/ports.ts";
 import { RefusalCode } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
@@ -178,7 +178,7 @@ describe("tokens that nobody issued", () => {
     const good = new Map(sidecars(40));
     const rig = reviewerOf((token) => (good.has(token) ? reviewedAs(pod) : refused));
     const { time, review } = rig;
-    const answers: Promise<Reviewed>[] = [];
+    const answers: Promise<Review>[] = [];
     const shown = [...good];
     for (let ms = 0; ms < 1_000; ms++) {
       for (const index of [2 * ms, 2 * ms + 1]) void review(...junk(index));

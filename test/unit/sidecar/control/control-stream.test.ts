@@ -37,7 +37,7 @@ function open(operator: FakeOperator, over: Partial<ControlStreamOptions> = {}):
   const stream = new ControlStream(
     {
       address: operator.address,
-      authorities: [operator.trustBundlePem],
+      cas: [operator.trustBundlePem],
       token: "test/pod-a/1",
       hello,
       ...over,
@@ -93,7 +93,7 @@ describe("a control stream", () => {
   it("is not opened to an operator of another authority", async () => {
     const operator = await operatorOf();
     const other = await operatorOf();
-    const { ends, received } = open(operator, { authorities: [other.trustBundlePem] });
+    const { ends, received } = open(operator, { cas: [other.trustBundlePem] });
     await eventually(() => ends.length === 1);
     expect(received).toEqual([]);
     expect(operator.streams).toEqual([]);

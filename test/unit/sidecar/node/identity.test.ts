@@ -2,13 +2,13 @@ import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { NodeConfigSchema } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
-import { credentialsOf } from "../../../../sidecar/node/identity.ts";
+import { loadCredentials } from "../../../../sidecar/node/identity.ts";
 
 function credentials(identity: { noCa: boolean; caFile?: string }) {
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (_: object, text: string) => warnings.push(text) };
   const name = { clusterId: "test", namespace: "test", nodeId: "a" };
-  const made = credentialsOf(create(NodeConfigSchema, { ...name, identity }), Date.now(), logger);
+  const made = loadCredentials(create(NodeConfigSchema, { ...name, identity }), Date.now(), logger);
   return { made, warnings };
 }
 

@@ -5,12 +5,12 @@ import {
 } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { resolveMulticastSettings } from "../../../../sidecar/peers/multicast/index.ts";
 import { MulticastProbe, type MulticastSetup } from "../../../../sidecar/peers/multicast-probe.ts";
-import { nodeStatus, type StatusFacts } from "../../../../sidecar/node/status-of-node.ts";
+import { nodeStatus, type StatusInputs } from "../../../../sidecar/node/status-of-node.ts";
 import { type ClusterNode, NodeCluster } from "../../../support/node-cluster.ts";
 
 const echo = { name: "echo" };
 
-function facts(over: Partial<StatusFacts> = {}): StatusFacts {
+function facts(over: Partial<StatusInputs> = {}): StatusInputs {
   return {
     peerAddress: { addresses: ["10.0.0.1"], port: 17_077 },
     multicast: new MulticastProbe({ type: "off", reason: "not asked for" }),

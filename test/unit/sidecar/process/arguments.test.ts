@@ -17,7 +17,7 @@ function without(name: string): string[] {
 describe("the arguments of the sidecar", () => {
   it("name a file", () => {
     expect(readArguments(["--config", "node.yaml"])).toEqual({
-      way: "file",
+      source: "file",
       configFile: "node.yaml",
       logLevel: "info",
       parentPipe: undefined,
@@ -27,7 +27,7 @@ describe("the arguments of the sidecar", () => {
   it("name an operator; ports and socket have their defaults", () => {
     const read = readArguments(control);
     expect(read).toMatchObject({
-      way: "control",
+      source: "control",
       options: {
         control: "op.spillway-system.svc:17079",
         tokenFile: "/token",

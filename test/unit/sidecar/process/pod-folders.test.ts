@@ -18,8 +18,8 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import {
   openAppToken,
   openSharedMemory,
-  openSocketPlace,
-  takeQueueFolder,
+  clearSocketPath,
+  lockQueueFolder,
 } from "../../../../sidecar/process/pod-folders.ts";
 import { LazyWriteAheadLog } from "../../../../sidecar/store/write-ahead-log.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
@@ -33,15 +33,15 @@ function modeOf(path: string): number {
 describe("a volume for queues that outlive their pod", () => {
   it("belongs to one sidecar", () => {
     const folder = temporaryFolder();
-    takeQueueFolder(folder);
+    lockQueueFolder(folder);
     expect(() => {
-      takeQueueFolder(folder);
+      lockQueueFolder(folder);
     }).toThrow("in use by the sidecar of another pod");
   });
 
   it("that cannot be written is refused, with what to do", () => {
     expect(() => {
-      takeQueueFolder(join(temporaryFolder(), "nothing"));
+      lockQueueFolder(join(temporaryFolder(), "nothing"));
     }).toThrow("fsGroup");
   });
 
@@ -54,7 +54,7 @@ describe("a volume for queues that outlive their pod", () => {
         symlinkSync(join(state, "key"), join(folder, name));
       };
       symlinkSync(state, join(volume, "spillway"));
-      const stateFolder = takeQueueFolder(volume);
+      const stateFolder = lockQueueFolder(volume);
       expect(modeOf(join(volume, "spillway"))).toBe(0o700);
       // The first queue that is to be on the disk may come much later.
       renameSync(join(volume, "spillway"), join(volume, "away"));
@@ -74,7 +74,7 @@ describe("a volume for queues that outlive their pod", () => {
     mkdirSync(left);
     writeFileSync(join(left, "queues.00000001"), "");
     chmodSync(left, 0o2770);
-    expect(readdirSync(takeQueueFolder(volume))).toContain("queues.00000001");
+    expect(readdirSync(lockQueueFolder(volume))).toContain("queues.00000001");
     expect(modeOf(left) & 0o777).toBe(0o700);
   });
 
@@ -85,7 +85,7 @@ describe("a volume for queues that outlive their pod", () => {
       mkdirSync(planted);
       writeFileSync(join(planted, "queues.00000001"), "");
       chownSync(planted, 1_000, 1_000);
-      expect(readdirSync(takeQueueFolder(volume))).toEqual(["queues.lock"]);
+      expect(readdirSync(lockQueueFolder(volume))).toEqual(["queues.lock"]);
     });
   });
 });
@@ -136,15 +136,15 @@ it("a program that listens in the place of the socket loses it", async () => {
   const program = createServer().listen(file);
   onTestFinished(() => void program.close());
   await once(program, "listening");
-  openSocketPlace(file);
+  clearSocketPath(file);
   expect(lstatSync(file, { throwIfNoEntry: false })).toBeUndefined();
 });
 
 it("a file in the place of the socket gets another name", () => {
   const file = join(temporaryFolder(), "app.sock");
-  openSocketPlace(file);
+  clearSocketPath(file);
   writeFileSync(file, "");
-  openSocketPlace(file);
+  clearSocketPath(file);
   expect(lstatSync(file, { throwIfNoEntry: false })).toBeUndefined();
 });
 

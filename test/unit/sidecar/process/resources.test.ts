@@ -23,7 +23,7 @@ function take(
   told: readonly ToldResource[],
   descriptorSets: readonly DescriptorSet[] = [echoSet],
 ) {
-  const taken = resources.take({
+  const taken = resources.update({
     resources: told.map((it) => toldResource({ descriptorSet: hash, ...it })),
     descriptorSets,
   });
@@ -34,7 +34,7 @@ function take(
     sets: taken.resources.descriptorSets.length,
     applied: taken.acknowledged.map(({ applied }) => applied),
     messages: taken.acknowledged.map(({ message }) => message),
-    inForce: taken.inForce.map(({ resource }) => Number(resource.generation)),
+    inForce: taken.appliedResources.map(({ resource }) => Number(resource.generation)),
     refusals: taken.refusals,
   };
 }
@@ -192,11 +192,14 @@ describe("resources of a sidecar", () => {
 function takeTier(resources: Resources, { generation = 1, entryCount = 100 } = {}) {
   const spec = { table: { entryCount, entrySizeBytes: 1_024 } };
   const carts = toldResource({ kind: "SessionTier", uid: "t", name: "carts", generation, spec });
-  const taken = resources.take({ resources: [carts], descriptorSets: [] });
+  const taken = resources.update({ resources: [carts], descriptorSets: [] });
   return {
     entryCounts: taken.resources.tiers.map(({ settings }) => settings.table.entryCount),
     told: taken.acknowledged.map(({ applied, message }) => [applied, message]),
-    inForce: taken.inForce.map(({ kind, resource }) => [kind, Number(resource.generation)]),
+    inForce: taken.appliedResources.map(({ kind, resource }) => [
+      kind,
+      Number(resource.generation),
+    ]),
   };
 }
 

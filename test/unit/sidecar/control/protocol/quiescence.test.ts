@@ -9,7 +9,7 @@ const nameOf = (uid: string) => (uid === "uid-work" ? "work" : undefined);
 function asked(capabilityUids = ["uid-work"], sequence = 7n): Quiescence {
   const quiescence = new Quiescence();
   const ttl = { seconds: 30n, nanos: 0 };
-  quiescence.take(create(QuiesceSchema, { sequence, capabilityUids, ttl }), 0);
+  quiescence.apply(create(QuiesceSchema, { sequence, capabilityUids, ttl }), 0);
   return quiescence;
 }
 
@@ -46,8 +46,8 @@ describe("a Quiesce", () => {
 
   it("without a name takes the one before back", () => {
     const quiescence = asked();
-    quiescence.take(create(QuiesceSchema, { sequence: 8n }), 10);
-    expect(quiescence.asked).toBe(false);
+    quiescence.apply(create(QuiesceSchema, { sequence: 8n }), 10);
+    expect(quiescence.isActive).toBe(false);
     expect(quiescence.confirm(nodeStatus(), nameOf)).toBeUndefined();
   });
 

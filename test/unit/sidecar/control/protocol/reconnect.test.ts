@@ -29,9 +29,9 @@ describe("the next opening", () => {
   it("begins at the first wait again after a stream that held, not after one that flapped", () => {
     const reconnect = new Reconnect(worst);
     for (let failure = 0; failure < 4; failure++) reconnect.next(false, undefined);
-    reconnect.held(500);
+    reconnect.streamLasted(500);
     expect(reconnect.next(true, undefined).delayMs).toBe(16_000);
-    reconnect.held(20_000);
+    reconnect.streamLasted(20_000);
     expect(reconnect.next(true, undefined).delayMs).toBe(5_000);
   });
 
@@ -81,7 +81,7 @@ describe("the next opening", () => {
   it("after an operator that ended in order is as after any loss once a stream was open again", () => {
     const reconnect = new Reconnect(worst);
     reconnect.next(true, create(RefusalSchema, { code: RefusalCode.STOPPING }));
-    reconnect.held(500);
+    reconnect.streamLasted(500);
     expect(reconnect.next(true, undefined).delayMs).toBe(5_000);
   });
 

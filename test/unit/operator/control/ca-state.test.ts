@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import {
-  type AuthorityState,
+  type CaState,
   bundleOf,
-  decodeAuthority,
+  decodeCaState,
   defaultRotationPolicy,
-  encodeAuthority,
+  encodeCaState,
   planRotation,
-} from "../../../../operator/control/authority-state.ts";
+} from "../../../../operator/control/ca-state.ts";
 import { issueServer } from "../../../../runtime/certificate-for-request.ts";
 import { createCa } from "../../../../runtime/certificate.ts";
 
@@ -16,14 +16,14 @@ const dayMs = 24 * hourMs;
 const policy = defaultRotationPolicy;
 
 const [current, next] = await Promise.all(
-  [0, 1].map(() => createCa({ clusterId: "c", nowMs, validForMs: policy.authorityLifeMs })),
+  [0, 1].map(() => createCa({ clusterId: "c", nowMs, validForMs: policy.caLifetimeMs })),
 );
 if (current === undefined || next === undefined) throw new Error("no authorities");
 const server = await issueServer(current, { dnsNames: ["a"], nowMs, validForMs: dayMs });
 const announcementSecret = Buffer.alloc(32, 7).toString("base64");
-const alone: AuthorityState = { current, announcementSecret };
-const prepared: AuthorityState = { ...alone, next: { ...next, sinceMs: nowMs } };
-const promoted: AuthorityState = {
+const alone: CaState = { current, announcementSecret };
+const prepared: CaState = { ...alone, next: { ...next, sinceMs: nowMs } };
+const promoted: CaState = {
   current: next,
   previous: { certificatePem: current.certificatePem, untilMs: nowMs + 25 * hourMs },
   announcementSecret,
@@ -43,14 +43,14 @@ describe("what is due", () => {
   });
 
   test("one rotation at a time: the next one waits while leaves of the previous one may live", () => {
-    const both: AuthorityState = { ...promoted, next: { ...next, sinceMs: nowMs - 30 * dayMs } };
+    const both: CaState = { ...promoted, next: { ...next, sinceMs: nowMs - 30 * dayMs } };
     expect(planRotation(both, policy, nowMs).step).toBe("none");
     expect(planRotation(both, policy, nowMs + 25 * hourMs).step).toBe("drop");
   });
 
   test("it says when to ask again", () => {
-    expect(planRotation(prepared, policy, nowMs).againAtMs).toBe(nowMs + dayMs);
-    expect(planRotation(promoted, policy, nowMs).againAtMs).toBe(nowMs + 25 * hourMs);
+    expect(planRotation(prepared, policy, nowMs).nextStepAtMs).toBe(nowMs + dayMs);
+    expect(planRotation(promoted, policy, nowMs).nextStepAtMs).toBe(nowMs + 25 * hourMs);
   });
 
   test("its times fit the lives of leaves and the absence of an operator", () => {
@@ -59,7 +59,7 @@ describe("what is due", () => {
     expect(policy.overlapMs).toBeGreaterThan(absenceMs);
     expect(policy.trustPreviousMs).toBeGreaterThan(leafLifeMs);
     expect(policy.rotateAfterMs + policy.overlapMs + policy.trustPreviousMs).toBeLessThan(
-      policy.authorityLifeMs,
+      policy.caLifetimeMs,
     );
   });
 });
@@ -74,7 +74,7 @@ test.each([
   ["prepared", prepared],
   ["promoted", promoted],
 ])("what the Secret holds is read back as it was written: %s", (_, state) => {
-  expect(decodeAuthority(encodeAuthority(state))).toEqual(state);
+  expect(decodeCaState(encodeCaState(state))).toEqual(state);
 });
 
 test.each([
@@ -88,10 +88,10 @@ test.each([
   ["next.key", undefined],
   ["announcement.key", "c2hvcnQ="],
 ])("a Secret whose %s is %s is refused by the key's name, without its value", (key, value) => {
-  const data: Record<string, string> = encodeAuthority(prepared);
+  const data: Record<string, string> = encodeCaState(prepared);
   if (value === undefined) delete data[key];
   else data[key] = value;
-  const decode = () => decodeAuthority(data);
+  const decode = () => decodeCaState(data);
   expect(decode).toThrow(`data["${key}"]`);
   if (value !== undefined) expect(decode).not.toThrow(value);
 });

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { Follower } from "../../../../operator/control/follower.ts";
+import { DeltaTracker } from "../../../../operator/control/delta-tracker.ts";
 import { SnapshotHistory, snapshotOf } from "../../../../operator/control/snapshot.ts";
 import { VersionSchema } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 
@@ -10,7 +10,7 @@ const version = (number: bigint, digest: string) =>
 
 test("nothing held: everything, numbered 1; then differences, numbered on", () => {
   const history = new SnapshotHistory(at("a"));
-  const follower = new Follower<string>(undefined);
+  const follower = new DeltaTracker<string>(undefined);
   expect(follower.next(history)).toEqual({
     base: undefined,
     version: version(1n, history.latest.digest),
@@ -30,7 +30,7 @@ test("nothing held: everything, numbered 1; then differences, numbered on", () =
 
 test("the latest held: nothing, and differences from there even when it is long past", () => {
   const history = new SnapshotHistory(at("a"));
-  const follower = new Follower<string>(version(7n, history.latest.digest));
+  const follower = new DeltaTracker<string>(version(7n, history.latest.digest));
   expect(follower.next(history)).toBeUndefined();
   for (const key of ["b", "c", "d", "e", "f"]) history.push(at("a", key));
   expect(follower.next(history)).toMatchObject({ changed: ["f"], removed: [] });
@@ -38,16 +38,16 @@ test("the latest held: nothing, and differences from there even when it is long 
 
 test("something unknown held: told so, then everything, numbered above it", () => {
   const history = new SnapshotHistory(at("a"));
-  const follower = new Follower<string>(version(7n, "ab".repeat(32)));
-  expect(follower.holdsUnknown(history)).toBe(true);
+  const follower = new DeltaTracker<string>(version(7n, "ab".repeat(32)));
+  expect(follower.hasUnknownVersion(history)).toBe(true);
   expect(follower.pending(history).changed).toEqual(["a"]);
   const step = follower.next(history);
   expect(step?.base).toBeUndefined();
   expect(step?.version.number).toBe(8n);
-  expect(follower.holdsUnknown(history)).toBe(false);
+  expect(follower.hasUnknownVersion(history)).toBe(false);
 });
 
 test("an empty set is told too: it is another than none", () => {
-  const follower = new Follower<string>(undefined);
+  const follower = new DeltaTracker<string>(undefined);
   expect(follower.next(new SnapshotHistory(at()))).toMatchObject({ changed: [], removed: [] });
 });

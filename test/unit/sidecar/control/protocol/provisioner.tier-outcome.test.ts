@@ -7,7 +7,7 @@ import {
   ResourceVersionSchema,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { TierState } from "../../../../../sidecar/sessions/tier-state.ts";
-import { acknowledgedWith } from "../../../../../sidecar/control/protocol/provision.ts";
+import { acknowledgeWithTiers } from "../../../../../sidecar/control/protocol/provisioner.ts";
 import { tierState } from "../../../../support/node-status.ts";
 
 const resourceOf = (uid: string): ResourceVersion =>
@@ -19,13 +19,13 @@ function told(
   applied: Applied = Applied.IN_FORCE,
 ): Record<string, unknown> {
   const [demand, tier] = [resourceOf("d"), resourceOf("t")];
-  const acknowledged = acknowledgedWith(
+  const acknowledged = acknowledgeWithTiers(
     {
       acknowledged: [
         create(AcknowledgedResourceSchema, { resource: demand, applied: Applied.IN_FORCE }),
         create(AcknowledgedResourceSchema, { resource: tier, applied, message: "its own" }),
       ],
-      inForce: [
+      appliedResources: [
         { kind: "Demand", name: "carts", resource: demand },
         { kind: "SessionTier", name: "carts", resource: tier },
       ],

@@ -33,21 +33,21 @@ import type {
   ControlEffect,
   ControlIdentity,
   ControlInput,
-  ControlNote,
+  ControlLogEvent,
   FreshToken,
 } from "./control-events.ts";
 import { controlLimits } from "./control-limits.ts";
 import { durationToMs } from "../../../runtime/pure/duration-message.ts";
-import type { HeldConfig, StoredConfig } from "./held-config.ts";
-import { helloOf, type RequestKind, toOperator } from "./messages.ts";
+import type { ConfigCache, StoredConfig } from "./config-cache.ts";
+import { createHello, type RequestKind, attachRequest } from "./messages.ts";
 import type { NodeStatus } from "../../node/ports.ts";
-import { Provision, type TakenDelta } from "./provision.ts";
+import { Provisioner, type DeltaOutcome } from "./provisioner.ts";
 import { Quiescence } from "./quiescence.ts";
 import { Reconnect } from "./reconnect.ts";
 import { Reporting, reportOf, type ResourceOf } from "./reporting.ts";
 import { TokenRenewal } from "./token-renewal.ts";
 
-export interface ControlSessionOptions {
+export interface ControlEngineOptions {
   /** The version of the sidecar program, at most 64 characters. */
   readonly sidecarVersion: string;
   /** Identifies this start of the sidecar to its peers. */
@@ -70,28 +70,28 @@ type State =
     };
 
 /** Used if Welcome does not set the report intervals. */
-const defaultPace = { intervalMs: 10_000, minIntervalMs: 1_000 };
+const defaultIntervals = { intervalMs: 10_000, minIntervalMs: 1_000 };
 
 /** Pass inputs in chronological order, and perform the effects in the order returned. */
-export class ControlSession {
-  readonly #options: ControlSessionOptions;
-  readonly #provision: Provision;
+export class ControlEngine {
+  readonly #options: ControlEngineOptions;
+  readonly #provisioner: Provisioner;
   readonly #reconnect: Reconnect;
   readonly #renewal = new CertificateRenewal(-Infinity);
   readonly #quiescence = new Quiescence();
   #state: State = { type: "stopped" };
   #status: NodeStatus | undefined;
-  #out: ControlEffect[] = [];
+  #effects: ControlEffect[] = [];
 
-  constructor(options: ControlSessionOptions, random: Random) {
+  constructor(options: ControlEngineOptions, random: Random) {
     this.#options = options;
-    this.#provision = new Provision(options.stored, options.storedIdentity);
+    this.#provisioner = new Provisioner(options.stored, options.storedIdentity);
     this.#reconnect = new Reconnect(random);
   }
 
   /** Everything received from the operator so far, for storing it on disk. */
-  get held(): HeldConfig {
-    return this.#provision.held;
+  get cache(): ConfigCache {
+    return this.#provisioner.cache;
   }
 
   /** Whether the sidecar is connected to the operator. */
@@ -101,29 +101,32 @@ export class ControlSession {
 
   /** Builds the report of a sidecar that is about to stop, whether or not one is due. */
   lastReport(status: NodeStatus): AttachRequest {
-    const resourceOf: ResourceOf = (...named) => this.#provision.inForce(...named);
-    return toOperator({ case: "report", value: reportOf(status, resourceOf, this.#quiet()) });
+    const resourceOf: ResourceOf = (...named) => this.#provisioner.appliedVersion(...named);
+    return attachRequest({
+      case: "report",
+      value: reportOf(status, resourceOf, this.#quiescedNames()),
+    });
   }
 
   /** @param nowMs Monotonic time, which must never decrease. */
   handle(input: ControlInput, nowMs: number): ControlEffect[] {
-    this.#take(input, nowMs);
+    this.#dispatch(input, nowMs);
     return this.advance(nowMs);
   }
 
   /** When to call `advance`. Infinity if nothing is scheduled. */
   nextDeadlineMs(): number {
     const state = this.#state;
-    const quietUntilMs = this.#quiescence.nextDeadlineMs();
+    const quiescedUntilMs = this.#quiescence.nextDeadlineMs();
     switch (state.type) {
       case "stopped":
         return Infinity;
       case "waiting":
       case "connecting":
-        return Math.min(state.untilMs, quietUntilMs);
+        return Math.min(state.untilMs, quiescedUntilMs);
       case "attached":
         return Math.min(
-          quietUntilMs,
+          quiescedUntilMs,
           state.reporting.nextDeadlineMs(),
           state.token.nextDeadlineMs(),
           this.#renewal.nextDeadlineMs(),
@@ -135,22 +138,22 @@ export class ControlSession {
 
   /** Handles the deadlines that have passed. Extra calls are harmless. */
   advance(nowMs: number): ControlEffect[] {
-    this.#openWhenDue(nowMs);
-    if (this.#quiescence.expire(nowMs)) this.#tellQuiet(nowMs);
-    this.#emit(...this.#provision.give());
+    this.#connectWhenDue(nowMs);
+    if (this.#quiescence.expire(nowMs)) this.#emitQuiesce(nowMs);
+    this.#emit(...this.#provisioner.pendingEffects());
     const state = this.#state;
     if (state.type === "attached") {
-      if (this.#renewal.take(nowMs)) this.#emit({ type: "makeRequest" });
+      if (this.#renewal.takeDue(nowMs)) this.#emit({ type: "createRequest" });
       const { token } = state;
-      if (token.take(nowMs)) this.#emit({ type: "readToken", again: token.again });
+      if (token.takeDue(nowMs)) this.#emit({ type: "readToken", resend: token.resend });
       if (state.reporting.takeSample(nowMs)) this.#emit({ type: "sample" });
     }
-    const out = this.#out;
-    this.#out = [];
-    return out;
+    const effects = this.#effects;
+    this.#effects = [];
+    return effects;
   }
 
-  #take(input: ControlInput, nowMs: number): void {
+  #dispatch(input: ControlInput, nowMs: number): void {
     switch (input.type) {
       case "start":
         this.#start(nowMs);
@@ -162,9 +165,9 @@ export class ControlSession {
         this.#ended(input.refusal, input.reason, nowMs);
         return;
       case "token":
-        this.#takeToken(input.fresh, nowMs);
+        this.#onToken(input.fresh, nowMs);
         return;
-      case "requestMade": {
+      case "requestCreated": {
         const value = create(CertificateRequestSchema, { request: input.request });
         this.#send({ case: "certificateRequest", value });
         return;
@@ -173,17 +176,17 @@ export class ControlSession {
         this.#certificateUsed(input.refused, input.renewAfterMs, nowMs);
         return;
       case "configured":
-        this.#provision.configured(input.outcome);
+        this.#provisioner.configured(input.outcome);
         this.#emit({ type: "store", what: "config" });
         this.#acknowledge();
-        if (this.#quiescence.asked) this.#tellQuiet(nowMs);
-        this.#hurry(nowMs);
+        if (this.#quiescence.isActive) this.#emitQuiesce(nowMs);
+        this.#sampleSoon(nowMs);
         return;
       case "sampled":
         this.#sampled(input.status, nowMs);
         return;
       case "stop":
-        this.#leave(nowMs);
+        this.#resetStreamState(nowMs);
         this.#emit({ type: "disconnect", reason: "the sidecar ends" });
         this.#state = { type: "stopped" };
         return;
@@ -197,16 +200,16 @@ export class ControlSession {
     if (this.#state.type !== "stopped") return;
     const { storedIdentity } = this.#options;
     if (storedIdentity !== undefined) {
-      this.#emit(...this.#provision.useKept(storedIdentity.renewInMs));
+      this.#emit(...this.#provisioner.useStoredCertificate(storedIdentity.renewInMs));
     }
     this.#connect(undefined, nowMs);
   }
 
-  #openWhenDue(nowMs: number): void {
+  #connectWhenDue(nowMs: number): void {
     const state = this.#state;
     if (state.type === "waiting" && state.untilMs <= nowMs) this.#connect(state.address, nowMs);
     if (state.type === "connecting" && state.untilMs <= nowMs) {
-      this.#breakOff("the operator did not answer in time", nowMs);
+      this.#abort("the operator did not answer in time", nowMs);
     }
   }
 
@@ -214,14 +217,14 @@ export class ControlSession {
     this.#state = { type: "connecting", untilMs: nowMs + controlLimits.welcomeTimeoutMs };
     const { sidecarVersion, incarnation } = this.#options;
     const self = { sidecarVersion, incarnation: BigInt(incarnation) };
-    const hello = helloOf(self, this.held, this.#status?.peerAddress);
+    const hello = createHello(self, this.cache, this.#status?.peerAddress);
     this.#emit({ type: "connect", address, hello });
   }
 
   #received({ kind }: AttachResponse, nowMs: number): void {
     if (this.#state.type === "connecting") {
       if (kind.case === "welcome") this.#welcomed(kind.value, nowMs);
-      else this.#breakOff("the operator's first message is not a Welcome", nowMs);
+      else this.#abort("the operator's first message is not a Welcome", nowMs);
       return;
     }
     if (this.#state.type !== "attached") return;
@@ -229,27 +232,27 @@ export class ControlSession {
       case undefined:
         return; // a message from a newer operator
       case "welcome":
-        this.#breakOff("the operator said Welcome twice", nowMs);
+        this.#abort("the operator said Welcome twice", nowMs);
         return;
       case "descriptorSet":
-        if (this.held.takeDescriptorSet(kind.value)) return;
+        if (this.cache.addDescriptorSet(kind.value)) return;
         this.#resync("more descriptor sets than can be held", nowMs);
         return;
       case "configDelta":
-        this.#takeDelta(this.#provision.takeConfig(kind.value), "configuration", nowMs);
+        this.#onDelta(this.#provisioner.applyConfig(kind.value), "configuration", nowMs);
         return;
       case "peersDelta":
-        this.#takeDelta(this.#provision.takePeers(kind.value), "peers", nowMs);
+        this.#onDelta(this.#provisioner.applyPeers(kind.value), "peers", nowMs);
         return;
       case "certificate":
-        this.#emit(...this.#provision.takeCertificate(kind.value));
+        this.#emit(...this.#provisioner.applyCertificate(kind.value));
         return;
       case "certificateWanted":
         this.#renewal.wanted(nowMs);
         return;
       case "quiesce":
-        this.#quiescence.take(kind.value, nowMs);
-        this.#tellQuiet(nowMs);
+        this.#quiescence.apply(kind.value, nowMs);
+        this.#emitQuiesce(nowMs);
         return;
       case "endedNodes":
         this.#emit({
@@ -268,22 +271,22 @@ export class ControlSession {
 
   #welcomed(welcome: Welcome, nowMs: number): void {
     const { namespace, nodeId } = welcome;
-    if (!this.#provision.identify(welcome)) {
+    if (!this.#provisioner.identify(welcome)) {
       // The token is another pod's, so everything on this stream would be meant for that pod.
-      const known = this.#provision.identity?.nodeId ?? "";
-      this.#note("warn", "identity", `this node is ${known}, but the operator says ${nodeId}`);
-      this.#breakOff("the operator took this node for another", nowMs);
+      const known = this.#provisioner.identity?.nodeId ?? "";
+      this.#log("warn", "identity", `this node is ${known}, but the operator says ${nodeId}`);
+      this.#abort("the operator took this node for another", nowMs);
       return;
     }
-    const pace = {
-      intervalMs: durationToMs(welcome.reportInterval) ?? defaultPace.intervalMs,
-      minIntervalMs: durationToMs(welcome.minReportInterval) ?? defaultPace.minIntervalMs,
+    const intervals = {
+      intervalMs: durationToMs(welcome.reportInterval) ?? defaultIntervals.intervalMs,
+      minIntervalMs: durationToMs(welcome.minReportInterval) ?? defaultIntervals.minIntervalMs,
     };
     const token = new TokenRenewal(durationToMs(welcome.tokenExpiresIn) ?? Infinity, nowMs);
-    const reporting = new Reporting(pace, nowMs);
+    const reporting = new Reporting(intervals, nowMs);
     this.#state = { type: "attached", sinceMs: nowMs, reporting, token };
-    this.#emit({ type: "machine", kubeNode: welcome.kubeNode });
-    this.#note("info", "attached", `connected to the operator as ${namespace}/${nodeId}`);
+    this.#emit({ type: "kubeNode", kubeNode: welcome.kubeNode });
+    this.#log("info", "attached", `connected to the operator as ${namespace}/${nodeId}`);
     this.#acknowledge();
   }
 
@@ -291,24 +294,24 @@ export class ControlSession {
     const state = this.#state;
     if (state.type !== "attached" && state.type !== "connecting") return;
     const wasOpen = state.type === "attached";
-    if (wasOpen) this.#reconnect.held(nowMs - state.sinceMs);
-    this.#leave(nowMs);
+    if (wasOpen) this.#reconnect.streamLasted(nowMs - state.sinceMs);
+    this.#resetStreamState(nowMs);
     const { delayMs, address } = this.#reconnect.next(wasOpen, refusal);
     if (address === undefined) {
       const wait = `trying again in ${formatDurationMs(delayMs)}`;
-      this.#note("warn", "lost", `${refusal?.message ?? reason}; ${wait}`);
-    } else this.#note("info", "leader", `the leader is ${address}`);
+      this.#log("warn", "lost", `${refusal?.message ?? reason}; ${wait}`);
+    } else this.#log("info", "leader", `the leader is ${address}`);
     this.#state = { type: "waiting", untilMs: nowMs + delayMs, address };
   }
 
   /** Resets the state that belongs to a stream, whichever side ended it. */
-  #leave(nowMs: number): void {
+  #resetStreamState(nowMs: number): void {
     this.#quiescence.streamLost();
     this.#renewal.streamLost(nowMs);
   }
 
   /** Ends the stream from this side. */
-  #breakOff(reason: string, nowMs: number): void {
+  #abort(reason: string, nowMs: number): void {
     this.#emit({ type: "disconnect", reason });
     this.#ended(undefined, reason, nowMs);
   }
@@ -318,14 +321,14 @@ export class ControlSession {
    * configuration stays in use meanwhile.
    */
   #resync(reason: string, nowMs: number): void {
-    this.held.forgetVersions();
-    this.#note("warn", "resync", `${reason}. Asking for the whole configuration`);
-    this.#breakOff(reason, nowMs);
+    this.cache.forgetVersions();
+    this.#log("warn", "resync", `${reason}. Asking for the whole configuration`);
+    this.#abort(reason, nowMs);
   }
 
-  #takeDelta({ taken, effects }: TakenDelta, what: string, nowMs: number): void {
+  #onDelta({ result, effects }: DeltaOutcome, what: string, nowMs: number): void {
     this.#emit(...effects);
-    if (taken === "gap") this.#resync(`a change of a version of the ${what} not held`, nowMs);
+    if (result === "gap") this.#resync(`a change of a version of the ${what} not held`, nowMs);
   }
 
   #certificateUsed(
@@ -334,32 +337,32 @@ export class ControlSession {
     nowMs: number,
   ): void {
     if (refused !== undefined) {
-      this.#note("warn", "certificate", `the certificate cannot be used: ${refused}`);
+      this.#log("warn", "certificate", `the certificate cannot be used: ${refused}`);
       this.#renewal.failed(0, nowMs);
       return;
     }
-    this.#provision.certificateUsed();
+    this.#provisioner.certificateUsed();
     if (renewAfterMs === undefined) return;
     this.#renewal.renewed(renewAfterMs, nowMs);
     const renewal = `it will be renewed in ${String(Math.round(renewAfterMs / 1_000))} s`;
-    this.#note("info", "certificate", `received a certificate, ${renewal}`);
+    this.#log("info", "certificate", `received a certificate, ${renewal}`);
   }
 
   #acknowledge(): void {
-    const value = this.#provision.acknowledgement();
+    const value = this.#provisioner.acknowledgement();
     if (value !== undefined) this.#send({ case: "acknowledgement", value });
   }
 
-  #takeToken(fresh: FreshToken | undefined, nowMs: number): void {
+  #onToken(fresh: FreshToken | undefined, nowMs: number): void {
     const state = this.#state;
     if (fresh === undefined || state.type !== "attached") return;
-    state.token.shown(fresh.expiresInMs, nowMs);
+    state.token.sent(fresh.expiresInMs, nowMs);
     const value = create(AuthenticateSchema, { token: fresh.token });
     this.#send({ case: "authenticate", value });
   }
 
   #refused(refusal: Refusal, nowMs: number): void {
-    this.#note("warn", "refused", refusal.message);
+    this.#log("warn", "refused", refusal.message);
     switch (refusal.code) {
       case RefusalCode.CERTIFICATE_REQUEST_INVALID:
       case RefusalCode.CERTIFICATE_LIMIT:
@@ -378,43 +381,44 @@ export class ControlSession {
 
   #sampled(status: NodeStatus, nowMs: number): void {
     this.#status = status;
-    if (this.#provision.tiersSeen(status.tiers)) this.#acknowledge();
+    if (this.#provisioner.updateTiers(status.tiers)) this.#acknowledge();
     if (this.#state.type !== "attached") return;
     const { reporting } = this.#state;
-    const quiet = this.#quiet();
-    const resourceOf = (...named: Parameters<ResourceOf>) => this.#provision.inForce(...named);
-    const report = reporting.report(status, resourceOf, quiet, nowMs);
+    const quiesced = this.#quiescedNames();
+    const resourceOf = (...named: Parameters<ResourceOf>) =>
+      this.#provisioner.appliedVersion(...named);
+    const report = reporting.report(status, resourceOf, quiesced, nowMs);
     if (report !== undefined) this.#send({ case: "report", value: report });
     const confirmation = this.#quiescence.confirm(status, (uid) =>
-      this.#provision.capabilityOf(uid),
+      this.#provisioner.capabilityOf(uid),
     );
     if (confirmation !== undefined) {
       this.#send({ case: "quiesceConfirmation", value: confirmation });
     }
   }
 
-  #tellQuiet(nowMs: number): void {
-    this.#emit({ type: "quiesce", capabilities: this.#quiet() });
-    this.#hurry(nowMs);
+  #emitQuiesce(nowMs: number): void {
+    this.#emit({ type: "quiesce", capabilities: this.#quiescedNames() });
+    this.#sampleSoon(nowMs);
   }
 
-  #quiet(): ReadonlySet<string> {
-    return this.#quiescence.names((uid) => this.#provision.capabilityOf(uid));
+  #quiescedNames(): ReadonlySet<string> {
+    return this.#quiescence.names((uid) => this.#provisioner.capabilityOf(uid));
   }
 
-  #hurry(nowMs: number): void {
-    if (this.#state.type === "attached") this.#state.reporting.hurry(nowMs);
+  #sampleSoon(nowMs: number): void {
+    if (this.#state.type === "attached") this.#state.reporting.sampleSoon(nowMs);
   }
 
   #send(kind: RequestKind): void {
-    if (this.#state.type === "attached") this.#emit({ type: "send", message: toOperator(kind) });
+    if (this.#state.type === "attached") this.#emit({ type: "send", message: attachRequest(kind) });
   }
 
-  #note(level: "info" | "warn", event: ControlNote, detail: string): void {
-    this.#emit({ type: "note", level, event, detail });
+  #log(level: "info" | "warn", event: ControlLogEvent, detail: string): void {
+    this.#emit({ type: "log", level, event, detail });
   }
 
   #emit(...effects: readonly ControlEffect[]): void {
-    this.#out.push(...effects);
+    this.#effects.push(...effects);
   }
 }

@@ -14,14 +14,14 @@ import {
   DescriptorSetSchema,
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { ConfigPart } from "./config-part.ts";
-import type { Step } from "./follower.ts";
+import type { Delta } from "./delta-tracker.ts";
 import type { ResolvedHubOptions } from "./hub-options.ts";
 import type { PodRecord } from "./pod-record.ts";
-import type { Answer, Session } from "./session.ts";
+import type { ResponseKind, Attachment } from "./attachment.ts";
 import type { SnapshotHistory } from "./snapshot.ts";
 
 /** The state from which responses are built. */
-export interface Sources {
+export interface ResponseSources {
   /** Undefined while the pod is not assigned. Only queued responses are sent then. */
   readonly record: PodRecord | undefined;
   readonly peers: SnapshotHistory<Peer> | undefined;
@@ -32,10 +32,10 @@ export interface Sources {
 
 /** The first message of a stream. */
 export function welcome(
-  { identity }: Session,
+  { identity }: Attachment,
   options: ResolvedHubOptions,
   expiresInMs: number,
-): Answer {
+): ResponseKind {
   const value = create(WelcomeSchema, {
     clusterId: options.clusterId,
     namespace: identity.namespace,
@@ -54,24 +54,27 @@ export function welcome(
  * queued responses, descriptor sets, the configuration delta that names them, peers, and the
  * quiesce order.
  */
-export function nextAnswer(session: Session, sources: Sources): Answer | undefined {
-  const answer = session.shift();
-  if (answer !== undefined) return answer;
+export function nextResponse(
+  attachment: Attachment,
+  sources: ResponseSources,
+): ResponseKind | undefined {
+  const queued = attachment.shift();
+  if (queued !== undefined) return queued;
   const { record } = sources;
   if (record === undefined) return undefined;
   return (
-    nextDescriptorSet(session, record) ??
-    nextConfigDelta(session, record) ??
-    nextPeersDelta(session, sources) ??
-    nextQuiesce(session, record, sources.nowMs)
+    nextDescriptorSet(attachment, record) ??
+    nextConfigDelta(attachment, record) ??
+    nextPeersDelta(attachment, sources) ??
+    nextQuiesce(attachment, record, sources.nowMs)
   );
 }
 
-function nextDescriptorSet(session: Session, record: PodRecord): Answer | undefined {
-  for (const part of session.config.pending(record.config).changed) {
+function nextDescriptorSet(attachment: Attachment, record: PodRecord): ResponseKind | undefined {
+  for (const part of attachment.config.pending(record.config).changed) {
     const hash = descriptorSetOf(part);
-    if (hash === undefined || session.descriptorSets.has(hash)) continue;
-    session.descriptorSets.add(hash);
+    if (hash === undefined || attachment.descriptorSets.has(hash)) continue;
+    attachment.descriptorSets.add(hash);
     const set = record.assignment.descriptorSetOf(hash);
     if (set === undefined) continue;
     const value: DescriptorSet = create(DescriptorSetSchema, set);
@@ -85,24 +88,24 @@ function descriptorSetOf(part: ConfigPart): string | undefined {
   return hash === "" ? undefined : hash;
 }
 
-function nextConfigDelta(session: Session, record: PodRecord): Answer | undefined {
-  const step = session.config.next(record.config);
-  if (step === undefined) return undefined;
-  dropUnnamedSets(session, record);
-  return { case: "configDelta", value: configDelta(step) };
+function nextConfigDelta(attachment: Attachment, record: PodRecord): ResponseKind | undefined {
+  const delta = attachment.config.next(record.config);
+  if (delta === undefined) return undefined;
+  dropUnnamedSets(attachment, record);
+  return { case: "configDelta", value: configDelta(delta) };
 }
 
 /**
  * With this delta the sidecar drops the sets that no resource names. If one is named again later,
  * it must be sent again.
  */
-function dropUnnamedSets({ descriptorSets }: Session, { config }: PodRecord): void {
+function dropUnnamedSets({ descriptorSets }: Attachment, { config }: PodRecord): void {
   const named = new Set<string | undefined>();
   for (const { value } of config.latest.parts.values()) named.add(descriptorSetOf(value));
   for (const hash of descriptorSets) if (!named.has(hash)) descriptorSets.delete(hash);
 }
 
-function configDelta({ base, version, changed, removed }: Step<ConfigPart>) {
+function configDelta({ base, version, changed, removed }: Delta<ConfigPart>) {
   const delta = create(ConfigDeltaSchema, { version, removed: [...removed] });
   if (base !== undefined) delta.base = base;
   for (const part of changed) {
@@ -114,13 +117,16 @@ function configDelta({ base, version, changed, removed }: Step<ConfigPart>) {
   return delta;
 }
 
-function nextPeersDelta(session: Session, { peers, isSettled }: Sources): Answer | undefined {
+function nextPeersDelta(
+  attachment: Attachment,
+  { peers, isSettled }: ResponseSources,
+): ResponseKind | undefined {
   if (peers === undefined) return undefined;
   // A new leader does not know all peers yet, so the sidecar keeps its cached ones for now.
-  if (!isSettled && session.peers.holdsUnknown(peers)) return undefined;
-  const step = session.peers.next(peers);
-  if (step === undefined) return undefined;
-  const { base, version, changed, removed } = step;
+  if (!isSettled && attachment.peers.hasUnknownVersion(peers)) return undefined;
+  const delta = attachment.peers.next(peers);
+  if (delta === undefined) return undefined;
+  const { base, version, changed, removed } = delta;
   const value = create(PeersDeltaSchema, {
     version,
     peers: [...changed],
@@ -130,9 +136,13 @@ function nextPeersDelta(session: Session, { peers, isSettled }: Sources): Answer
   return { case: "peersDelta", value };
 }
 
-function nextQuiesce(session: Session, { quiesce }: PodRecord, nowMs: number): Answer | undefined {
-  if (quiesce === undefined || quiesce.sequence <= session.quiesceSequence) return undefined;
-  session.quiesceSequence = quiesce.sequence;
+function nextQuiesce(
+  attachment: Attachment,
+  { quiesce }: PodRecord,
+  nowMs: number,
+): ResponseKind | undefined {
+  if (quiesce === undefined || quiesce.sequence <= attachment.quiesceSequence) return undefined;
+  attachment.quiesceSequence = quiesce.sequence;
   if (quiesce.untilMs <= nowMs) return undefined;
   const value = create(QuiesceSchema, {
     sequence: quiesce.sequence,

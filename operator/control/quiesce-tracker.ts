@@ -1,19 +1,19 @@
 import type { HubInput } from "./hub-messages.ts";
 import type { PodRecord } from "./pod-record.ts";
-import type { SessionBook } from "./session-book.ts";
+import type { AttachmentRegistry } from "./attachment-registry.ts";
 
 /** Numbers the quiesce orders of all pods, and expires those that are not renewed. */
-export class QuiesceDesk {
-  readonly #book: SessionBook;
+export class QuiesceTracker {
+  readonly #registry: AttachmentRegistry;
   #sequence: bigint;
   /** The pods whose order has not expired. */
-  readonly #ordered = new Set<PodRecord>();
+  readonly #active = new Set<PodRecord>();
   /** A lower bound on the next expiry. It is exact after `expire`, and never late. */
-  #nextEndMs = Infinity;
+  #nextExpiryMs = Infinity;
 
   /** @param firstSequence Orders are numbered from above this value. */
-  constructor(book: SessionBook, firstSequence: bigint) {
-    this.#book = book;
+  constructor(registry: AttachmentRegistry, firstSequence: bigint) {
+    this.#registry = registry;
     this.#sequence = firstSequence;
   }
 
@@ -28,36 +28,36 @@ export class QuiesceDesk {
     this.#sequence += 1n;
     const untilMs = nowMs + ttlMs;
     record.order({ sequence: this.#sequence, uids: new Set(capabilityUids), untilMs });
-    this.#ordered.add(record);
-    this.#nextEndMs = Math.min(this.#nextEndMs, untilMs);
-    const session = this.#book.ofPod(podUid);
-    if (session !== undefined) this.#book.wake(session);
+    this.#active.add(record);
+    this.#nextExpiryMs = Math.min(this.#nextExpiryMs, untilMs);
+    const attachment = this.#registry.ofPod(podUid);
+    if (attachment !== undefined) this.#registry.wake(attachment);
   }
 
   /** Forgets a deleted pod. */
   forget(record: PodRecord | undefined): void {
-    if (record !== undefined) this.#ordered.delete(record);
+    if (record !== undefined) this.#active.delete(record);
   }
 
   /** When an order may expire. Infinity if none is active. */
   nextDeadlineMs(): number {
-    return this.#nextEndMs;
+    return this.#nextExpiryMs;
   }
 
   /** Ends the expired orders. Walks all active orders if one of them may have expired. */
   expire(nowMs: number): void {
-    if (nowMs < this.#nextEndMs) return;
-    this.#nextEndMs = Infinity;
-    for (const record of this.#ordered) {
+    if (nowMs < this.#nextExpiryMs) return;
+    this.#nextExpiryMs = Infinity;
+    for (const record of this.#active) {
       const { untilMs } = record.quiesce ?? { untilMs: nowMs };
-      if (untilMs > nowMs) this.#nextEndMs = Math.min(this.#nextEndMs, untilMs);
+      if (untilMs > nowMs) this.#nextExpiryMs = Math.min(this.#nextExpiryMs, untilMs);
       else this.#end(record, nowMs);
     }
   }
 
   #end(record: PodRecord, nowMs: number): void {
-    this.#ordered.delete(record);
+    this.#active.delete(record);
     if (!record.expire(nowMs)) return;
-    this.#book.push({ type: "changed", podUid: record.assignment.pod.uid });
+    this.#registry.push({ type: "changed", podUid: record.assignment.pod.uid });
   }
 }

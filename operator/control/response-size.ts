@@ -12,24 +12,24 @@ import {
   PeerSchema,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { ResourceSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
-import type { Answer } from "./session.ts";
+import type { ResponseKind } from "./attachment.ts";
 
-const measured = new WeakMap<object, number>();
+const sizeCache = new WeakMap<object, number>();
 
 /** @returns the size of the encoded AttachResponse in bytes. */
-export function answerBytes(kind: Answer): number {
+export function responseBytes(kind: ResponseKind): number {
   switch (kind.case) {
     case "configDelta":
-      return inField(configDeltaBytes(kind.value));
+      return withFieldOverhead(configDeltaBytes(kind.value));
     case "peersDelta":
-      return inField(peersDeltaBytes(kind.value));
+      return withFieldOverhead(peersDeltaBytes(kind.value));
     default:
       return toBinary(AttachResponseSchema, create(AttachResponseSchema, { kind })).byteLength;
   }
 }
 
 /** The value of the metric label `kind` for a response. */
-export function answerKind(kind: Answer): string {
+export function responseLabel(kind: ResponseKind): string {
   switch (kind.case) {
     case "configDelta":
       return kind.value.base === undefined ? "configSnapshot" : "configDelta";
@@ -56,16 +56,16 @@ function entriesBytes<D extends DescMessage>(
 ): number {
   let bytes = 0;
   for (const entry of entries) {
-    const known = measured.get(entry);
-    const length = known ?? toBinary(schema, entry).byteLength;
-    if (known === undefined) measured.set(entry, length);
-    bytes += inField(length);
+    const cached = sizeCache.get(entry);
+    const length = cached ?? toBinary(schema, entry).byteLength;
+    if (cached === undefined) sizeCache.set(entry, length);
+    bytes += withFieldOverhead(length);
   }
   return bytes;
 }
 
 /** Adds the bytes of a field's tag and length prefix. Every tag that is used here is one byte. */
-function inField(bytes: number): number {
+function withFieldOverhead(bytes: number): number {
   let lengthBytes = 1;
   for (let rest = bytes; rest >= 0x80; rest >>>= 7) lengthBytes += 1;
   return 1 + lengthBytes + bytes;

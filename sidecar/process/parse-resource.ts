@@ -22,7 +22,7 @@ import {
 } from "../../runtime/pure/contract-names.ts";
 
 /** A resource with valid settings. */
-export type ReadResource = {
+export type ParsedResource = {
   /** Fields of its spec that this version does not know. */
   readonly ignored: readonly string[];
 } & (
@@ -43,21 +43,24 @@ const messageName = /^[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z_][A-Za-z0-9_]*)*$/;
 const maxSpecLength = 64 * 1024;
 
 /** Parses a resource. It does not inspect the contract's descriptors. */
-export function readResource(told: Resource): ReadResource | Refused {
-  const { kind, name, spec } = told;
+export function parseResource(message: Resource): ParsedResource | Refused {
+  const { kind, name, spec } = message;
   if (!resourceName.test(name))
     return { refused: `${JSON.stringify(name.slice(0, 100))} is not a name` };
-  const written = specOf(spec);
-  if (written === undefined) return { refused: "its spec is not a JSON record" };
+  const fields = parseSpec(spec);
+  if (fields === undefined) return { refused: "its spec is not a JSON record" };
   switch (kind) {
     case "Demand":
-      return work(told, written, demandSettings, (resource) => ({ kind, resource }));
+      return parseWorkResource(message, fields, demandSettings, (resource) => ({ kind, resource }));
     case "Capability":
-      return work(told, written, capabilitySettings, (resource) => ({ kind, resource }));
+      return parseWorkResource(message, fields, capabilitySettings, (resource) => ({
+        kind,
+        resource,
+      }));
     case "SessionTier": {
-      const read = readSettings(sessionTierSettings, written, "manifest");
+      const read = readSettings(sessionTierSettings, fields, "manifest");
       if (!read.ok) return { refused: read.problem };
-      const sharing = told.sharing && sharingOf(told.sharing);
+      const sharing = message.sharing && parseSharing(message.sharing);
       if (sharing !== undefined && "refused" in sharing) return sharing;
       return { kind, resource: { name, settings: read.value, sharing }, ignored: read.ignored };
     }
@@ -66,7 +69,7 @@ export function readResource(told: Resource): ReadResource | Refused {
   }
 }
 
-function sharingOf({
+function parseSharing({
   fronts,
   owners,
   nextOwners,
@@ -86,7 +89,7 @@ function sharingOf({
   };
 }
 
-function specOf(text: string): Readonly<Record<string, unknown>> | undefined {
+function parseSpec(text: string): Readonly<Record<string, unknown>> | undefined {
   if (text.length > maxSpecLength) return undefined;
   try {
     return recordOf(JSON.parse(text));
@@ -103,21 +106,21 @@ function recordOf(value: unknown): Readonly<Record<string, unknown>> | undefined
 /** Omits from each member of a union. */
 type Without<T, K extends string> = T extends unknown ? Omit<T, K> : never;
 
-function work<T>(
+function parseWorkResource<T>(
   { name, descriptorSet, roster }: Resource,
-  { contract, ...written }: Readonly<Record<string, unknown>>,
+  { contract, ...fields }: Readonly<Record<string, unknown>>,
   settings: Settings<T>,
-  made: (resource: WorkResource<T>) => Without<ReadResource, "ignored">,
-): ReadResource | Refused {
-  const names = namesOf(recordOf(contract) ?? {});
+  wrap: (resource: WorkResource<T>) => Without<ParsedResource, "ignored">,
+): ParsedResource | Refused {
+  const names = parseContractNames(recordOf(contract) ?? {});
   if ("refused" in names) return names;
-  const read = readSettings(settings, written, "manifest");
+  const read = readSettings(settings, fields, "manifest");
   if (!read.ok) return { refused: read.problem };
   const resource = { name, contract: { ...names, descriptorSet }, settings: read.value };
-  return { ...made({ ...resource, ...(roster && { roster }) }), ignored: read.ignored };
+  return { ...wrap({ ...resource, ...(roster && { roster }) }), ignored: read.ignored };
 }
 
-function namesOf(contract: Readonly<Record<string, unknown>>): ContractNames | Refused {
+function parseContractNames(contract: Readonly<Record<string, unknown>>): ContractNames | Refused {
   const { json, request, response } = contract;
   if (json !== undefined) {
     return isJsonName(json) ? contractNames({ json }) : { refused: "contract.json is not a name" };

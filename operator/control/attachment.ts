@@ -8,15 +8,15 @@ import type {
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { controlLimits } from "./control-limits.ts";
 import type { ConfigPart } from "./config-part.ts";
-import { Follower } from "./follower.ts";
+import { DeltaTracker } from "./delta-tracker.ts";
 import type { StreamId } from "./hub-messages.ts";
 import type { PodIdentity } from "./pod-identity.ts";
 import { TokenBucket } from "../../runtime/pure/token-bucket.ts";
 
 /** A message from the operator to a sidecar. */
-export type Answer = AttachResponse["kind"];
+export type ResponseKind = AttachResponse["kind"];
 
-export interface SessionOptions {
+export interface AttachmentOptions {
   readonly stream: StreamId;
   /** The identity from the reviewed token. */
   readonly identity: PodIdentity;
@@ -27,20 +27,20 @@ export interface SessionOptions {
   /** The remaining lifetime of the token. Greater than 0. */
   readonly expiresInMs: number;
   /** The stream times out after this long without a message. */
-  readonly silentMs: number;
+  readonly idleTimeoutMs: number;
 }
 
 /**
  * The state of one attached control stream: what the sidecar has cached, the responses queued for
  * it, and its latest messages.
  */
-export class Session {
+export class Attachment {
   readonly stream: StreamId;
   readonly identity: PodIdentity;
   readonly sidecarVersion: string;
   readonly incarnation: bigint;
-  readonly config: Follower<ConfigPart>;
-  readonly peers: Follower<Peer>;
+  readonly config: DeltaTracker<ConfigPart>;
+  readonly peers: DeltaTracker<Peer>;
   /**
    * The hashes of the descriptor sets that the sidecar has: named in Hello or sent, and not dropped
    * since.
@@ -51,10 +51,10 @@ export class Session {
     burst: controlLimits.messageBurst,
   });
   /** A FIFO queue, limited by `push`. */
-  readonly #answers: Answer[] = [];
-  readonly #silentMs: number;
-  #heardAtMs: number;
-  tokenEndsAtMs: number;
+  readonly #responses: ResponseKind[] = [];
+  readonly #idleTimeoutMs: number;
+  #lastMessageAtMs: number;
+  tokenExpiresAtMs: number;
   /** The deadline for the pod to be assigned. Infinity once it is. */
   assignmentDueAtMs: number;
   /** When to ask the sidecar to renew its certificate. Infinity if that is not scheduled. */
@@ -71,35 +71,35 @@ export class Session {
   reportedAtMs = 0;
   acknowledgement: Acknowledgement | undefined;
 
-  constructor({ stream, identity, hello, nowMs, expiresInMs, silentMs }: SessionOptions) {
+  constructor({ stream, identity, hello, nowMs, expiresInMs, idleTimeoutMs }: AttachmentOptions) {
     this.stream = stream;
     this.identity = identity;
     this.sidecarVersion = hello.sidecarVersion;
     this.incarnation = hello.incarnation;
-    this.config = new Follower(hello.configVersion);
-    this.peers = new Follower(hello.peersVersion);
+    this.config = new DeltaTracker(hello.configVersion);
+    this.peers = new DeltaTracker(hello.peersVersion);
     this.descriptorSets = new Set(hello.descriptorSets);
     this.peerAddress = hello.peerAddress;
-    this.#silentMs = silentMs;
-    this.#heardAtMs = nowMs;
-    this.tokenEndsAtMs = nowMs + expiresInMs;
+    this.#idleTimeoutMs = idleTimeoutMs;
+    this.#lastMessageAtMs = nowMs;
+    this.tokenExpiresAtMs = nowMs + expiresInMs;
     this.assignmentDueAtMs = nowMs + controlLimits.assignmentTimeoutMs;
   }
 
   /** Records that a message has arrived. */
-  heard(nowMs: number): void {
-    this.#heardAtMs = nowMs;
+  messageReceived(nowMs: number): void {
+    this.#lastMessageAtMs = nowMs;
   }
 
   /** When the stream times out unless a message arrives. */
-  get silentAtMs(): number {
-    return this.#heardAtMs + this.#silentMs;
+  get idleDeadlineMs(): number {
+    return this.#lastMessageAtMs + this.#idleTimeoutMs;
   }
 
   nextDeadlineMs(): number {
     return Math.min(
-      this.tokenEndsAtMs,
-      this.silentAtMs,
+      this.tokenExpiresAtMs,
+      this.idleDeadlineMs,
       this.assignmentDueAtMs,
       this.certificateWantedAtMs,
     );
@@ -109,14 +109,14 @@ export class Session {
    * Queues a response.
    * @returns false if the queue is full, because the sidecar does not read.
    */
-  push(answer: Answer): boolean {
-    if (this.#answers.length >= controlLimits.maxAnswers) return false;
-    this.#answers.push(answer);
+  push(response: ResponseKind): boolean {
+    if (this.#responses.length >= controlLimits.maxQueuedResponses) return false;
+    this.#responses.push(response);
     return true;
   }
 
   /** Removes and returns the oldest queued response. */
-  shift(): Answer | undefined {
-    return this.#answers.shift();
+  shift(): ResponseKind | undefined {
+    return this.#responses.shift();
   }
 }

@@ -26,31 +26,31 @@ import { issueForRequest, issueServer } from "../../runtime/certificate-for-requ
 import { createCa, type IssuedCertificate } from "../../runtime/certificate.ts";
 import type { WallClock } from "../../runtime/index.ts";
 import {
-  type AuthorityState,
+  type CaState,
   bundleOf,
-  decodeAuthority,
+  decodeCaState,
   defaultRotationPolicy,
-  encodeAuthority,
+  encodeCaState,
   planRotation,
   type RotationPolicy,
   type RotationStep,
   validityOf,
-} from "./authority-state.ts";
+} from "./ca-state.ts";
 import { ControlError } from "./control-error.ts";
 import type { NamespaceTrust } from "./pod-assignment.ts";
 import type { SecretStore } from "./ports.ts";
-import { vouchFor } from "./vouch.ts";
+import { crossSign } from "./cross-sign.ts";
 
-export interface AuthorityComponents {
+export interface CaComponents {
   readonly secrets: SecretStore;
   readonly wallClock: WallClock;
 }
 
-export interface AuthorityOptions {
+export interface CaOptions {
   /** The cluster that the CA issues certificates for, `[-a-z0-9.]{1,63}`. */
   readonly clusterId: string;
   /** The lifetime of a leaf certificate. @default 24 h */
-  readonly leafLifeMs?: number;
+  readonly leafLifetimeMs?: number;
   /** The age of a leaf at which the sidecar renews it. @default a third of its lifetime */
   readonly renewAfterMs?: number;
   /** The rotation schedule. @default valid for a year, rotated after eight months */
@@ -71,45 +71,45 @@ export interface IssuedLeaf {
 }
 
 /** The rotation step that was taken, if any. */
-export interface Tended {
+export interface RotationResult {
   readonly step: RotationStep;
   /** When the next step is due, in ms since 1970. Infinity if none is scheduled. */
-  readonly againAtMs: number;
+  readonly nextStepAtMs: number;
 }
 
 /** The DNS name in the certificate of every control listener, whatever its address. */
 export const controlServerName = "control.spillway.dev";
 
-const leafLifeMs = 24 * 3_600_000;
+const leafLifetimeMs = 24 * 3_600_000;
 /** Two operators that start at the same time both write the Secret. The loser reads it again. */
 const maxAttempts = 5;
 
-export class Authority {
-  readonly #components: AuthorityComponents;
+export class CertificateAuthority {
+  readonly #components: CaComponents;
   readonly #clusterId: string;
-  readonly #leafLifeMs: number;
+  readonly #leafLifetimeMs: number;
   readonly #renewAfterMs: number;
   readonly #policy: RotationPolicy;
-  #state: AuthorityState;
+  #state: CaState;
   #version: string;
   /**
    * The CA that signed until an unrelated one was written into the Secret. It is no longer in the
    * bundle. While this process runs, it cross-signs the new CA for sidecars that trust only the old
    * one.
    */
-  #former: IssuedCertificate | undefined;
+  #replacedCa: IssuedCertificate | undefined;
   /** Whether the Secret was missing at the last call of `restore`. */
   #isMissing = false;
 
   private constructor(
-    components: AuthorityComponents,
-    options: AuthorityOptions,
-    stored: { readonly state: AuthorityState; readonly version: string },
+    components: CaComponents,
+    options: CaOptions,
+    stored: { readonly state: CaState; readonly version: string },
   ) {
     this.#components = components;
     this.#clusterId = options.clusterId;
-    this.#leafLifeMs = options.leafLifeMs ?? leafLifeMs;
-    this.#renewAfterMs = options.renewAfterMs ?? Math.floor(this.#leafLifeMs / 3);
+    this.#leafLifetimeMs = options.leafLifetimeMs ?? leafLifetimeMs;
+    this.#renewAfterMs = options.renewAfterMs ?? Math.floor(this.#leafLifetimeMs / 3);
     this.#policy = options.rotation ?? defaultRotationPolicy;
     this.#state = stored.state;
     this.#version = stored.version;
@@ -120,25 +120,22 @@ export class Authority {
    * @throws {ControlError} `AUTHORITY_MALFORMED`, `AUTHORITY_CONFLICT`. Errors of the store are
    *   rethrown.
    */
-  static async open(
-    components: AuthorityComponents,
-    options: AuthorityOptions,
-  ): Promise<Authority> {
+  static async open(components: CaComponents, options: CaOptions): Promise<CertificateAuthority> {
     const { secrets, wallClock } = components;
     const policy = options.rotation ?? defaultRotationPolicy;
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const found = await secrets.read();
       if (found !== undefined) {
-        const state = decodeAuthority(found.data);
-        return new Authority(components, options, { state, version: found.version });
+        const state = decodeCaState(found.data);
+        return new CertificateAuthority(components, options, { state, version: found.version });
       }
-      const state: AuthorityState = {
-        current: await newAuthority(options.clusterId, wallClock.nowEpochMs(), policy),
+      const state: CaState = {
+        current: await newCa(options.clusterId, wallClock.nowEpochMs(), policy),
         announcementSecret: randomBytes(32).toString("base64"),
       };
-      const written = await secrets.write(encodeAuthority(state), undefined);
+      const written = await secrets.write(encodeCaState(state), undefined);
       if (written !== undefined) {
-        return new Authority(components, options, { state, version: written.version });
+        return new CertificateAuthority(components, options, { state, version: written.version });
       }
     }
     throw conflict();
@@ -159,7 +156,7 @@ export class Authority {
   }
 
   /** When the signing CA expires, in ms since 1970. */
-  get signerEndMs(): number {
+  get signerExpiresAtMs(): number {
     return validityOf(this.#state.current.certificatePem).endMs;
   }
 
@@ -204,9 +201,9 @@ export class Authority {
     const { current } = this.#state;
     const validity = { nowMs, validForMs: this.#validForMs(nowMs) };
     const server = await issueServer(current, { dnsNames, ...validity });
-    if (this.#former === undefined) return server;
-    const vouched = await vouchFor(current.certificatePem, this.#former, validity);
-    return { ...server, certificatePem: `${server.certificatePem}${vouched}` };
+    if (this.#replacedCa === undefined) return server;
+    const crossSigned = await crossSign(current.certificatePem, this.#replacedCa, validity);
+    return { ...server, certificatePem: `${server.certificatePem}${crossSigned}` };
   }
 
   /**
@@ -220,9 +217,9 @@ export class Authority {
     if (found === undefined) return false;
     if (found.version === this.#version) return true;
     const { current } = this.#state;
-    this.#state = decodeAuthority(found.data);
+    this.#state = decodeCaState(found.data);
     this.#version = found.version;
-    if (!this.bundlePem.includes(current.certificatePem)) this.#former = current;
+    if (!this.bundlePem.includes(current.certificatePem)) this.#replacedCa = current;
     return true;
   }
 
@@ -231,13 +228,13 @@ export class Authority {
    * @throws {ControlError} `AUTHORITY_CONFLICT` if every attempt loses to another writer. Errors of
    *   the store are rethrown.
    */
-  async tend(): Promise<Tended> {
-    return this.#write((nowMs) => planRotation(this.#state, this.#policy, nowMs).step);
+  async advanceRotation(): Promise<RotationResult> {
+    return this.#rotateWithRetry((nowMs) => planRotation(this.#state, this.#policy, nowMs).step);
   }
 
   /** Starts a rotation now, unless one is in progress. Only the leader may call it. */
-  async rotate(): Promise<Tended> {
-    return this.#write(() => (this.#state.next === undefined ? "prepare" : "none"));
+  async rotate(): Promise<RotationResult> {
+    return this.#rotateWithRetry(() => (this.#state.next === undefined ? "prepare" : "none"));
   }
 
   /**
@@ -255,19 +252,19 @@ export class Authority {
     const wasMissing = this.#isMissing;
     this.#isMissing = !(await this.reload());
     if (!this.#isMissing || !wasMissing) return false;
-    const state = encodeAuthority(this.#state);
+    const state = encodeCaState(this.#state);
     const written = await this.#components.secrets.write(state, undefined);
     if (written === undefined) return false;
     this.#version = written.version;
     return true;
   }
 
-  async #write(stepAt: (nowMs: number) => RotationStep): Promise<Tended> {
+  async #rotateWithRetry(stepAt: (nowMs: number) => RotationStep): Promise<RotationResult> {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const nowMs = this.#components.wallClock.nowEpochMs();
       const step = stepAt(nowMs);
-      if (step === "none" || (await this.#take(step, nowMs))) {
-        return { step, againAtMs: planRotation(this.#state, this.#policy, nowMs).againAtMs };
+      if (step === "none" || (await this.#tryStep(step, nowMs))) {
+        return { step, nextStepAtMs: planRotation(this.#state, this.#policy, nowMs).nextStepAtMs };
       }
       await this.reload();
     }
@@ -275,27 +272,27 @@ export class Authority {
   }
 
   /** @returns false if another writer changed the Secret first. */
-  async #take(step: Exclude<RotationStep, "none">, nowMs: number): Promise<boolean> {
-    const state = await this.#after(step, nowMs);
-    const written = await this.#components.secrets.write(encodeAuthority(state), this.#version);
+  async #tryStep(step: Exclude<RotationStep, "none">, nowMs: number): Promise<boolean> {
+    const state = await this.#stateAfter(step, nowMs);
+    const written = await this.#components.secrets.write(encodeCaState(state), this.#version);
     if (written === undefined) return false;
     this.#state = state;
     this.#version = written.version;
     return true;
   }
 
-  async #after(step: Exclude<RotationStep, "none">, nowMs: number): Promise<AuthorityState> {
+  async #stateAfter(step: Exclude<RotationStep, "none">, nowMs: number): Promise<CaState> {
     const { current, next, previous, announcementSecret } = this.#state;
-    const kept = previous === undefined ? {} : { previous };
+    const retained = previous === undefined ? {} : { previous };
     if (step === "drop") {
       return { current, announcementSecret, ...(next === undefined ? {} : { next }) };
     }
-    const made = next ?? (await this.#newAuthority(nowMs));
+    const successor = next ?? (await this.#newCa(nowMs));
     if (step === "prepare") {
-      return { current, next: { ...made, sinceMs: nowMs }, ...kept, announcementSecret };
+      return { current, next: { ...successor, sinceMs: nowMs }, ...retained, announcementSecret };
     }
     return {
-      current: { certificatePem: made.certificatePem, privateKeyPem: made.privateKeyPem },
+      current: { certificatePem: successor.certificatePem, privateKeyPem: successor.privateKeyPem },
       previous: {
         certificatePem: current.certificatePem,
         untilMs: nowMs + this.#policy.trustPreviousMs,
@@ -304,23 +301,23 @@ export class Authority {
     };
   }
 
-  #newAuthority(nowMs: number): Promise<IssuedCertificate> {
-    return newAuthority(this.#clusterId, nowMs, this.#policy);
+  #newCa(nowMs: number): Promise<IssuedCertificate> {
+    return newCa(this.#clusterId, nowMs, this.#policy);
   }
 
   /** The lifetime of a new leaf, capped so that it does not outlive the signing CA. */
   #validForMs(nowMs: number): number {
     const { endMs } = validityOf(this.#state.current.certificatePem);
-    return Math.min(this.#leafLifeMs, endMs - nowMs);
+    return Math.min(this.#leafLifetimeMs, endMs - nowMs);
   }
 }
 
-function newAuthority(
+function newCa(
   clusterId: string,
   nowMs: number,
-  { authorityLifeMs }: RotationPolicy,
+  { caLifetimeMs }: RotationPolicy,
 ): Promise<IssuedCertificate> {
-  return createCa({ clusterId, nowMs, validForMs: authorityLifeMs });
+  return createCa({ clusterId, nowMs, validForMs: caLifetimeMs });
 }
 
 function conflict(): ControlError {

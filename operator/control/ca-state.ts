@@ -6,7 +6,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import type { IssuedCertificate } from "../../runtime/certificate.ts";
 import { ControlError } from "./control-error.ts";
 
-export interface AuthorityState {
+export interface CaState {
   /** The CA that signs certificates. */
   readonly current: IssuedCertificate;
   /** The CA that will sign after the overlap. It is already trusted. */
@@ -20,7 +20,7 @@ export interface AuthorityState {
 /** The schedule on which the CA is replaced. */
 export interface RotationPolicy {
   /** The validity period of a CA certificate. */
-  readonly authorityLifeMs: number;
+  readonly caLifetimeMs: number;
   /** The age of the current CA at which the next one is created. */
   readonly rotateAfterMs: number;
   /**
@@ -45,7 +45,7 @@ export type RotationStep = "none" | "prepare" | "promote" | "drop" | "replace";
 export interface RotationPlan {
   readonly step: RotationStep;
   /** Wall-clock time in ms since 1970. */
-  readonly againAtMs: number;
+  readonly nextStepAtMs: number;
 }
 
 const hourMs = 3_600_000;
@@ -57,7 +57,7 @@ const dayMs = 24 * hourMs;
  * lifetime of a leaf.
  */
 export const defaultRotationPolicy: RotationPolicy = {
-  authorityLifeMs: 365 * dayMs,
+  caLifetimeMs: 365 * dayMs,
   rotateAfterMs: 240 * dayMs,
   overlapMs: dayMs,
   trustPreviousMs: dayMs + hourMs,
@@ -67,11 +67,7 @@ export const defaultRotationPolicy: RotationPolicy = {
  * Decides which step of the rotation is due. Pure.
  * @param nowMs Wall-clock time in ms since 1970.
  */
-export function planRotation(
-  state: AuthorityState,
-  policy: RotationPolicy,
-  nowMs: number,
-): RotationPlan {
+export function planRotation(state: CaState, policy: RotationPolicy, nowMs: number): RotationPlan {
   const { next, previous } = state;
   const current = validityOf(state.current.certificatePem);
   const replaceAtMs = current.endMs - policy.trustPreviousMs;
@@ -89,18 +85,18 @@ export function planRotation(
     ["prepare", prepareAtMs],
   ];
   const [step] = due.find(([, atMs]) => atMs <= nowMs) ?? ["none"];
-  const againAtMs = Math.min(...due.map(([, atMs]) => atMs).filter((atMs) => atMs > nowMs));
-  return { step, againAtMs };
+  const nextStepAtMs = Math.min(...due.map(([, atMs]) => atMs).filter((atMs) => atMs > nowMs));
+  return { step, nextStepAtMs };
 }
 
 /** The trust bundle as PEM. The signing CA comes first. */
-export function bundleOf({ current, next, previous }: AuthorityState): string {
+export function bundleOf({ current, next, previous }: CaState): string {
   const all = [current.certificatePem, next?.certificatePem, previous?.certificatePem];
   return all.filter((pem) => pem !== undefined).join("");
 }
 
 /** Encodes the state as the data of the Secret. */
-export function encodeAuthority(state: AuthorityState): Record<string, string> {
+export function encodeCaState(state: CaState): Record<string, string> {
   const { current, next, previous } = state;
   return {
     "current.crt": current.certificatePem,
@@ -127,19 +123,19 @@ export function encodeAuthority(state: AuthorityState): Record<string, string> {
  * @throws {ControlError} `AUTHORITY_MALFORMED`. The message names the key of the data, never its
  *   value.
  */
-export function decodeAuthority(data: Readonly<Record<string, string>>): AuthorityState {
-  const current = pair(data, "current");
+export function decodeCaState(data: Readonly<Record<string, string>>): CaState {
+  const current = readKeyPair(data, "current");
   const next =
     data["next.crt"] === undefined
       ? {}
-      : { next: { ...pair(data, "next"), sinceMs: time(data, "next.since") } };
+      : { next: { ...readKeyPair(data, "next"), sinceMs: readTime(data, "next.since") } };
   const previous =
     data["previous.crt"] === undefined
       ? {}
       : {
           previous: {
-            certificatePem: pem(data, "previous.crt"),
-            untilMs: time(data, "previous.until"),
+            certificatePem: readPem(data, "previous.crt"),
+            untilMs: readTime(data, "previous.until"),
           },
         };
   const announcementSecret = data["announcement.key"] ?? "";
@@ -163,9 +159,9 @@ export function validityOf(certificatePem: string): { beginMs: number; endMs: nu
  * on to every sidecar, so a half-edited pair or a certificate that cannot sign must be rejected
  * here.
  */
-function pair(data: Readonly<Record<string, string>>, name: string): IssuedCertificate {
-  const certificatePem = pem(data, `${name}.crt`);
-  const privateKeyPem = pem(data, `${name}.key`);
+function readKeyPair(data: Readonly<Record<string, string>>, name: string): IssuedCertificate {
+  const certificatePem = readPem(data, `${name}.crt`);
+  const privateKeyPem = readPem(data, `${name}.key`);
   const certificate = new X509Certificate(certificatePem);
   if (!certificate.ca) throw malformed(`${name}.crt`, "is not a certificate of an authority");
   let isPair = false;
@@ -178,7 +174,7 @@ function pair(data: Readonly<Record<string, string>>, name: string): IssuedCerti
   return { certificatePem, privateKeyPem };
 }
 
-function pem(data: Readonly<Record<string, string>>, key: string): string {
+function readPem(data: Readonly<Record<string, string>>, key: string): string {
   const text = data[key];
   if (text === undefined) throw malformed(key, "is missing");
   const kind = key.endsWith(".crt") ? "CERTIFICATE" : "PRIVATE KEY";
@@ -194,7 +190,7 @@ function pem(data: Readonly<Record<string, string>>, key: string): string {
   return text.endsWith("\n") ? text : `${text}\n`;
 }
 
-function time(data: Readonly<Record<string, string>>, key: string): number {
+function readTime(data: Readonly<Record<string, string>>, key: string): number {
   const atMs = Date.parse(data[key] ?? "");
   if (Number.isNaN(atMs)) throw malformed(key, "is not a time");
   return atMs;

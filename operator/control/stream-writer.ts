@@ -4,13 +4,13 @@ import {
   AttachResponseSchema,
   type Refusal,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
-import type { Answer } from "./session.ts";
+import type { ResponseKind } from "./attachment.ts";
 
 /**
  * The writing side of one stream. It pulls the next message once the previous one is written, and
  * sleeps while there is none. It buffers nothing.
  */
-export class StreamLine {
+export class StreamWriter {
   readonly #onEnd: () => void;
   #isAwake = false;
   #ended: Refusal | "closed" | undefined;
@@ -43,7 +43,7 @@ export class StreamLine {
    * @returns the refusal that ended the stream, or undefined if the sidecar disconnected.
    */
   async *messages(
-    take: () => Answer | undefined,
+    take: () => ResponseKind | undefined,
   ): AsyncGenerator<AttachResponse, Refusal | undefined> {
     for (;;) {
       if (this.#ended !== undefined) return this.#ended === "closed" ? undefined : this.#ended;

@@ -36,8 +36,8 @@ describe("a first start", () => {
     const { hello } = rig.last("connect");
     expect(hello.kind).toMatchObject({ case: "hello", value: { incarnation: 3n } });
     rig.welcome();
-    expect(rig.all("makeRequest")).toHaveLength(1);
-    rig.handle({ type: "requestMade", request: new Uint8Array([1]) });
+    expect(rig.all("createRequest")).toHaveLength(1);
+    rig.handle({ type: "requestCreated", request: new Uint8Array([1]) });
     expect(rig.sent("certificateRequest")).toHaveLength(1);
     rig.config(1, work);
     expect(rig.all("configure")).toEqual([]);
@@ -71,14 +71,14 @@ describe("a first start", () => {
     rig.used("its key is another");
     expect(rig.all("configure")).toEqual([]);
     rig.pass(5_000);
-    expect(rig.all("makeRequest")).toHaveLength(2);
+    expect(rig.all("createRequest")).toHaveLength(2);
   });
 
   it("tells on which machine the node runs, as the operator knows it", () => {
     const rig = new ControlSessionRig();
     rig.handle({ type: "start" });
     rig.welcome({ kubeNode: "machine-1" });
-    expect(rig.last("machine").kubeNode).toBe("machine-1");
+    expect(rig.last("kubeNode").kubeNode).toBe("machine-1");
   });
 
   it("gives up an opening that is not answered in 10 s", () => {
@@ -105,9 +105,9 @@ describe("a restart with what was kept", () => {
     expect(hello.kind).toMatchObject({ value: { configVersion: version(4) } });
     rig.welcome();
     expect(rig.sent("acknowledgement")).toMatchObject([{ configVersion: version(4) }]);
-    expect(rig.all("makeRequest")).toEqual([]);
+    expect(rig.all("createRequest")).toEqual([]);
     rig.pass(60_000);
-    expect(rig.all("makeRequest")).toHaveLength(1);
+    expect(rig.all("createRequest")).toHaveLength(1);
   });
 
   it("asks for a certificate at once when the kept one's time to be renewed has passed", () => {
@@ -115,7 +115,7 @@ describe("a restart with what was kept", () => {
     rig.handle({ type: "start" });
     rig.used();
     rig.welcome();
-    expect(rig.all("makeRequest")).toHaveLength(1);
+    expect(rig.all("createRequest")).toHaveLength(1);
     expect(rig.all("configure")).toHaveLength(1);
   });
 
@@ -126,7 +126,7 @@ describe("a restart with what was kept", () => {
     expect(rig.session.attached).toBe(false);
     expect(rig.all("disconnect")).toHaveLength(1);
     rig.config(9);
-    expect(rig.session.held.configVersion).toEqual(version(4));
+    expect(rig.session.cache.configVersion).toEqual(version(4));
   });
 });
 
@@ -184,18 +184,18 @@ describe("a running stream", () => {
 
   it("renews its certificate when it is due or wanted, and after a refusal later", () => {
     const rig = new ControlSessionRig().running();
-    expect(rig.all("makeRequest")).toHaveLength(1);
+    expect(rig.all("createRequest")).toHaveLength(1);
     rig.pass(28_800_000);
-    expect(rig.all("makeRequest")).toHaveLength(2);
+    expect(rig.all("createRequest")).toHaveLength(2);
     const retryAfter = { seconds: 60n };
     rig.say({ case: "refusal", value: { code: RefusalCode.CERTIFICATE_LIMIT, retryAfter } });
     rig.pass(59_999);
-    expect(rig.all("makeRequest")).toHaveLength(2);
+    expect(rig.all("createRequest")).toHaveLength(2);
     rig.pass(1);
-    expect(rig.all("makeRequest")).toHaveLength(3);
+    expect(rig.all("createRequest")).toHaveLength(3);
     rig.certified();
     rig.say({ case: "certificateWanted", value: {} });
-    expect(rig.all("makeRequest")).toHaveLength(4);
+    expect(rig.all("createRequest")).toHaveLength(4);
   });
 
   it("checks by a changed bundle with the certificate that it has", () => {
@@ -207,7 +207,7 @@ describe("a running stream", () => {
       renewAfterMs: undefined,
     });
     rig.used();
-    expect(rig.all("makeRequest")).toHaveLength(1);
+    expect(rig.all("createRequest")).toHaveLength(1);
   });
 
   it("shows a fresh token, and looks again while there is none", () => {
@@ -231,7 +231,7 @@ describe("a running stream", () => {
     rig.handle({ type: "start" });
     rig.welcome({ tokenSeconds: 100 });
     rig.pass(80_000);
-    expect(rig.last("readToken").again).toBe(false);
+    expect(rig.last("readToken").resend).toBe(false);
     const fresh = { token: "t2", expiresInMs: 100_000 };
     rig.handle({ type: "token", fresh });
     rig.say({ case: "refusal", value: { code: RefusalCode.REVIEW_UNAVAILABLE } });
@@ -239,7 +239,7 @@ describe("a running stream", () => {
     rig.pass(4_999);
     expect(rig.all("readToken")).toHaveLength(1);
     rig.pass(1);
-    expect(rig.last("readToken").again).toBe(true);
+    expect(rig.last("readToken").resend).toBe(true);
     rig.handle({ type: "token", fresh });
     expect(rig.sent("authenticate")).toMatchObject([{ token: "t2" }, { token: "t2" }]);
     rig.pass(79_999);
@@ -289,7 +289,7 @@ describe("a running stream", () => {
     first.handle({ type: "start" });
     first.config(1);
     expect(first.all("disconnect")).toHaveLength(1);
-    expect(first.session.held.configVersion).toBeUndefined();
+    expect(first.session.cache.configVersion).toBeUndefined();
   });
 });
 
@@ -329,6 +329,6 @@ describe("a stream that ends", () => {
     const rig = new ControlSessionRig().running();
     rig.ended();
     rig.ended();
-    expect(rig.all("note").filter(({ event }) => event === "lost")).toHaveLength(1);
+    expect(rig.all("log").filter(({ event }) => event === "lost")).toHaveLength(1);
   });
 });

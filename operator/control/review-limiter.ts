@@ -8,9 +8,9 @@ import { RecentMap } from "../../runtime/pure/recent-map.ts";
  * tokens only uses up its own limit. A token that arrives from the address of its own pod has
  * priority, however many other addresses send requests.
  */
-export class ReviewTurns {
-  readonly #ofAddress: Rate;
-  readonly #all = new TokenBucket({
+export class ReviewLimiter {
+  readonly #perAddress: Rate;
+  readonly #total = new TokenBucket({
     perSecond: controlLimits.reviewsPerSecond,
     burst: controlLimits.reviewsPerSecond,
   });
@@ -18,22 +18,23 @@ export class ReviewTurns {
   readonly #addresses = new RecentMap<string, TokenBucket>(controlLimits.maxReviewedAddresses);
 
   /** @param perAddress The rate for one address, at most the total rate. */
-  constructor(ofAddress: Rate) {
-    this.#ofAddress = ofAddress;
+  constructor(perAddress: Rate) {
+    this.#perAddress = perAddress;
   }
 
   /**
    * Reserves a review within `maxReviewWaitMs`, or says when to try again.
    * @param isFromOwnPod Whether the pod that the token names has this address.
    */
-  take(address: string, nowMs: number, isOfPod = false): Reservation {
-    const { maxReviewWaitMs, reviewHeadStartMs, reviewsOfPod } = controlLimits;
-    const isFirst = isOfPod && this.#bucketOf(`pod ${address}`, reviewsOfPod).take(nowMs).ok;
-    if (isFirst) return this.#all.take(nowMs, maxReviewWaitMs);
-    const turn = this.#bucketOf(networkOf(address), this.#ofAddress).take(nowMs, maxReviewWaitMs);
-    if (!turn.ok) return turn;
-    const common = this.#all.take(nowMs, maxReviewWaitMs - reviewHeadStartMs);
-    return common.ok ? { ok: true, waitMs: Math.max(turn.waitMs, common.waitMs) } : common;
+  take(address: string, nowMs: number, isFromOwnPod = false): Reservation {
+    const { maxReviewWaitMs, reviewHeadStartMs, priorityReviewsPerPod } = controlLimits;
+    const hasPriority =
+      isFromOwnPod && this.#bucketOf(`pod ${address}`, priorityReviewsPerPod).take(nowMs).ok;
+    if (hasPriority) return this.#total.take(nowMs, maxReviewWaitMs);
+    const own = this.#bucketOf(networkOf(address), this.#perAddress).take(nowMs, maxReviewWaitMs);
+    if (!own.ok) return own;
+    const total = this.#total.take(nowMs, maxReviewWaitMs - reviewHeadStartMs);
+    return total.ok ? { ok: true, waitMs: Math.max(own.waitMs, total.waitMs) } : total;
   }
 
   #bucketOf(key: string, rate: Rate): TokenBucket {

@@ -19,7 +19,7 @@ import { controlLimits } from "./control-limits.ts";
  * - `stale`: its version number is not above the cached one. Nothing has changed.
  * - `gap`: its base is not the cached version, or it has no version. Nothing has changed.
  */
-export type Taken = "taken" | "old" | "gap";
+export type DeltaResult = "applied" | "stale" | "gap";
 
 /** The cache as it is restored after a restart. */
 export interface StoredConfig {
@@ -34,7 +34,7 @@ export interface StoredConfig {
  * id, and the trust bundle. Deltas are merged here. Resources are not validated until the node
  * applies them.
  */
-export class HeldConfig {
+export class ConfigCache {
   /** By uid. */
   readonly #resources = new Map<string, Resource>();
   readonly #sets = new Map<string, DescriptorSet>();
@@ -45,9 +45,9 @@ export class HeldConfig {
   #announcementKey: Uint8Array = new Uint8Array();
 
   constructor(stored: StoredConfig = {}) {
-    for (const set of stored.descriptorSets ?? []) this.takeDescriptorSet(set);
-    if (stored.config !== undefined) this.takeConfig(stored.config);
-    if (stored.peers !== undefined) this.takePeers(stored.peers);
+    for (const set of stored.descriptorSets ?? []) this.addDescriptorSet(set);
+    if (stored.config !== undefined) this.applyConfig(stored.config);
+    if (stored.peers !== undefined) this.applyPeers(stored.peers);
   }
 
   /** Undefined before the first delta. */
@@ -83,16 +83,17 @@ export class HeldConfig {
   }
 
   /** @returns false, without adding the set, if the cache is full. */
-  takeDescriptorSet(set: DescriptorSet): boolean {
-    if (this.#sets.size >= controlLimits.descriptorSets && !this.#sets.has(set.hash)) return false;
+  addDescriptorSet(set: DescriptorSet): boolean {
+    if (this.#sets.size >= controlLimits.maxDescriptorSets && !this.#sets.has(set.hash))
+      return false;
     this.#sets.set(set.hash, set);
     return true;
   }
 
   /** Applies a configuration delta, and drops the descriptor sets that no resource names. */
-  takeConfig(delta: ConfigDelta): Taken {
-    const taken = judge(delta, this.#configVersion);
-    if (taken !== "taken") return taken;
+  applyConfig(delta: ConfigDelta): DeltaResult {
+    const result = checkDelta(delta, this.#configVersion);
+    if (result !== "applied") return result;
     if (delta.base === undefined) {
       const kept = new Set(delta.kept);
       for (const uid of [...this.#resources.keys()]) {
@@ -107,22 +108,22 @@ export class HeldConfig {
     if (delta.announcementKey.length > 0) this.#announcementKey = delta.announcementKey;
     this.#configVersion = delta.version;
     this.#dropUnnamedSets();
-    return "taken";
+    return "applied";
   }
 
   /** Applies a peers delta. Peers beyond the limit are ignored. */
-  takePeers(delta: PeersDelta): Taken {
-    const taken = judge(delta, this.#peersVersion);
-    if (taken !== "taken") return taken;
+  applyPeers(delta: PeersDelta): DeltaResult {
+    const result = checkDelta(delta, this.#peersVersion);
+    if (result !== "applied") return result;
     if (delta.base === undefined) this.#peers.clear();
     for (const nodeId of delta.removed) this.#peers.delete(nodeId);
     for (const peer of delta.peers) {
       const isNew = !this.#peers.has(peer.nodeId);
-      if (isNew && this.#peers.size >= controlLimits.peers) continue;
+      if (isNew && this.#peers.size >= controlLimits.maxPeers) continue;
       this.#peers.set(peer.nodeId, peer);
     }
     this.#peersVersion = delta.version;
-    return "taken";
+    return "applied";
   }
 
   /** Forgets the versions, so that the next stream gets full snapshots. The content is retained. */
@@ -132,7 +133,7 @@ export class HeldConfig {
   }
 
   /** The configuration as a full snapshot. Undefined before the first delta. */
-  wholeConfig(): ConfigDelta | undefined {
+  configSnapshot(): ConfigDelta | undefined {
     if (this.#configVersion === undefined) return undefined;
     return create(ConfigDeltaSchema, {
       version: this.#configVersion,
@@ -143,7 +144,7 @@ export class HeldConfig {
   }
 
   /** The peers as a full snapshot. Undefined before the first delta. */
-  wholePeers(): PeersDelta | undefined {
+  peersSnapshot(): PeersDelta | undefined {
     if (this.#peersVersion === undefined) return undefined;
     return create(PeersDeltaSchema, { version: this.#peersVersion, peers: this.peers().slice() });
   }
@@ -164,11 +165,11 @@ export function sameVersion(a: Version | undefined, b: Version | undefined): boo
   );
 }
 
-function judge(
+function checkDelta(
   delta: { readonly base?: Version | undefined; readonly version?: Version | undefined },
-  held: Version | undefined,
-): Taken {
+  cached: Version | undefined,
+): DeltaResult {
   if (delta.version === undefined) return "gap";
-  if (held !== undefined && delta.version.number <= held.number) return "old";
-  return delta.base === undefined || sameVersion(delta.base, held) ? "taken" : "gap";
+  if (cached !== undefined && delta.version.number <= cached.number) return "stale";
+  return delta.base === undefined || sameVersion(delta.base, cached) ? "applied" : "gap";
 }

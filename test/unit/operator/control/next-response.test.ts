@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { DesiredDemand } from "../../../../operator/control/index.ts";
-import { HeldConfig } from "../../../../sidecar/control/protocol/held-config.ts";
+import { ConfigCache } from "../../../../sidecar/control/protocol/config-cache.ts";
 import { testDemand, testPod } from "../../../support/control-rig.ts";
 import { HubRig } from "../../../support/hub-rig.ts";
 
@@ -17,7 +17,7 @@ function demandOf(uid: string, contract: string): DesiredDemand {
 class Pair {
   readonly #rig = HubRig.leading();
   readonly #pod = this.#rig.assign(testPod());
-  readonly #held = new HeldConfig();
+  readonly #held = new ConfigCache();
   #stream = this.#rig.attach(this.#pod);
 
   assign(...demands: readonly DesiredDemand[]): void {
@@ -27,8 +27,8 @@ class Pair {
   /** Everything that waits is taken over. @returns the cases, in order. */
   read(): (string | undefined)[] {
     return this.#rig.takeAll(this.#stream).map(({ case: kind, value }) => {
-      if (kind === "descriptorSet") expect(this.#held.takeDescriptorSet(value)).toBe(true);
-      if (kind === "configDelta") expect(this.#held.takeConfig(value)).toBe("taken");
+      if (kind === "descriptorSet") expect(this.#held.addDescriptorSet(value)).toBe(true);
+      if (kind === "configDelta") expect(this.#held.applyConfig(value)).toBe("taken");
       return kind;
     });
   }

@@ -1,7 +1,10 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import type { RotationPolicy } from "../../../../operator/control/authority-state.ts";
-import { Authority, controlServerName } from "../../../../operator/control/authority.ts";
+import type { RotationPolicy } from "../../../../operator/control/ca-state.ts";
+import {
+  CertificateAuthority,
+  controlServerName,
+} from "../../../../operator/control/certificate-authority.ts";
 import { createCertificateRequest } from "../../../../runtime/certificate-request.ts";
 import { readLeaf } from "../../../../runtime/certificate.ts";
 import { FakeClock } from "../../../support/fake-clock.ts";
@@ -9,7 +12,7 @@ import { MemorySecret } from "../../../support/control-rig.ts";
 
 const hourMs = 3_600_000;
 const policy: RotationPolicy = {
-  authorityLifeMs: 1_000 * hourMs,
+  caLifetimeMs: 1_000 * hourMs,
   rotateAfterMs: 500 * hourMs,
   overlapMs: 20 * hourMs,
   trustPreviousMs: 25 * hourMs,
@@ -20,14 +23,14 @@ function rig() {
   const clock = new FakeClock(Date.UTC(2026, 10, 21));
   const secrets = new MemorySecret();
   const open = () =>
-    Authority.open(
+    CertificateAuthority.open(
       { secrets, wallClock: { nowEpochMs: () => clock.nowMs() } },
       { clusterId: "c1", rotation: policy },
     );
   return { clock, secrets, open };
 }
 
-async function leafOf(authority: Authority) {
+async function leafOf(authority: CertificateAuthority) {
   const { requestDer, privateKeyPem } = await createCertificateRequest();
   return { ...(await authority.issue(subject, requestDer)), privateKeyPem };
 }
@@ -49,7 +52,7 @@ describe("opening", () => {
 
   test("two that begin at once agree: the one that writes second reads the first one's", async () => {
     const { open, secrets } = rig();
-    let other: Authority | undefined;
+    let other: CertificateAuthority | undefined;
     secrets.beforeWrite = async () => {
       secrets.beforeWrite = async () => {};
       other = await open();
@@ -125,7 +128,7 @@ describe("a rotation", () => {
     const bundles: { pem: string; untilMs: number }[] = [];
     clock.advance(480 * hourMs);
     for (let hour = 480; hour < 600; hour += 4) {
-      const { step } = await authority.tend();
+      const { step } = await authority.advanceRotation();
       if (step !== "none") steps.push(`${hour.toString()}: ${step}`);
       const { certificatePem, validForMs } = await leafOf(authority);
       leaves.push({ pem: certificatePem, endsAtMs: clock.nowMs() + validForMs });
@@ -149,7 +152,7 @@ describe("a rotation", () => {
     expect((await authority.rotate()).step).toBe("none");
     expect(authority.signerPem).toBe(signer);
     clock.advance(20 * hourMs);
-    expect((await authority.tend()).step).toBe("promote");
+    expect((await authority.advanceRotation()).step).toBe("promote");
     expect(authority.signerPem).not.toBe(signer);
     expect(authority.bundlePem).toContain(signer);
   });

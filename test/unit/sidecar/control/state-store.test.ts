@@ -9,8 +9,8 @@ import {
 } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { StoredIdentitySchema } from "../../../../proto/gen/spillway/control/v1/stored_pb.ts";
 import { StateFolder } from "../../../../sidecar/control/state-folder.ts";
-import { StoredStates } from "../../../../sidecar/control/stored-state.ts";
-import { HeldConfig } from "../../../../sidecar/control/protocol/index.ts";
+import { StateStore } from "../../../../sidecar/control/state-store.ts";
+import { ConfigCache } from "../../../../sidecar/control/protocol/index.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { toldResource } from "../../../support/told-resource.ts";
@@ -28,30 +28,30 @@ function setOf(text: string) {
 }
 
 /** What the operator told: a demand with these descriptors. */
-function heldWith(held: HeldConfig, number: number, text: string): HeldConfig {
+function heldWith(held: ConfigCache, number: number, text: string): ConfigCache {
   const set = setOf(text);
-  held.takeDescriptorSet(set);
+  held.addDescriptorSet(set);
   const resources = [toldResource({ uid: "u", descriptorSet: set.hash })];
-  held.takeConfig(create(ConfigDeltaSchema, { version: version(number), resources }));
+  held.applyConfig(create(ConfigDeltaSchema, { version: version(number), resources }));
   return held;
 }
 
-async function open(path: string, logger = silentLogger): Promise<StoredStates> {
-  return new StoredStates(await StateFolder.open(path), logger);
+async function open(path: string, logger = silentLogger): Promise<StateStore> {
+  return new StateStore(await StateFolder.open(path), logger);
 }
 
 describe("what is kept between two starts", () => {
   it("is what was held", async () => {
     const path = temporaryFolder();
     const states = await open(path);
-    const held = heldWith(new HeldConfig(), 1, "one");
-    held.takePeers(create(PeersDeltaSchema, { version: version(1), peers: [{ nodeId: "p" }] }));
+    const held = heldWith(new ConfigCache(), 1, "one");
+    held.applyPeers(create(PeersDeltaSchema, { version: version(1), peers: [{ nodeId: "p" }] }));
     await states.writeIdentity(identity);
     await states.writeConfig(held);
     await states.writePeers(held);
     const read = await (await open(path)).read();
     expect(read.identity).toEqual(identity);
-    const again = new HeldConfig(read.config);
+    const again = new ConfigCache(read.config);
     expect(again.resources()).toEqual(held.resources());
     expect(again.descriptorSets()).toEqual(held.descriptorSets());
     expect(again.peers()).toEqual(held.peers());
@@ -64,12 +64,12 @@ describe("what is kept between two starts", () => {
   it("is nothing at a first start", async () => {
     const read = await (await open(temporaryFolder())).read();
     expect(read.identity).toBeUndefined();
-    expect(new HeldConfig(read.config).configVersion).toBeUndefined();
+    expect(new ConfigCache(read.config).configVersion).toBeUndefined();
   });
 
   it("has the descriptors that are named and no others, also over a restart", async () => {
     const path = temporaryFolder();
-    const held = heldWith(new HeldConfig(), 1, "one");
+    const held = heldWith(new ConfigCache(), 1, "one");
     await (await open(path)).writeConfig(held);
     const states = await open(path);
     await states.read();
@@ -82,7 +82,7 @@ describe("what is kept between two starts", () => {
     const path = temporaryFolder();
     const states = await open(path);
     await states.writeIdentity(identity);
-    await states.writeConfig(heldWith(new HeldConfig(), 1, "one"));
+    await states.writeConfig(heldWith(new ConfigCache(), 1, "one"));
     writeFileSync(join(path, "configuration"), "damaged");
     const warnings: unknown[] = [];
     const logger = { ...silentLogger, warn: (fields: unknown) => void warnings.push(fields) };

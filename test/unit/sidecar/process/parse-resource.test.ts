@@ -7,7 +7,7 @@ import {
   type SessionTier,
   sidecarResource,
 } from "../../../../resources/index.ts";
-import { readResource } from "../../../../sidecar/process/read-resource.ts";
+import { parseResource } from "../../../../sidecar/process/parse-resource.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../../support/manifests.ts";
 import { toldResource, type ToldResource } from "../../../support/told-resource.ts";
 
@@ -22,7 +22,7 @@ describe("a resource that is told", () => {
     const checked = check<Demand | Capability | SessionTier>(schemas[kind], manifest());
     if (!checked.ok) throw new Error(JSON.stringify(checked.refusals));
     const told = sidecarResource(checked.value, { name: "thumbs", descriptorSet });
-    expect(readResource(told)).toMatchObject({
+    expect(parseResource(told)).toMatchObject({
       kind,
       resource: { name: "thumbs", settings },
       ignored: [],
@@ -30,14 +30,14 @@ describe("a resource that is told", () => {
   });
 
   test("has its contract by names and hash", () => {
-    const read = readResource(toldResource({ name: "a", descriptorSet }));
+    const read = parseResource(toldResource({ name: "a", descriptorSet }));
     const contract = { request: "echo.v1.Ask", response: "echo.v1.Answer", descriptorSet };
     expect(read).toMatchObject({ resource: { contract } });
   });
 
   test("by a newer operator is taken without what is not known here, which is named", () => {
     const spec = { colour: "red", queue: { maxItems: 5, shape: 1 } };
-    expect(readResource(toldResource({ name: "a", spec }))).toMatchObject({
+    expect(parseResource(toldResource({ name: "a", spec }))).toMatchObject({
       resource: { settings: { queue: { maxItems: 5 } } },
       ignored: ["colour", "queue.shape"],
     });
@@ -70,14 +70,14 @@ describe("a resource that is told", () => {
   ];
   test.each(wrong)("is refused when it %s", (_what, told, says) => {
     const refused = expect.stringContaining(says);
-    expect(readResource(toldResource({ name: "a", ...told }))).toEqual({ refused });
+    expect(parseResource(toldResource({ name: "a", ...told }))).toEqual({ refused });
   });
 
   test.each(["", "{", "5", "null", "[]", `{"a":"${"x".repeat(65_536)}"}`])(
     "is refused when its spec is %.10s",
     (spec) => {
       const told = { ...toldResource({ name: "a" }), spec };
-      expect(readResource(told)).toEqual({ refused: "its spec is not a JSON record" });
+      expect(parseResource(told)).toEqual({ refused: "its spec is not a JSON record" });
     },
   );
 });

@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import { type Version, VersionSchema } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { Difference, Snapshot, SnapshotHistory } from "./snapshot.ts";
 
-export interface Step<T> extends Difference<T> {
+export interface Delta<T> extends Difference<T> {
   /** The version that the delta applies to. Undefined for a full snapshot. */
   readonly base: Version | undefined;
   /** The version that results from applying the delta. */
@@ -17,21 +17,21 @@ export interface Step<T> extends Difference<T> {
  * Invariant: the version number increases with each delta, starting from the one in Hello, so the
  * sidecar can recognize late and repeated deltas.
  */
-export class Follower<T> {
+export class DeltaTracker<T> {
   #number: bigint;
   #digest: string | undefined;
   /** The snapshot that the sidecar has. Undefined while at most its digest is known. */
-  #holds: Snapshot<T> | undefined;
+  #snapshot: Snapshot<T> | undefined;
 
   /** @param cached The version that the sidecar named in its Hello. */
-  constructor(held: Version | undefined) {
-    this.#number = held?.number ?? 0n;
-    this.#digest = held === undefined ? undefined : Buffer.from(held.digest).toString("hex");
+  constructor(cached: Version | undefined) {
+    this.#number = cached?.number ?? 0n;
+    this.#digest = cached === undefined ? undefined : Buffer.from(cached.digest).toString("hex");
   }
 
   /** Whether the sidecar named a version that is not in this history. */
-  holdsUnknown(history: SnapshotHistory<T>): boolean {
-    if (this.#digest === undefined || this.#holds !== undefined) return false;
+  hasUnknownVersion(history: SnapshotHistory<T>): boolean {
+    if (this.#digest === undefined || this.#snapshot !== undefined) return false;
     return history.find(this.#digest) === undefined;
   }
 
@@ -42,27 +42,27 @@ export class Follower<T> {
   /** The changes that the sidecar lacks. Unlike `next`, this has no side effect. */
   pending(history: SnapshotHistory<T>): Difference<T> {
     if (this.isCurrent(history)) return { changed: [], removed: [] };
-    return history.toLatest(this.#known(history));
+    return history.toLatest(this.#baseSnapshot(history));
   }
 
   /** @returns the next delta, which now counts as sent, or undefined if the sidecar is current. */
-  next(history: SnapshotHistory<T>): Step<T> | undefined {
+  next(history: SnapshotHistory<T>): Delta<T> | undefined {
     if (this.isCurrent(history)) {
       // A resumed stream: the digest matches, so we now know the sidecar's entries too.
-      this.#holds = history.latest;
+      this.#snapshot = history.latest;
       return undefined;
     }
-    const from = this.#known(history);
-    const made = history.toLatest(from);
+    const from = this.#baseSnapshot(history);
+    const changes = history.toLatest(from);
     const base = from === undefined ? undefined : versionOf(this.#number, from.digest);
     this.#number += 1n;
-    this.#holds = history.latest;
+    this.#snapshot = history.latest;
     this.#digest = history.latest.digest;
-    return { ...made, base, version: versionOf(this.#number, this.#digest) };
+    return { ...changes, base, version: versionOf(this.#number, this.#digest) };
   }
 
-  #known(history: SnapshotHistory<T>): Snapshot<T> | undefined {
-    if (this.#holds !== undefined || this.#digest === undefined) return this.#holds;
+  #baseSnapshot(history: SnapshotHistory<T>): Snapshot<T> | undefined {
+    if (this.#snapshot !== undefined || this.#digest === undefined) return this.#snapshot;
     return history.find(this.#digest);
   }
 }

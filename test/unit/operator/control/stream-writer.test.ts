@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { refusal } from "../../../../operator/control/refusal.ts";
-import { StreamLine } from "../../../../operator/control/stream-line.ts";
+import { StreamWriter } from "../../../../operator/control/stream-writer.ts";
 import { RefusalCode } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 
 test("an ended stream is told of at once, though its sidecar reads no more, and once", async () => {
   let endings = 0;
-  const line = new StreamLine(() => (endings += 1));
+  const line = new StreamWriter(() => (endings += 1));
   const replaced = refusal(RefusalCode.REPLACED, "a newer stream came");
   const messages = line.messages(() => ({ case: "refusal", value: replaced }));
   await messages.next();

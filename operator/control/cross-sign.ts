@@ -18,7 +18,7 @@ import {
  * 4.2.1.9). Source: "new with old" in RFC 4210, 4.4.
  * @throws {RuntimeError} `CERTIFICATE_MALFORMED`, `CERTIFICATE_VALIDITY_INVALID`.
  */
-export async function vouchFor(
+export async function crossSign(
   present: string,
   former: IssuedCertificate,
   validity: Validity,

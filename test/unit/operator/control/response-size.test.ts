@@ -1,8 +1,8 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { answerBytes, answerKind } from "../../../../operator/control/answer-size.ts";
-import type { Answer } from "../../../../operator/control/session.ts";
+import { responseBytes, responseLabel } from "../../../../operator/control/response-size.ts";
+import type { ResponseKind } from "../../../../operator/control/attachment.ts";
 import {
   AttachResponseSchema,
   ConfigDeltaSchema,
@@ -17,7 +17,7 @@ import {
 } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { refusal } from "../../../../operator/control/refusal.ts";
 
-function encoded(kind: Answer): number {
+function encoded(kind: ResponseKind): number {
   return toBinary(AttachResponseSchema, create(AttachResponseSchema, { kind })).byteLength;
 }
 
@@ -39,8 +39,8 @@ describe("the size of a message", () => {
           ...{ version, resources: changed, removed, announcementKey },
         });
         const kind = { case: "configDelta", value } as const;
-        expect(answerBytes(kind)).toBe(encoded(kind));
-        expect(answerBytes(kind)).toBe(encoded(kind));
+        expect(responseBytes(kind)).toBe(encoded(kind));
+        expect(responseBytes(kind)).toBe(encoded(kind));
       }),
     );
   });
@@ -50,7 +50,7 @@ describe("the size of a message", () => {
       fc.property(peers, uids, (all, removed) => {
         const value = create(PeersDeltaSchema, { base: version, version, peers: all, removed });
         const kind = { case: "peersDelta", value } as const;
-        expect(answerBytes(kind)).toBe(encoded(kind));
+        expect(responseBytes(kind)).toBe(encoded(kind));
       }),
     );
   });
@@ -62,17 +62,17 @@ describe("the size of a message", () => {
       value: create(DescriptorSetSchema, { hash: "x", content: new Uint8Array(70_000) }),
     },
   ] as const)("of any other is that of its encoding", (kind) => {
-    expect(answerBytes(kind)).toBe(encoded(kind));
+    expect(responseBytes(kind)).toBe(encoded(kind));
   });
 });
 
 test("a delta without a base is a snapshot", () => {
   const kindOf = (base: typeof version | undefined) => [
-    answerKind({
+    responseLabel({
       case: "configDelta",
       value: create(ConfigDeltaSchema, base === undefined ? {} : { base }),
     }),
-    answerKind({
+    responseLabel({
       case: "peersDelta",
       value: create(PeersDeltaSchema, base === undefined ? {} : { base }),
     }),

@@ -20,7 +20,7 @@ import {
   type StoredIdentity,
   StoredIdentitySchema,
 } from "../../proto/gen/spillway/control/v1/stored_pb.ts";
-import type { HeldConfig, StoredConfig } from "./protocol/index.ts";
+import type { ConfigCache, StoredConfig } from "./protocol/index.ts";
 import type { Logger } from "../../runtime/index.ts";
 import type { StateFolder } from "./state-folder.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
@@ -36,7 +36,7 @@ export interface StoredState {
   readonly config: StoredConfig;
 }
 
-export class StoredStates {
+export class StateStore {
   readonly #folder: StateFolder;
   readonly #logger: Logger;
   readonly #setsWritten = new Set<string>();
@@ -66,16 +66,16 @@ export class StoredStates {
     return this.#write(identityFile, StoredIdentitySchema, identity);
   }
 
-  async writePeers(held: HeldConfig): Promise<void> {
-    const peers: PeersDelta | undefined = held.wholePeers();
+  async writePeers(cache: ConfigCache): Promise<void> {
+    const peers: PeersDelta | undefined = cache.peersSnapshot();
     if (peers !== undefined) await this.#write(peersFile, PeersDeltaSchema, peers);
   }
 
   /** Writes the descriptor sets first, then the configuration, and then removes unused sets. */
-  async writeConfig(held: HeldConfig): Promise<void> {
-    const config: ConfigDelta | undefined = held.wholeConfig();
+  async writeConfig(cache: ConfigCache): Promise<void> {
+    const config: ConfigDelta | undefined = cache.configSnapshot();
     if (config === undefined) return;
-    const sets = held.descriptorSets();
+    const sets = cache.descriptorSets();
     for (const set of sets) {
       if (this.#setsWritten.has(set.hash)) continue;
       this.#setsWritten.add(set.hash);

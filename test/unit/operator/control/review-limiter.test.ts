@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { controlLimits } from "../../../../operator/control/control-limits.ts";
-import { ReviewTurns } from "../../../../operator/control/review-turns.ts";
+import { ReviewLimiter } from "../../../../operator/control/review-limiter.ts";
 
 const ofAddress = { perSecond: 10, burst: 20 };
 
 /** How many turns without a wait there are. */
-function atOnce(turns: ReviewTurns, address: () => string, nowMs = 0): number {
+function atOnce(turns: ReviewLimiter, address: () => string, nowMs = 0): number {
   for (let count = 0; ; count++) {
     const turn = turns.take(address(), nowMs);
     if (!turn.ok || turn.waitMs > 0) return count;
@@ -13,7 +13,7 @@ function atOnce(turns: ReviewTurns, address: () => string, nowMs = 0): number {
 }
 
 test("of one address 20 at once, of all together 50", () => {
-  const turns = new ReviewTurns(ofAddress);
+  const turns = new ReviewLimiter(ofAddress);
   expect(atOnce(turns, () => "a")).toBe(20);
   let index = 0;
   // The 21st of the first address waits, and has its turn of all.
@@ -21,13 +21,13 @@ test("of one address 20 at once, of all together 50", () => {
 });
 
 test("the addresses that one machine may use for itself are one", () => {
-  const turns = new ReviewTurns(ofAddress);
+  const turns = new ReviewLimiter(ofAddress);
   let index = 0;
   expect(atOnce(turns, () => `fd00:0:0:1::${(index++).toString(16)}`)).toBe(20);
 });
 
 test("an address has 10 a second, for those who wait 5 s at most", () => {
-  const turns = new ReviewTurns(ofAddress);
+  const turns = new ReviewLimiter(ofAddress);
   const taken = Array.from({ length: 100 }, () => turns.take("a", 0));
   const waits = taken.flatMap((turn) => (turn.ok ? [turn.waitMs] : []));
   expect(waits).toHaveLength(70);
@@ -38,7 +38,7 @@ test("an address has 10 a second, for those who wait 5 s at most", () => {
 
 test("beyond the bound of addresses the one that asked longest ago is counted anew", () => {
   // Of one address a turn in 100 s; those of all are whole again after 10 s.
-  const turns = new ReviewTurns({ perSecond: 0.01, burst: 1 });
+  const turns = new ReviewLimiter({ perSecond: 0.01, burst: 1 });
   expect(turns.take("a", 0).ok).toBe(true);
   const others = (name: string, count: number, nowMs: number): void => {
     for (let index = 0; index < count; index++) turns.take(`${name}-${index}`, nowMs);

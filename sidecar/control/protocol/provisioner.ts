@@ -18,11 +18,11 @@ import type {
   ResourceKind,
 } from "./control-events.ts";
 import { durationToMs } from "../../../runtime/pure/duration-message.ts";
-import { HeldConfig, sameVersion, type StoredConfig, type Taken } from "./held-config.ts";
+import { ConfigCache, sameVersion, type StoredConfig, type DeltaResult } from "./config-cache.ts";
 import type { TierState, TierRefusal } from "../../sessions/tier-state.ts";
 
-export interface TakenDelta {
-  readonly taken: Taken;
+export interface DeltaOutcome {
+  readonly result: DeltaResult;
   readonly effects: readonly ControlEffect[];
 }
 
@@ -31,20 +31,20 @@ export interface TakenDelta {
  * has an identity, a certificate and a trust bundle, which may arrive in any order. Each version of
  * the configuration is passed to the node only once.
  */
-export class Provision {
-  readonly held: HeldConfig;
+export class Provisioner {
+  readonly cache: ConfigCache;
   #identity: ControlIdentity | undefined;
   /** A certificate that arrived before the trust bundle, and waits for it. */
   #certificate: Certificate | undefined;
   /** Whether a certificate and a bundle are in use, so that the node can be configured. */
-  #proven = false;
+  #hasCredentials = false;
   /** The last version that was passed to the node. */
-  #given: Version | undefined;
+  #emittedVersion: Version | undefined;
   #outcome: ConfigOutcome | undefined;
   #tiers: readonly TierState[] = [];
 
   constructor(stored: StoredConfig, identity: ControlIdentity | undefined) {
-    this.held = new HeldConfig(stored);
+    this.cache = new ConfigCache(stored);
     this.#identity = identity;
   }
 
@@ -57,7 +57,7 @@ export class Provision {
   acknowledgement(): Acknowledgement | undefined {
     const outcome = this.#outcome;
     if (outcome === undefined) return undefined;
-    const resources = acknowledgedWith(outcome, this.#tiers);
+    const resources = acknowledgeWithTiers(outcome, this.#tiers);
     return create(AcknowledgementSchema, { configVersion: outcome.version, resources });
   }
 
@@ -72,37 +72,37 @@ export class Provision {
   }
 
   /** Uses the stored certificate, provided that a trust bundle was stored too. */
-  useKept(renewInMs: number): ControlEffect[] {
-    return this.held.trustBundle === "" ? [] : this.#use(undefined, renewInMs);
+  useStoredCertificate(renewInMs: number): ControlEffect[] {
+    return this.cache.trustBundle === "" ? [] : this.#use(undefined, renewInMs);
   }
 
-  takeConfig(delta: ConfigDelta): TakenDelta {
-    const bundleBefore = this.held.trustBundle;
-    const taken = this.held.takeConfig(delta);
-    if (taken !== "taken") return { taken, effects: [] };
-    const bundleChanged = this.held.trustBundle !== bundleBefore;
-    if (this.#certificate === undefined && this.#proven && bundleChanged) {
-      return { taken, effects: this.#use(undefined, undefined) };
+  applyConfig(delta: ConfigDelta): DeltaOutcome {
+    const bundleBefore = this.cache.trustBundle;
+    const result = this.cache.applyConfig(delta);
+    if (result !== "applied") return { result, effects: [] };
+    const bundleChanged = this.cache.trustBundle !== bundleBefore;
+    if (this.#certificate === undefined && this.#hasCredentials && bundleChanged) {
+      return { result, effects: this.#use(undefined, undefined) };
     }
-    return { taken, effects: this.#useCertificate() };
+    return { result, effects: this.#useCertificate() };
   }
 
-  takePeers(delta: PeersDelta): TakenDelta {
-    const taken = this.held.takePeers(delta);
-    if (taken !== "taken") return { taken, effects: [] };
+  applyPeers(delta: PeersDelta): DeltaOutcome {
+    const result = this.cache.applyPeers(delta);
+    if (result !== "applied") return { result, effects: [] };
     const store: ControlEffect = { type: "store", what: "peers" };
-    const isGiven = this.#given !== undefined;
-    return { taken, effects: isGiven ? [store, this.#peers()] : [store] };
+    const isConfigured = this.#emittedVersion !== undefined;
+    return { result, effects: isConfigured ? [store, this.#peers()] : [store] };
   }
 
-  takeCertificate(certificate: Certificate): ControlEffect[] {
+  applyCertificate(certificate: Certificate): ControlEffect[] {
     this.#certificate = certificate;
     return this.#useCertificate();
   }
 
   /** Records that the last `useCertificate` effect has succeeded. */
   certificateUsed(): void {
-    this.#proven = true;
+    this.#hasCredentials = true;
   }
 
   /** Records the result of the last `configure` effect. */
@@ -112,28 +112,28 @@ export class Provision {
   }
 
   /** @returns whether there is something new to acknowledge. */
-  tiersSeen(tiers: readonly TierState[]): boolean {
-    const before = verdictsOf(this.#tiers);
+  updateTiers(tiers: readonly TierState[]): boolean {
+    const before = tierResultsKey(this.#tiers);
     this.#tiers = tiers;
-    return this.#outcome !== undefined && verdictsOf(tiers) !== before;
+    return this.#outcome !== undefined && tierResultsKey(tiers) !== before;
   }
 
   /** Passes the cached configuration to the node, unless it already has this version. */
-  give(): ControlEffect[] {
-    const version = this.held.configVersion;
+  pendingEffects(): ControlEffect[] {
+    const version = this.cache.configVersion;
     const identity = this.#identity;
-    if (!this.#proven || version === undefined || identity === undefined) return [];
-    if (sameVersion(version, this.#given)) return [];
-    const isFirst = this.#given === undefined;
-    this.#given = version;
-    const { announcementKey } = this.held;
+    if (!this.#hasCredentials || version === undefined || identity === undefined) return [];
+    if (sameVersion(version, this.#emittedVersion)) return [];
+    const isFirst = this.#emittedVersion === undefined;
+    this.#emittedVersion = version;
+    const { announcementKey } = this.cache;
     const configure: ControlEffect = {
       type: "configure",
       config: {
         version,
         identity,
-        resources: this.held.resources(),
-        descriptorSets: this.held.descriptorSets(),
+        resources: this.cache.resources(),
+        descriptorSets: this.cache.descriptorSets(),
         announcementKey,
       },
     };
@@ -141,26 +141,26 @@ export class Provision {
   }
 
   /** The uid and the applied generation of the resource with this name. */
-  inForce(kind: ResourceKind, name: string): ResourceVersion | undefined {
-    return this.#outcome?.inForce.find((each) => each.kind === kind && each.name === name)
+  appliedVersion(kind: ResourceKind, name: string): ResourceVersion | undefined {
+    return this.#outcome?.appliedResources.find((each) => each.kind === kind && each.name === name)
       ?.resource;
   }
 
   /** The name of the applied capability with this uid, if there is one. */
   capabilityOf(uid: string): string | undefined {
-    return this.#outcome?.inForce.find(
+    return this.#outcome?.appliedResources.find(
       ({ kind, resource }) => kind === "Capability" && resource.uid === uid,
     )?.name;
   }
 
   #peers(): ControlEffect {
-    return { type: "peers", peers: this.held.peers() };
+    return { type: "peers", peers: this.cache.peers() };
   }
 
   /** A certificate can only be used together with the bundle that peers are verified against. */
   #useCertificate(): ControlEffect[] {
     const certificate = this.#certificate;
-    if (certificate === undefined || this.held.trustBundle === "") return [];
+    if (certificate === undefined || this.cache.trustBundle === "") return [];
     this.#certificate = undefined;
     return this.#use(certificate.certificatePem, durationToMs(certificate.renewAfter) ?? 0);
   }
@@ -168,13 +168,13 @@ export class Provision {
   #use(certificatePem: string | undefined, renewAfterMs: number | undefined): ControlEffect[] {
     const identity = this.#identity;
     if (identity === undefined) return [];
-    const trustBundlePem = this.held.trustBundle;
+    const trustBundlePem = this.cache.trustBundle;
     return [{ type: "useCertificate", identity, certificatePem, trustBundlePem, renewAfterMs }];
   }
 }
 
 /** A string for detecting changes. It omits the messages, whose numbers change on each retry. */
-function verdictsOf(tiers: readonly TierState[]): string {
+function tierResultsKey(tiers: readonly TierState[]): string {
   return JSON.stringify(tiers.map(({ name, refused }) => [name, refused?.code]));
 }
 
@@ -192,12 +192,15 @@ const maxMessageLength = 1_024;
  * @param tiers The current states. A tier whose table is still being created is left out, and
  *   acknowledged later.
  */
-export function acknowledgedWith(
-  { acknowledged, inForce }: Pick<ConfigOutcome, "acknowledged" | "inForce">,
+export function acknowledgeWithTiers(
+  {
+    acknowledged,
+    appliedResources: appliedVersion,
+  }: Pick<ConfigOutcome, "acknowledged" | "appliedResources">,
   tiers: readonly TierState[],
 ): AcknowledgedResource[] {
   const names = new Map(
-    inForce.flatMap(({ kind, name, resource }) =>
+    appliedVersion.flatMap(({ kind, name, resource }) =>
       kind === "SessionTier" ? [[resource.uid, name] as const] : [],
     ),
   );
@@ -209,7 +212,7 @@ export function acknowledgedWith(
     if (state === undefined) return [];
     if (state.refused === undefined) return [it];
     const { code, message } = state.refused;
-    const told = { applied: appliedOf[code], message: message.slice(0, maxMessageLength) };
-    return [create(AcknowledgedResourceSchema, { ...it, ...told })];
+    const refusal = { applied: appliedOf[code], message: message.slice(0, maxMessageLength) };
+    return [create(AcknowledgedResourceSchema, { ...it, ...refusal })];
   });
 }

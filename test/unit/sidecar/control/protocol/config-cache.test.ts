@@ -6,7 +6,7 @@ import {
   ConfigDeltaSchema,
   PeersDeltaSchema,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { HeldConfig } from "../../../../../sidecar/control/protocol/index.ts";
+import { ConfigCache } from "../../../../../sidecar/control/protocol/index.ts";
 import { controlLimits } from "../../../../../sidecar/control/protocol/control-limits.ts";
 import { toldResource } from "../../../../support/told-resource.ts";
 
@@ -30,111 +30,111 @@ function deltaOf(init: Parameters<typeof create<typeof ConfigDeltaSchema>>[1]): 
   return create(ConfigDeltaSchema, init);
 }
 
-function uids(held: HeldConfig): string[] {
+function uids(held: ConfigCache): string[] {
   return held.resources().map(({ uid }) => uid);
 }
 
 describe("what is held of the operator's word", () => {
   it("is replaced by a delta without a base and changed by one with it", () => {
-    const held = new HeldConfig();
+    const held = new ConfigCache();
     expect(
-      held.takeConfig(deltaOf({ version: version(1), resources: [demand("a"), demand("b")] })),
-    ).toBe("taken");
+      held.applyConfig(deltaOf({ version: version(1), resources: [demand("a"), demand("b")] })),
+    ).toBe("applied");
     const change = {
       base: version(1),
       version: version(2),
       resources: [demand("c")],
       removed: ["a"],
     };
-    expect(held.takeConfig(deltaOf(change))).toBe("taken");
+    expect(held.applyConfig(deltaOf(change))).toBe("applied");
     expect(uids(held)).toEqual(["b", "c"]);
-    held.takeConfig(deltaOf({ version: version(3), resources: [demand("d")] }));
+    held.applyConfig(deltaOf({ version: version(3), resources: [demand("d")] }));
     expect(uids(held)).toEqual(["d"]);
   });
 
   it("holds every kind alike: changed, removed, kept and told again whole", () => {
-    const held = new HeldConfig();
+    const held = new ConfigCache();
     const resources = [
       toldResource({ uid: "a" }),
       toldResource({ uid: "b", kind: "SessionTier" }),
       toldResource({ uid: "c", kind: "Capability" }),
       toldResource({ uid: "d", kind: "Later" }),
     ];
-    held.takeConfig(deltaOf({ version: version(1), resources }));
+    held.applyConfig(deltaOf({ version: version(1), resources }));
     expect(held.resources()).toEqual(resources);
-    held.takeConfig(deltaOf({ base: version(1), version: version(2), removed: ["a"] }));
-    held.takeConfig(deltaOf({ version: version(3), kept: ["b"] }));
+    held.applyConfig(deltaOf({ base: version(1), version: version(2), removed: ["a"] }));
+    held.applyConfig(deltaOf({ version: version(3), kept: ["b"] }));
     expect(uids(held)).toEqual(["b"]);
-    expect(held.wholeConfig()?.resources).toEqual(resources.slice(1, 2));
+    expect(held.configSnapshot()?.resources).toEqual(resources.slice(1, 2));
   });
 
   it("does not take a change of a version that is not held", () => {
-    const held = new HeldConfig();
-    held.takeConfig(deltaOf({ version: version(2), resources: [demand("a")] }));
+    const held = new ConfigCache();
+    held.applyConfig(deltaOf({ version: version(2), resources: [demand("a")] }));
     const other = { ...version(2), digest: new Uint8Array([9]) };
     for (const base of [version(1), other]) {
       const change = deltaOf({ base, version: version(3), removed: ["a"] });
-      expect(held.takeConfig(change)).toBe("gap");
+      expect(held.applyConfig(change)).toBe("gap");
     }
-    expect(held.takeConfig(deltaOf({ removed: ["a"] }))).toBe("gap");
+    expect(held.applyConfig(deltaOf({ removed: ["a"] }))).toBe("gap");
     expect(uids(held)).toEqual(["a"]);
   });
 
   it("does not take an old number, also as a whole", () => {
-    const held = new HeldConfig();
-    held.takeConfig(deltaOf({ version: version(5), resources: [demand("a")] }));
-    expect(held.takeConfig(deltaOf({ version: version(5) }))).toBe("old");
-    expect(held.takeConfig(deltaOf({ version: version(4) }))).toBe("old");
+    const held = new ConfigCache();
+    held.applyConfig(deltaOf({ version: version(5), resources: [demand("a")] }));
+    expect(held.applyConfig(deltaOf({ version: version(5) }))).toBe("stale");
+    expect(held.applyConfig(deltaOf({ version: version(4) }))).toBe("stale");
     expect(uids(held)).toEqual(["a"]);
   });
 
   it("keeps bundle and key that a delta does not name", () => {
-    const held = new HeldConfig();
+    const held = new ConfigCache();
     const key = new Uint8Array(32).fill(1);
-    held.takeConfig(
+    held.applyConfig(
       deltaOf({ version: version(1), trustBundle: { pem: "P" }, announcementKey: key }),
     );
-    held.takeConfig(deltaOf({ version: version(2) }));
+    held.applyConfig(deltaOf({ version: version(2) }));
     expect([held.trustBundle, held.announcementKey]).toEqual(["P", key]);
   });
 
   it("forgets descriptor sets that nothing names, with the delta that stops naming them", () => {
-    const held = new HeldConfig();
-    held.takeDescriptorSet(setOf("one"));
-    held.takeDescriptorSet(setOf("two"));
-    held.takeConfig(deltaOf({ version: version(1), resources: [demand("a", 1, "one")] }));
+    const held = new ConfigCache();
+    held.addDescriptorSet(setOf("one"));
+    held.addDescriptorSet(setOf("two"));
+    held.applyConfig(deltaOf({ version: version(1), resources: [demand("a", 1, "one")] }));
     expect(held.descriptorSets().map(({ hash }) => hash)).toEqual(["one"]);
   });
 
   it("refuses more descriptor sets than its bound", () => {
-    const held = new HeldConfig();
-    for (let index = 0; index < controlLimits.descriptorSets; index++) {
-      expect(held.takeDescriptorSet(setOf(String(index)))).toBe(true);
+    const held = new ConfigCache();
+    for (let index = 0; index < controlLimits.maxDescriptorSets; index++) {
+      expect(held.addDescriptorSet(setOf(String(index)))).toBe(true);
     }
-    expect(held.takeDescriptorSet(setOf("one more"))).toBe(false);
-    expect(held.takeDescriptorSet(setOf("0"))).toBe(true);
+    expect(held.addDescriptorSet(setOf("one more"))).toBe(false);
+    expect(held.addDescriptorSet(setOf("0"))).toBe(true);
   });
 
   it("leaves peers beyond its bound out", () => {
-    const held = new HeldConfig();
-    const peers = Array.from({ length: controlLimits.peers + 5 }, (_, index) => ({
+    const held = new ConfigCache();
+    const peers = Array.from({ length: controlLimits.maxPeers + 5 }, (_, index) => ({
       nodeId: `n${String(index)}`,
     }));
-    held.takePeers(create(PeersDeltaSchema, { version: version(1), peers }));
-    expect(held.peers()).toHaveLength(controlLimits.peers);
+    held.applyPeers(create(PeersDeltaSchema, { version: version(1), peers }));
+    expect(held.peers()).toHaveLength(controlLimits.maxPeers);
     const gone = { base: version(1), version: version(2), removed: ["n0"] };
-    held.takePeers(create(PeersDeltaSchema, { ...gone, peers: [{ nodeId: "new" }] }));
+    held.applyPeers(create(PeersDeltaSchema, { ...gone, peers: [{ nodeId: "new" }] }));
     expect(held.peers().at(-1)?.nodeId).toBe("new");
   });
 
   it("takes anything whole once its versions are forgotten, and keeps what it has until then", () => {
-    const held = new HeldConfig();
-    held.takeConfig(deltaOf({ version: version(7), resources: [demand("a")] }));
+    const held = new ConfigCache();
+    held.applyConfig(deltaOf({ version: version(7), resources: [demand("a")] }));
     held.forgetVersions();
     expect(uids(held)).toEqual(["a"]);
-    expect(held.wholeConfig()).toBeUndefined();
-    expect(held.takeConfig(deltaOf({ version: version(3), resources: [demand("b")] }))).toBe(
-      "taken",
+    expect(held.configSnapshot()).toBeUndefined();
+    expect(held.applyConfig(deltaOf({ version: version(3), resources: [demand("b")] }))).toBe(
+      "applied",
     );
     expect(uids(held)).toEqual(["b"]);
   });
@@ -146,9 +146,9 @@ describe("what is held of the operator's word", () => {
     });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
-        const held = new HeldConfig();
+        const held = new ConfigCache();
         const model = new Map<string, number>();
-        held.takeConfig(deltaOf({ version: version(1) }));
+        held.applyConfig(deltaOf({ version: version(1) }));
         for (const [index, { put, removed }] of steps.entries()) {
           const names = new Set(put.map(([uid]) => uid));
           const gone = removed.filter((uid) => !names.has(uid));
@@ -160,15 +160,15 @@ describe("what is held of the operator's word", () => {
             resources: put.map(([uid, generation]) => demand(uid, generation)),
             removed: gone,
           };
-          expect(held.takeConfig(deltaOf(delta))).toBe("taken");
+          expect(held.applyConfig(deltaOf(delta))).toBe("applied");
         }
-        const shown = (each: HeldConfig) =>
+        const shown = (each: ConfigCache) =>
           each
             .resources()
             .map(({ uid, generation }) => [uid, Number(generation)])
             .toSorted();
         expect(shown(held)).toEqual([...model].toSorted());
-        const again = new HeldConfig({ config: held.wholeConfig() });
+        const again = new ConfigCache({ config: held.configSnapshot() });
         expect(shown(again)).toEqual(shown(held));
         expect(again.configVersion).toEqual(held.configVersion);
       }),
