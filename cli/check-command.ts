@@ -1,8 +1,8 @@
 /** `spillway check`: verifies a cluster's setup and prints one line for each check. */
 import type { Command } from "commander";
-import { checkText, runChecks } from "./cluster/index.ts";
+import { formatCheckLines, runChecks } from "./cluster/index.ts";
 import type { CommandContext } from "./command-context.ts";
-import { answering, exitCode } from "./exit-code.ts";
+import { reportingErrors, exitCode } from "./exit-code.ts";
 import {
   addKubeconfigOptions,
   addOperatorNamespaceOption,
@@ -25,11 +25,11 @@ export function checkCommand(program: Command, { onDone, version }: CommandConte
   addKubeconfigOptions(command).action(async (flags: CheckFlags) => {
     const { namespace, operatorNamespace } = flags;
     const kubeconfig = kubeconfigOf(flags);
-    const code = await answering(async () => {
+    const code = await reportingErrors(async () => {
       const nowEpochMs = Date.now();
       const options = { kubeconfig, namespace, operatorNamespace, nowEpochMs, version };
       const lines = await runChecks(options);
-      process.stdout.write(printable(checkText(lines)));
+      process.stdout.write(printable(formatCheckLines(lines)));
       return lines.some(({ verdict }) => verdict === "bad") ? exitCode.bad : exitCode.done;
     });
     onDone(code);

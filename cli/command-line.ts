@@ -2,13 +2,13 @@ import { CommanderError } from "commander";
 import { packageVersion } from "../runtime/package-version.ts";
 import { createCommands } from "./commands.ts";
 import { type ExitCode, exitCode } from "./exit-code.ts";
-import { type ProcessView, readSurroundings } from "./surroundings.ts";
+import { type ProcessView, readHostEnvironment } from "./host-environment.ts";
 
 /** Runs the command in `argv` and returns its exit code. */
 export async function runCommandLine(view: ProcessView): Promise<ExitCode> {
   let code: ExitCode = exitCode.done;
   const commands = createCommands({
-    surroundings: readSurroundings(view),
+    host: readHostEnvironment(view),
     version: packageVersion(),
     onDone: (done) => {
       code = done;

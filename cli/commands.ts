@@ -2,13 +2,13 @@ import { Command } from "commander";
 import { configMapYaml, loadManifests } from "./up/index.ts";
 import { checkCommand } from "./check-command.ts";
 import type { CommandContext } from "./command-context.ts";
-import { answering, exitCode, exitCodeHelp } from "./exit-code.ts";
+import { reportingErrors, exitCode, exitCodeHelp } from "./exit-code.ts";
 import { printable } from "./printable.ts";
 import { initCommand } from "./init-command.ts";
 import { injectCommand } from "./inject-command.ts";
 import { tableCommand } from "./table-command.ts";
 import { folderHelp } from "./target.ts";
-import { readReliefCount, runUp, type UpFlags } from "./up-command.ts";
+import { parseReliefCount, runUp, type UpFlags } from "./up-command.ts";
 import { workCommands } from "./work-commands.ts";
 
 /** Builds all commands of `spillway`, with their help. */
@@ -29,7 +29,7 @@ export function createCommands(context: CommandContext): Command {
   return program;
 }
 
-function upCommand(program: Command, { surroundings, onDone }: CommandContext): void {
+function upCommand(program: Command, { host, onDone }: CommandContext): void {
   program
     .command("up")
     .description("Run the programs of a folder, each with a sidecar. Ctrl-C stops them.")
@@ -38,22 +38,22 @@ function upCommand(program: Command, { surroundings, onDone }: CommandContext): 
     .option(
       "--relief <count>",
       "number of sidecars that keep shared sessions: 1, or 3 to 9",
-      readReliefCount,
+      parseReliefCount,
       1,
     )
     .action(async (folder: string, flags: UpFlags) => {
-      onDone(await runUp(folder, flags, surroundings));
+      onDone(await runUp(folder, flags, host));
     });
 }
 
-function contractCommand(program: Command, { surroundings, onDone }: CommandContext): void {
+function contractCommand(program: Command, { host, onDone }: CommandContext): void {
   program
     .command("contract")
     .description("Print the ConfigMaps that replace the .proto files in a cluster.")
     .argument("<folder>", folderHelp)
     .action(async (folder: string) => {
-      const code = await answering(async () => {
-        const loaded = await loadManifests(folder, surroundings.environment);
+      const code = await reportingErrors(async () => {
+        const loaded = await loadManifests(folder, host.environment);
         for (const warning of loaded.contractWarnings) {
           process.stderr.write(`spillway: warning: ${printable(warning)}\n`);
         }

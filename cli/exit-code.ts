@@ -21,7 +21,7 @@ Exit codes:
      answer, or you have no permission.`;
 
 /** A refusal is printed as its message. A bug is printed with its stack. */
-export function failureText(error: unknown): string {
+export function formatFailure(error: unknown): string {
   if (isRefusal(error)) return error.message;
   return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }
@@ -38,11 +38,11 @@ export function isRefusal(error: unknown): error is Error {
 }
 
 /** Runs a command and prints what it throws. A refusal results in exit code 2, and a bug in 1. */
-export async function answering(act: () => Promise<ExitCode>): Promise<ExitCode> {
+export async function reportingErrors(act: () => Promise<ExitCode>): Promise<ExitCode> {
   try {
     return await act();
   } catch (error) {
-    process.stderr.write(`spillway: ${printable(failureText(error))}\n`);
+    process.stderr.write(`spillway: ${printable(formatFailure(error))}\n`);
     return isRefusal(error) ? exitCode.refused : exitCode.bad;
   }
 }

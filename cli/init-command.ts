@@ -5,22 +5,22 @@ import { dirname, join, relative, resolve } from "node:path";
 import type { Command } from "commander";
 import { errorMessage } from "../runtime/error-message.ts";
 import type { CommandContext } from "./command-context.ts";
-import { answering, exitCode } from "./exit-code.ts";
+import { reportingErrors, exitCode } from "./exit-code.ts";
 import { InputError } from "./input-error.ts";
 
-export function initCommand(program: Command, { surroundings, onDone }: CommandContext): void {
+export function initCommand(program: Command, { host, onDone }: CommandContext): void {
   program
     .command("init")
     .description("Create a folder with a first Demand, a producer and two workers.")
     .argument("<folder>", "the new folder. It may exist if it is empty")
     .action(async (folder: string) => {
-      const code = await answering(async () => {
-        const { ownCommand } = surroundings;
-        const ownFolder = dirname(findPackageJSON(import.meta.url) ?? "");
-        writeFirstDemand(folder, { ownFolder, ownCommand });
-        const tutorial = relative(process.cwd(), join(ownFolder, "docs/tutorial.md"));
+      const code = await reportingErrors(async () => {
+        const { ownCommand } = host;
+        const packageFolder = dirname(findPackageJSON(import.meta.url) ?? "");
+        writeFirstDemand(folder, { packageFolder, ownCommand });
+        const tutorial = relative(process.cwd(), join(packageFolder, "docs/tutorial.md"));
         // Without "./", pip could take a path for the name of a package.
-        const client = `./${relative(process.cwd(), join(ownFolder, "clients/python"))}`;
+        const client = `./${relative(process.cwd(), join(packageFolder, "clients/python"))}`;
         process.stdout.write(nextSteps(folder, { ownCommand, tutorial, client }));
         return exitCode.done;
       });
@@ -42,7 +42,7 @@ function isInside(outer: string, folder: string): boolean {
 /** @throws {InputError} when the folder is not empty, or cannot be written. */
 function writeFirstDemand(
   folder: string,
-  { ownFolder, ownCommand }: { readonly ownFolder: string; readonly ownCommand: string },
+  { packageFolder, ownCommand }: { readonly packageFolder: string; readonly ownCommand: string },
 ): void {
   try {
     mkdirSync(folder, { recursive: true });
@@ -52,8 +52,8 @@ function writeFirstDemand(
       const remedy = `Write another name, for example: ${ownCommand} init first-demand`;
       throw new InputError("REFUSED", [`${folder} is not empty: it has ${name}. ${remedy}`]);
     }
-    cpSync(join(ownFolder, "examples/welcome-mails"), folder, { recursive: true });
-    if (!isInside(ownFolder, folder)) writeFileSync(join(folder, "package.json"), packageFile);
+    cpSync(join(packageFolder, "examples/welcome-mails"), folder, { recursive: true });
+    if (!isInside(packageFolder, folder)) writeFileSync(join(folder, "package.json"), packageFile);
   } catch (error) {
     if (error instanceof InputError) throw error;
     const problem = `${folder} cannot be written: ${errorMessage(error)}. Write the name of another folder.`;

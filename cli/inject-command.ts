@@ -1,11 +1,11 @@
 /** `spillway inject`: adds sidecars to manifests, for clusters that do not inject them. */
 import type { Command } from "commander";
-import { at, textsAt } from "../operator/injection/index.ts";
+import { at, stringsAt } from "../operator/injection/index.ts";
 import { readInjectionSettings } from "./cluster/index.ts";
 import { ownObjects } from "../operator/manifests/index.ts";
 import type { CommandContext } from "./command-context.ts";
-import { answering, exitCode } from "./exit-code.ts";
-import { injectedText } from "./injected-text.ts";
+import { reportingErrors, exitCode } from "./exit-code.ts";
+import { injectManifests } from "./inject-manifests.ts";
 import { InputError } from "./input-error.ts";
 import { inputName, readInput } from "./input-text.ts";
 import {
@@ -33,11 +33,11 @@ export function injectCommand(program: Command, { onDone }: CommandContext): voi
     );
   addOperatorNamespaceOption(command);
   addKubeconfigOptions(command).action(async (flags: InjectFlags) => {
-    const code = await answering(async () => {
+    const code = await reportingErrors(async () => {
       const text = await readInput(flags.filename);
       const settings = await settingsOf(flags);
       const name = inputName(flags.filename);
-      const { text: printed, podCount, documentCount } = injectedText(name, text, settings);
+      const { text: printed, podCount, documentCount } = injectManifests(name, text, settings);
       process.stdout.write(printed);
       if (podCount === 0) {
         const documents = documentCount === 1 ? "1 document" : `${documentCount} documents`;
@@ -59,7 +59,7 @@ async function settingsOf(flags: InjectFlags): Promise<Readonly<Record<string, s
     (it) =>
       at(it, ["kind"]) === "ConfigMap" && at(it, ["metadata", "name"]) === ownObjects.injection,
   );
-  if (found !== undefined) return Object.fromEntries(textsAt(found, ["data"]));
+  if (found !== undefined) return Object.fromEntries(stringsAt(found, ["data"]));
   const remedy = `Print it with: kubectl get configmap ${ownObjects.injection} -n ${operatorNamespace} -o yaml`;
   const problem = `${inputName(file)} has no ConfigMap ${ownObjects.injection}. ${remedy}`;
   throw new InputError("INPUT_INVALID", [problem]);

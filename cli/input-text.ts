@@ -24,8 +24,8 @@ export async function readInput(file: string): Promise<string> {
       chunks.push(chunk);
     }
   } catch (cause) {
-    const said = errorMessage(cause);
-    const problem = `${inputName(file)} cannot be read: ${said}. Write the name of a file, or - for standard input.`;
+    const reason = errorMessage(cause);
+    const problem = `${inputName(file)} cannot be read: ${reason}. Write the name of a file, or - for standard input.`;
     throw new InputError("INPUT_UNREADABLE", [problem], { cause });
   }
   if (sizeBytes <= maxBytes) return Buffer.concat(chunks).toString("utf8");

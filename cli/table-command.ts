@@ -7,7 +7,7 @@ import {
   type TableReport,
 } from "../sidecar/sessions/shm/index.ts";
 import type { CommandContext } from "./command-context.ts";
-import { answering, exitCode } from "./exit-code.ts";
+import { reportingErrors, exitCode } from "./exit-code.ts";
 
 export function tableCommand(program: Command, { onDone }: CommandContext): void {
   program
@@ -17,8 +17,8 @@ export function tableCommand(program: Command, { onDone }: CommandContext): void
     .option("--json", "print the numbers as one JSON object")
     .option("--remove", "delete the table with all its sessions, even if it is in use")
     .action(async (file: string, flags: TableFlags) => {
-      const code = await answering(async () => {
-        process.stdout.write(`${await answerOf(file, flags)}\n`);
+      const code = await reportingErrors(async () => {
+        process.stdout.write(`${await runTableCommand(file, flags)}\n`);
         return exitCode.done;
       });
       onDone(code);
@@ -30,13 +30,13 @@ interface TableFlags {
   readonly remove?: true;
 }
 
-async function answerOf(file: string, { json, remove }: TableFlags): Promise<string> {
+async function runTableCommand(file: string, { json, remove }: TableFlags): Promise<string> {
   const found = remove === true ? await removeTable(file) : reportTable(file, Date.now());
   if (json === true) return JSON.stringify(found, undefined, 2);
-  return "attachedCount" in found ? removedText(file, found) : tableText(found);
+  return "attachedCount" in found ? formatRemoved(file, found) : formatTableReport(found);
 }
 
-function removedText(file: string, { fileBytes, attachedCount }: RemovedTable): string {
+function formatRemoved(file: string, { fileBytes, attachedCount }: RemovedTable): string {
   const size = `${(fileBytes / 1_048_576).toFixed(1)} MiB`;
   if (attachedCount === 0) return `removed ${file}, ${size}. No process had it open.`;
   return (
@@ -45,12 +45,12 @@ function removedText(file: string, { fileBytes, attachedCount }: RemovedTable): 
   );
 }
 
-export function tableText(report: TableReport): string {
+export function formatTableReport(report: TableReport): string {
   const { geometry, counts, byAge } = report;
   const percent = ((100 * report.entries) / report.capacity).toFixed(1);
   const mebibytes = (report.fileBytes / 1_048_576).toFixed(1);
-  const asked = counts.hit + counts.miss;
-  const hits = asked === 0 ? "" : ` (${((100 * counts.hit) / asked).toFixed(1)} % hits)`;
+  const reads = counts.hit + counts.miss;
+  const hits = reads === 0 ? "" : ` (${((100 * counts.hit) / reads).toFixed(1)} % hits)`;
   return [
     `entries    ${report.entries} of ${report.capacity} (${percent} %), ` +
       `each up to ${geometry.slotBytes} bytes; ${mebibytes} MiB, generation ${report.generation}`,

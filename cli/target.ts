@@ -1,14 +1,14 @@
 import type { Command } from "commander";
 import { ClusterNamespace } from "./cluster/index.ts";
-import type { Place } from "./inspect/index.ts";
-import { placesOf } from "./up/index.ts";
+import type { SidecarEndpoint } from "./inspect/index.ts";
+import { folderEndpoints } from "./up/index.ts";
 import {
   addKubeconfigOptions,
   type ClusterFlags,
   kubeconfigOf,
   parseNamespace,
 } from "./cluster-flags.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { HostEnvironment } from "./host-environment.ts";
 
 /** What a command operates on: a local folder, or a namespace of a cluster. */
 export type Target =
@@ -39,34 +39,34 @@ export function addTargetOptions(command: Command): Command {
  */
 export function takeTarget(
   command: Command,
-  words: readonly string[],
+  args: readonly string[],
   rest: readonly string[],
-): { readonly target: Target; readonly words: readonly string[] } {
+): { readonly target: Target; readonly args: readonly string[] } {
   const { namespace, ...flags } = command.opts<ClusterFlags>();
   const expected = [...(namespace === undefined ? ["FOLDER (or -n NAMESPACE)"] : []), ...rest];
-  if (words.length !== expected.length) {
-    const given = `${String(words.length)} ${words.length === 1 ? "argument" : "arguments"}`;
+  if (args.length !== expected.length) {
+    const given = `${String(args.length)} ${args.length === 1 ? "argument" : "arguments"}`;
     command.error(`error: ${given} given, expected ${expected.join(" ") || "none"}`);
   }
   if (namespace !== undefined) {
-    return { target: { kind: "cluster", namespace, kubeconfig: kubeconfigOf(flags) }, words };
+    return { target: { kind: "cluster", namespace, kubeconfig: kubeconfigOf(flags) }, args };
   }
-  const [folder = "", ...others] = words;
-  return { target: { kind: "folder", folder }, words: others };
+  const [folder = "", ...others] = args;
+  return { target: { kind: "folder", folder }, args: others };
 }
 
 /**
  * Calls `act` with the sidecars of a target.
  * @param demand In a cluster, selects the sidecars that should have its queue. By default, all.
  */
-export async function withPlaces<T>(
+export async function withEndpoints<T>(
   { target, demand }: { readonly target: Target; readonly demand?: string },
-  surroundings: Surroundings,
-  act: (places: readonly Place[]) => Promise<T>,
+  host: HostEnvironment,
+  act: (endpoints: readonly SidecarEndpoint[]) => Promise<T>,
 ): Promise<T> {
-  if (target.kind === "folder") return act(placesOf(target.folder, surroundings));
+  if (target.kind === "folder") return act(folderEndpoints(target.folder, host));
   return withNamespace(target, async (namespace) =>
-    act(await (demand === undefined ? namespace.places() : namespace.placesOfDemand(demand))),
+    act(await (demand === undefined ? namespace.endpoints() : namespace.endpointsOfDemand(demand))),
   );
 }
 

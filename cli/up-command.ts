@@ -8,8 +8,8 @@ import {
   startFolder,
   type UpOptions,
 } from "./up/index.ts";
-import { type ExitCode, exitCode, failureText, isRefusal } from "./exit-code.ts";
-import type { Surroundings } from "./surroundings.ts";
+import { type ExitCode, exitCode, formatFailure, isRefusal } from "./exit-code.ts";
+import type { HostEnvironment } from "./host-environment.ts";
 
 export interface UpFlags {
   readonly json?: true;
@@ -20,7 +20,7 @@ export interface UpFlags {
 const reliefCounts = ["1", "3", "4", "5", "6", "7", "8", "9"];
 
 /** @throws {InvalidArgumentError} If the number of relief nodes is not allowed. */
-export function readReliefCount(text: string): number {
+export function parseReliefCount(text: string): number {
   if (reliefCounts.includes(text)) return Number(text);
   throw new InvalidArgumentError(`It is ${JSON.stringify(text)}. Write 1, or 3 to 9.`);
 }
@@ -38,32 +38,32 @@ const sameSignalMs = 1_000;
 export async function runUp(
   folder: string,
   flags: UpFlags,
-  surroundings: Surroundings,
+  host: HostEnvironment,
   overrides: Pick<UpOptions, "sidecarCommand"> = {},
 ): Promise<ExitCode> {
   const output = createOutput({
     form: flags.json === true ? "json" : "text",
-    colour: surroundings.colour,
+    colour: host.colour,
     write: (text) => process.stdout.write(text),
     nowEpochMs: Date.now,
   });
   const starting = new AbortController();
   let running: RunningFolder | undefined;
-  const asked = stopRequest(() => running?.kill());
-  void asked.then(() => starting.abort());
+  const stopRequested = stopRequest(() => running?.kill());
+  void stopRequested.then(() => starting.abort());
   try {
     running = await startFolder({
       folder,
       output,
-      environment: surroundings.environment,
-      stateRoots: surroundings.stateRoots,
-      ownCommand: surroundings.ownCommand,
+      environment: host.environment,
+      stateRoots: host.stateRoots,
+      ownCommand: host.ownCommand,
       reliefs: flags.relief,
       signal: starting.signal,
       nowEpochMs: Date.now,
       ...overrides,
     });
-    const reason = await asked;
+    const reason = await stopRequested;
     output.event(
       "info",
       `${reason}: stopping. Running work has ${drainGraceMs / 1_000} s to finish. Press Ctrl-C again to stop now.`,
@@ -73,7 +73,7 @@ export async function runUp(
     return exitCode.done;
   } catch (error) {
     if (error instanceof LocalError && error.code === "STOPPED") return exitCode.done;
-    process.stderr.write(`spillway: ${failureText(error)}\n`);
+    process.stderr.write(`spillway: ${formatFailure(error)}\n`);
     return isRefusal(error) ? exitCode.refused : exitCode.bad;
   }
 }
@@ -85,16 +85,16 @@ export async function runUp(
 async function stopRequest(again: () => void): Promise<string> {
   return new Promise((resolve) => {
     let firstAtMs: number | undefined;
-    const ask = (reason: string): void => {
+    const requestStop = (reason: string): void => {
       const nowMs = performance.now();
       if (firstAtMs === undefined) resolve(reason);
       else if (nowMs - firstAtMs > sameSignalMs) again();
       firstAtMs ??= nowMs;
     };
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-      process.on(signal, () => ask(signal));
+      process.on(signal, () => requestStop(signal));
     }
     // The reader of our output has gone, so nobody would see what keeps running.
-    process.stdout.on("error", () => ask("end of the output"));
+    process.stdout.on("error", () => requestStop("end of the output"));
   });
 }

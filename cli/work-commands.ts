@@ -8,17 +8,29 @@ import {
   listSessions,
   maxRedrive,
   redriveItems,
-  refuseBadJson,
+  assertValidJson,
   sendItem,
   type StatusSections,
-  statusText,
+  formatStatus,
 } from "./inspect/index.ts";
 import { folderSections, notRunning, statusOf } from "./up/index.ts";
 import type { CommandContext } from "./command-context.ts";
-import { answering, type ExitCode, exitCode, parseCount, parseWaitSeconds } from "./exit-code.ts";
+import {
+  reportingErrors,
+  type ExitCode,
+  exitCode,
+  parseCount,
+  parseWaitSeconds,
+} from "./exit-code.ts";
 import { printable } from "./printable.ts";
-import type { Surroundings } from "./surroundings.ts";
-import { addTargetOptions, takeTarget, type Target, withNamespace, withPlaces } from "./target.ts";
+import type { HostEnvironment } from "./host-environment.ts";
+import {
+  addTargetOptions,
+  takeTarget,
+  type Target,
+  withNamespace,
+  withEndpoints,
+} from "./target.ts";
 
 /** The default of `send --wait`. */
 const defaultWaitSeconds = 30;
@@ -53,45 +65,48 @@ export function workCommands(program: Command, context: CommandContext): void {
   sessionsCommand(program, context);
 }
 
-function statusCommand(program: Command, { surroundings, onDone }: CommandContext): void {
+function statusCommand(program: Command, { host, onDone }: CommandContext): void {
   const command = program
     .command("status")
     .description("Show what runs: programs or pods, Demands, Capabilities, SessionTiers, problems.")
     .usage("[--json] FOLDER | -n NAMESPACE")
     .argument("[folder...]")
     .option("--json", "print the state as one JSON object");
-  addTargetOptions(command).action(async (words: string[], flags: JsonFlag) => {
-    const { target } = takeTarget(command, words, []);
-    const code = await answering(async () => {
-      const seen = await lookAt(target, surroundings);
-      if (seen === undefined) return exitCode.refused;
-      print(flags.json === true ? seen.json : statusText(seen.sections));
-      return seen.sections.problems.length === 0 ? exitCode.done : exitCode.bad;
+  addTargetOptions(command).action(async (args: string[], flags: JsonFlag) => {
+    const { target } = takeTarget(command, args, []);
+    const code = await reportingErrors(async () => {
+      const output = await fetchStatus(target, host);
+      if (output === undefined) return exitCode.refused;
+      print(flags.json === true ? output.json : formatStatus(output.sections));
+      return output.sections.problems.length === 0 ? exitCode.done : exitCode.bad;
     });
     onDone(code);
   });
 }
 
-interface Seen {
+interface StatusOutput {
   readonly json: string;
   readonly sections: StatusSections;
 }
 
 /** Prints a message and returns undefined if the folder is not running. */
-async function lookAt(target: Target, surroundings: Surroundings): Promise<Seen | undefined> {
+async function fetchStatus(
+  target: Target,
+  host: HostEnvironment,
+): Promise<StatusOutput | undefined> {
   if (target.kind === "cluster") {
     const status = await withNamespace(target, (namespace) => namespace.status(Date.now()));
-    return { json: jsonText(status), sections: clusterSections(status) };
+    return { json: formatJson(status), sections: clusterSections(status) };
   }
   const { folder } = target;
-  const status = await statusOf(folder, surroundings.stateRoots);
-  if (status !== undefined) return { json: jsonText(status), sections: folderSections(status) };
-  const { text, remedy } = notRunning(folder, surroundings.ownCommand);
+  const status = await statusOf(folder, host.stateRoots);
+  if (status !== undefined) return { json: formatJson(status), sections: folderSections(status) };
+  const { text, remedy } = notRunning(folder, host.ownCommand);
   process.stderr.write(`spillway: ${text}. ${remedy}\n`);
   return undefined;
 }
 
-function sendCommand(program: Command, { surroundings, onDone }: CommandContext): void {
+function sendCommand(program: Command, { host, onDone }: CommandContext): void {
   const command = program
     .command("send")
     .description("Add an item to the queue of a Demand.")
@@ -103,21 +118,21 @@ function sendCommand(program: Command, { surroundings, onDone }: CommandContext)
       parseWaitSeconds,
     );
   addTargetOptions(command).action(async (given: string[], flags: SendFlags) => {
-    const { target, words } = takeTarget(command, given, ["DEMAND", "JSON"]);
-    const [demand = "", json = ""] = words;
+    const { target, args } = takeTarget(command, given, ["DEMAND", "JSON"]);
+    const [demand = "", json = ""] = args;
     const waitSeconds = flags.wait === true ? defaultWaitSeconds : flags.wait;
-    const code = await answering(async () => {
-      refuseBadJson(json);
-      return withPlaces({ target, demand }, surroundings, async (places) => {
-        const { body, good } = await sendItem(places, { demand, json, waitSeconds });
-        return told(jsonText(body), good);
+    const code = await reportingErrors(async () => {
+      assertValidJson(json);
+      return withEndpoints({ target, demand }, host, async (endpoints) => {
+        const { body, good } = await sendItem(endpoints, { demand, json, waitSeconds });
+        return printResult(formatJson(body), good);
       });
     });
     onDone(code);
   });
 }
 
-function explainCommand(program: Command, { surroundings, onDone }: CommandContext): void {
+function explainCommand(program: Command, { host, onDone }: CommandContext): void {
   const command = program
     .command("explain")
     .description("Say why an item is not moving, or whether a session exists.")
@@ -130,22 +145,22 @@ function explainCommand(program: Command, { surroundings, onDone }: CommandConte
     .option("--json", "print the sidecar's answer as one JSON object");
   addTargetOptions(command).action(async (given: string[], flags: ExplainFlags) => {
     const { session: tier } = flags;
-    const { target, words } = takeTarget(command, given, [tier === undefined ? "TICKET" : "ID"]);
-    const [word = ""] = words;
-    const code = await answering(() =>
-      withPlaces({ target }, surroundings, async (places) => {
+    const { target, args } = takeTarget(command, given, [tier === undefined ? "TICKET" : "ID"]);
+    const [argument = ""] = args;
+    const code = await reportingErrors(() =>
+      withEndpoints({ target }, host, async (endpoints) => {
         const { body, text, good } =
           tier === undefined
-            ? await explainItem(places, word)
-            : await explainSession(places, { tier, id: word });
-        return told(flags.json === true ? jsonText(body) : text, good);
+            ? await explainItem(endpoints, argument)
+            : await explainSession(endpoints, { tier, id: argument });
+        return printResult(flags.json === true ? formatJson(body) : text, good);
       }),
     );
     onDone(code);
   });
 }
 
-function redriveCommand(program: Command, { surroundings, onDone }: CommandContext): void {
+function redriveCommand(program: Command, { host, onDone }: CommandContext): void {
   const command = program
     .command("redrive")
     .description("Try dead items of a Demand again, the oldest first.")
@@ -161,20 +176,23 @@ function redriveCommand(program: Command, { surroundings, onDone }: CommandConte
     )
     .option("--json", "print the counts as one JSON object");
   addTargetOptions(command).action(async (given: string[], flags: RedriveFlags) => {
-    const { target, words } = takeTarget(command, given, ["DEMAND"]);
-    const [demand = ""] = words;
+    const { target, args } = takeTarget(command, given, ["DEMAND"]);
+    const [demand = ""] = args;
     const { code, olderThan, limit } = flags;
-    const ended = await answering(() =>
-      withPlaces({ target, demand }, surroundings, async (places) => {
-        const answer = await redriveItems(places, { demand, code, olderThan, limit });
-        return told(flags.json === true ? jsonText(answer.body) : answer.text, answer.good);
+    const exitStatus = await reportingErrors(() =>
+      withEndpoints({ target, demand }, host, async (endpoints) => {
+        const result = await redriveItems(endpoints, { demand, code, olderThan, limit });
+        return printResult(
+          flags.json === true ? formatJson(result.body) : result.text,
+          result.good,
+        );
       }),
     );
-    onDone(ended);
+    onDone(exitStatus);
   });
 }
 
-function sessionsCommand(program: Command, { surroundings, onDone }: CommandContext): void {
+function sessionsCommand(program: Command, { host, onDone }: CommandContext): void {
   const command = program
     .command("sessions")
     .description("List the sessions with a tag, such as those of one user, or end them.")
@@ -183,22 +201,22 @@ function sessionsCommand(program: Command, { surroundings, onDone }: CommandCont
     .option("--end <handle>", "end the session with this handle from the list, or `all`")
     .option("--json", "print the sessions as one JSON object");
   addTargetOptions(command).action(async (given: string[], flags: SessionsFlags) => {
-    const { target, words } = takeTarget(command, given, ["TIER", "TAG"]);
-    const [tier = "", tag = ""] = words;
-    const code = await answering(() =>
-      withPlaces({ target }, surroundings, async (places) => {
+    const { target, args } = takeTarget(command, given, ["TIER", "TAG"]);
+    const [tier = "", tag = ""] = args;
+    const code = await reportingErrors(() =>
+      withEndpoints({ target }, host, async (endpoints) => {
         const { body, text, good } =
           flags.end === undefined
-            ? await listSessions(places, { tier, tag, nowMs: Date.now() })
-            : await endSessions(places, { tier, tag, which: flags.end });
-        return told(flags.json === true ? jsonText(body) : text, good);
+            ? await listSessions(endpoints, { tier, tag, nowMs: Date.now() })
+            : await endSessions(endpoints, { tier, tag, which: flags.end });
+        return printResult(flags.json === true ? formatJson(body) : text, good);
       }),
     );
     onDone(code);
   });
 }
 
-function told(text: string, good: boolean): ExitCode {
+function printResult(text: string, good: boolean): ExitCode {
   print(text);
   return good ? exitCode.done : exitCode.bad;
 }
@@ -207,6 +225,6 @@ function print(text: string): void {
   process.stdout.write(printable(text));
 }
 
-function jsonText(value: unknown): string {
+function formatJson(value: unknown): string {
   return `${JSON.stringify(value, undefined, 2)}\n`;
 }

@@ -59,8 +59,8 @@ export function readYaml(name: string, text: string): YamlText {
     try {
       return jsonOf(document.toJS({ maxAliasCount }));
     } catch (error) {
-      const said = errorMessage(error);
-      return refuse(`cannot be read, document ${String(index + 1)}: ${said}`);
+      const reason = errorMessage(error);
+      return refuse(`cannot be read, document ${String(index + 1)}: ${reason}`);
     }
   });
   const written: Document[] = [...parseAllDocuments(text, asWritten)];

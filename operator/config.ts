@@ -2,7 +2,7 @@
 import { hostname } from "node:os";
 import { isIP, isIPv6 } from "node:net";
 import { parseArgs } from "node:util";
-import { type InjectionWay, injectionWays, ownObjects } from "./manifests/index.ts";
+import { type InjectionMode, injectionModes, ownObjects } from "./manifests/index.ts";
 import { namespaceQuotaPercent } from "../resources/index.ts";
 import { type LogLevel, parseDuration } from "../runtime/index.ts";
 import { errorMessage } from "../runtime/error-message.ts";
@@ -21,7 +21,7 @@ export interface OperatorConfig {
   /** Port of `/healthz`, `/readyz` and `/metrics`. */
   readonly healthPort: number;
   /** How pods get a sidecar in this installation. */
-  readonly injection: InjectionWay;
+  readonly injection: InjectionMode;
   /** Port of the admission webhook. Used only if `injection` is `webhook`. */
   readonly webhookPort: number;
   /** At most `maxWatchNamespaces`. An empty list means all namespaces. */
@@ -171,11 +171,11 @@ function portOf(values: Values, name: "control-port" | "health-port" | "webhook-
   throw new ConfigError(`--${name} is ${told(values[name])}. Set it to a port from 1 to 65535`);
 }
 
-function injectionOf(text: string): InjectionWay {
-  const way = injectionWays.find((it) => it === text);
+function injectionOf(text: string): InjectionMode {
+  const way = injectionModes.find((it) => it === text);
   if (way !== undefined) return way;
   throw new ConfigError(
-    `--injection is ${told(text)}. Set it to one of ${injectionWays.join(", ")}`,
+    `--injection is ${told(text)}. Set it to one of ${injectionModes.join(", ")}`,
   );
 }
 

@@ -4,7 +4,7 @@ import type { ControlPlane } from "./control/index.ts";
 import type { InjectionSettingsCache } from "./controller/index.ts";
 import { ownObjects } from "./manifests/index.ts";
 import type { Surroundings } from "./kubernetes/index.ts";
-import { type AskedPod, verdictOn, WebhookServer } from "./injection/webhook/index.ts";
+import { type PodRequest, decideAdmission, WebhookServer } from "./injection/webhook/index.ts";
 
 export interface InjectionWebhookComponents {
   readonly settings: Pick<InjectionSettingsCache, "settings" | "hasSynced">;
@@ -30,7 +30,7 @@ export class InjectionWebhook {
     this.#settings = settings;
     const { clock, timers } = surroundings;
     const judging = {
-      judge: (asked: AskedPod) => verdictOn(asked, this.#settings.settings),
+      decide: (asked: PodRequest) => decideAdmission(asked, this.#settings.settings),
     };
     const name = `${ownObjects.webhookService}.${config.namespace}.svc`;
     this.#server = new WebhookServer({ ...judging, clock, timers, log, metrics }, [name]);
@@ -57,7 +57,7 @@ export class InjectionWebhook {
 
   /** Begins the shutdown. Requests are still served, but clients move to another replica. */
   leave(): void {
-    this.#left ??= this.#server.leave(lingerMs);
+    this.#left ??= this.#server.drain(lingerMs);
   }
 
   /** Closes the listener, 3 to 4 s after `drain`. */

@@ -263,7 +263,7 @@ export class Operator {
         if (!(error instanceof ApiError)) throw error;
         // Only the leader may create it, and only while the API server is available.
         this.#controlObstacle =
-          `the Secret ${namespace}/${ownObjects.authority} is missing (${error.code}). The leading ` +
+          `the Secret ${namespace}/${ownObjects.caSecret} is missing (${error.code}). The leading ` +
           "operator writes it within 2 minutes";
         if (attempt % authorityTriesPerLine === quietTries) {
           this.#logger.warn({ err: error, attempt }, this.#controlObstacle);

@@ -5,10 +5,10 @@ import { refusedWith, tooMany } from "./rule.ts";
 import { labelMap } from "./selector.ts";
 
 /** The maximum number of replicas in a folder. Each has a sidecar, which takes about 100 MB. */
-export const maxReplicasOfFolder = 64;
+export const maxReplicasPerFolder = 64;
 
 /** The environment variables that `spillway up` sets itself. */
-const ownNames = ["SPILLWAY_SOCKET", "PORT", "PATH", "HOME"];
+const reservedVariables = ["SPILLWAY_SOCKET", "PORT", "PATH", "HOME"];
 
 const env = z
   .record(
@@ -20,9 +20,9 @@ const env = z
     z.string().max(32_768),
   )
   .refine((it) => Object.keys(it).length <= 128, refusedWith(tooMany(128, "variables")))
-  .refine((it) => !ownNames.some((name) => Object.hasOwn(it, name)), {
+  .refine((it) => !reservedVariables.some((name) => Object.hasOwn(it, name)), {
     error: "has a variable that Spillway sets itself",
-    params: { bound: `none of ${ownNames.join(", ")}`, remedy: "Remove it from env." },
+    params: { bound: `none of ${reservedVariables.join(", ")}`, remedy: "Remove it from env." },
   })
   .meta({
     description:
@@ -50,7 +50,7 @@ const app = z
     replicas: z
       .int()
       .min(0)
-      .max(maxReplicasOfFolder)
+      .max(maxReplicasPerFolder)
       .default(1)
       .meta({ description: "How many copies of the program run." }),
     restart: z.enum(["always", "on-failure", "never"]).default("on-failure").meta({
@@ -77,11 +77,11 @@ export const appsFile = z
       .max(64)
       .meta({ description: "The programs. Each replica gets its own sidecar." }),
   })
-  .refine((it) => it.apps.reduce((sum, one) => sum + one.replicas, 0) <= maxReplicasOfFolder, {
+  .refine((it) => it.apps.reduce((sum, one) => sum + one.replicas, 0) <= maxReplicasPerFolder, {
     path: ["apps"],
     error: "have too many replicas in all",
     params: {
-      bound: String(maxReplicasOfFolder),
+      bound: String(maxReplicasPerFolder),
       remedy: "Lower `replicas`. Each replica needs a sidecar, which takes about 100 MB of memory.",
     },
   })

@@ -1,15 +1,15 @@
 /** The Capability: work that a program can do, and how the items are delivered to it. */
 import { z } from "zod";
 import { capabilityStatus } from "./capability-status.ts";
-import { contractField, objectNameForm } from "./contract.ts";
+import { contractField, objectNameFormat } from "./contract.ts";
 import { durationField } from "./duration.ts";
 import { notAbove } from "./order.ts";
 import { resource } from "./resource.ts";
 import { selectorField } from "./selector.ts";
-import { exampleWord, formField, type TextForm } from "./text-form.ts";
+import { exampleKeyword, formattedField, type StringFormat } from "./string-format.ts";
 
 /** A path on the application's HTTP server. */
-export const pathForm: TextForm = {
+export const pathFormat: StringFormat = {
   pattern: /^\/[!-~]*$/,
   form: "a path that begins with a slash, such as /work",
   maxLength: 1_024,
@@ -21,10 +21,10 @@ const deliver = z
       description:
         "Port on which the application listens. With `spillway up`, write the same port into apps.yaml.",
     }),
-    path: formField(pathForm, {
+    path: formattedField(pathFormat, {
       description: "Path to which each item is sent, as a POST.",
     }).default("/"),
-    readyPath: formField(pathForm, {
+    readyPath: formattedField(pathFormat, {
       description:
         "Path that answers 2xx when the application is ready for items. If absent, it is ready when it accepts a connection.",
     }).optional(),
@@ -41,13 +41,13 @@ const targetRef = z
       .default("apps/v1")
       .meta({ description: "API version of the target." }),
     kind: z.enum(["Deployment", "StatefulSet"]).meta({ description: "Kind of the target." }),
-    name: formField(objectNameForm, {
+    name: formattedField(objectNameFormat, {
       description: "Name of the target, in the same namespace.",
     }),
   })
   .meta({
     description: "The Deployment or StatefulSet to scale.",
-    [exampleWord]: "`targetRef: { kind: Deployment, name: worker }`",
+    [exampleKeyword]: "`targetRef: { kind: Deployment, name: worker }`",
     "x-kubernetes-map-type": "atomic",
   });
 
@@ -63,7 +63,7 @@ const scale = z
       .max(1_000)
       .meta({
         description: "Most replicas.",
-        [exampleWord]: "`maxReplicas: 10`, or another bound",
+        [exampleKeyword]: "`maxReplicas: 10`, or another bound",
       }),
     itemsPerReplica: z
       .int()
@@ -114,7 +114,7 @@ export const capabilitySpec = z
   })
   .meta({
     description: "What work can be done, which pods do it, and how much at once.",
-    [exampleWord]: "it, with a `contract` and a `selector`",
+    [exampleKeyword]: "it, with a `contract` and a `selector`",
   });
 
 export const capabilityResource = resource({

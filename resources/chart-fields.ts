@@ -3,24 +3,24 @@
  * rules, unlike the fields of a resource.
  */
 import { z } from "zod";
-import { quantityForm } from "./quantity.ts";
+import { quantityFormat } from "./quantity.ts";
 
-interface FieldWords<T> {
+interface FieldOptions<T> {
   /** Becomes the comment in values.yaml and the row in the chart's README. */
   readonly description: string;
   readonly default: T;
 }
 
 /** @param pattern Anchored at both ends. It decides whether the empty string is allowed. */
-export function text(pattern: RegExp, { description, default: value }: FieldWords<string>) {
+export function text(pattern: RegExp, { description, default: value }: FieldOptions<string>) {
   return z.string().max(253).regex(pattern).default(value).meta({ description });
 }
 
-export function word<const T extends string>(
-  words: readonly [T, ...T[]],
-  { description, default: value }: FieldWords<NoInfer<T>>,
+export function choice<const T extends string>(
+  choices: readonly [T, ...T[]],
+  { description, default: value }: FieldOptions<NoInfer<T>>,
 ) {
-  return z.enum<readonly [T, ...T[]]>(words).meta({ description, default: value }).optional();
+  return z.enum<readonly [T, ...T[]]>(choices).meta({ description, default: value }).optional();
 }
 
 export function flag(description: string, { default: value }: { readonly default: boolean }) {
@@ -34,7 +34,7 @@ export function port(value: number, description: string) {
 
 /** A byte quantity, in the same format as in a Demand. */
 export function bytes(value: string, description: string) {
-  return text(quantityForm.pattern, { description, default: value });
+  return text(quantityFormat.pattern, { description, default: value });
 }
 
 /** A Prometheus duration in seconds or minutes. */
@@ -62,7 +62,7 @@ export function image(name: string, description: string) {
       description: "Digest of the image, `sha256:…`. It overrides the tag.",
       default: "",
     }),
-    pullPolicy: word(["IfNotPresent", "Always", "Never"], {
+    pullPolicy: choice(["IfNotPresent", "Always", "Never"], {
       description: "When the image is pulled.",
       default: "IfNotPresent",
     }),

@@ -2,7 +2,7 @@
 import { z } from "zod";
 
 /** Labels or annotations that users add to ours. */
-export function words(description: string) {
+export function stringMap(description: string) {
   return z.record(z.string(), z.string()).default({}).meta({ description });
 }
 

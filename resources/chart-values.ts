@@ -3,10 +3,10 @@
  * the table in the README of helm/spillway from it.
  */
 import { z } from "zod";
-import { bytes, flag, group, image, interval, port, text, word } from "./chart-fields.ts";
+import { bytes, flag, group, image, interval, port, text, choice } from "./chart-fields.ts";
 import { namespaceQuotaPercent } from "./namespace-quota.ts";
-import { kubernetesList, kubernetesRecord, words } from "./chart-kubernetes-fields.ts";
-import { cpuForm } from "./quantity.ts";
+import { kubernetesList, kubernetesRecord, stringMap } from "./chart-kubernetes-fields.ts";
+import { cpuFormat } from "./quantity.ts";
 import { resourceNamePattern } from "./resource.ts";
 
 const logLevels = ["trace", "debug", "info", "warn", "error", "fatal"] as const;
@@ -14,15 +14,15 @@ const logLevels = ["trace", "debug", "info", "warn", "error", "fatal"] as const;
 const namespaceName = z.string().min(1).max(63).regex(resourceNamePattern);
 
 const scheduling = {
-  nodeSelector: words("Labels that a node must have to run these pods."),
+  nodeSelector: stringMap("Labels that a node must have to run these pods."),
   tolerations: kubernetesList("Tolerations of the pods."),
   affinity: kubernetesRecord("Affinity of the pods."),
   priorityClassName: text(/^[-a-z0-9.]*$/, {
     description: "PriorityClass of the pods. Empty means the cluster's default.",
     default: "",
   }),
-  podLabels: words("More labels of the pods. Labels of `spillway.dev/` are not allowed."),
-  podAnnotations: words("Annotations of the pods."),
+  podLabels: stringMap("More labels of the pods. Labels of `spillway.dev/` are not allowed."),
+  podAnnotations: stringMap("Annotations of the pods."),
 };
 
 const operator = group("The operator.", {
@@ -36,7 +36,7 @@ const operator = group("The operator.", {
       "Name of this cluster in certificates. It cannot be changed after the first installation.",
     default: "cluster",
   }),
-  logLevel: word(logLevels, { description: "Log level.", default: "info" }),
+  logLevel: choice(logLevels, { description: "Log level.", default: "info" }),
   resources: kubernetesRecord("Requests and limits of the container.", {
     requests: { cpu: "50m", memory: "128Mi" },
     limits: { memory: "512Mi" },
@@ -83,12 +83,12 @@ const sidecar = group(
       "512Mi",
       "Memory limit, without the shared-memory volume. Its size is added. The annotation `spillway.dev/memory-limit` of a pod sets the whole limit.",
     ),
-    cpuRequest: text(cpuForm.pattern, {
+    cpuRequest: text(cpuFormat.pattern, {
       description:
         "CPU request. The annotation `spillway.dev/cpu-request` of a pod overrides it. Relief pods have their own, in the SessionTier.",
       default: "100m",
     }),
-    logLevel: word(logLevels, {
+    logLevel: choice(logLevels, {
       description: "Log level. The annotation `spillway.dev/log-level` of a pod overrides it.",
       default: "info",
     }),
@@ -110,7 +110,7 @@ const sidecar = group(
 );
 
 const injection = group("How pods get a sidecar.", {
-  mode: word(["auto", "policy", "webhook", "none"], {
+  mode: choice(["auto", "policy", "webhook", "none"], {
     description:
       "`policy`: by a MutatingAdmissionPolicy, which needs Kubernetes 1.36 or later. `webhook`: by a webhook of the operator. `auto`: `policy` if the API server supports it, otherwise `webhook`. `none`: only by `spillway inject`.",
     default: "auto",
@@ -150,7 +150,7 @@ const monitoring = group(
       { default: true },
     ),
     interval: interval("30s", "How often metrics are read."),
-    labels: words("Labels by which your Prometheus selects monitors and rules."),
+    labels: stringMap("Labels by which your Prometheus selects monitors and rules."),
     runbookBaseUrl: text(/^([^\s"'{}]{1,200}[^\s"'{}/])?$/, {
       description:
         "URL of the folder with the runbooks, without a slash at the end. Alerts use it in `runbook_url`. Empty means that alerts have no such URL.",
@@ -164,7 +164,7 @@ const dashboard = group("A ConfigMap with a Grafana dashboard.", {
   labels: z.record(z.string(), z.string()).default({ grafana_dashboard: "1" }).meta({
     description: "Labels by which your Grafana finds it.",
   }),
-  annotations: words("Annotations of the ConfigMap, such as the folder."),
+  annotations: stringMap("Annotations of the ConfigMap, such as the folder."),
 });
 
 const discoveryAgent = group(
@@ -180,7 +180,7 @@ const discoveryAgent = group(
     ),
     port: port(17_081, "Port on each node for the sidecars, with mutual TLS."),
     adminPort: port(17_082, "Port on each node for `/healthz`, `/readyz` and `/metrics`."),
-    logLevel: word(logLevels, { description: "Log level.", default: "info" }),
+    logLevel: choice(logLevels, { description: "Log level.", default: "info" }),
     resources: kubernetesRecord("Requests and limits of the container.", {
       requests: { cpu: "10m", memory: "64Mi" },
       limits: { memory: "192Mi" },
@@ -233,7 +233,7 @@ export const chartValues = z
           "Longest time that the test may take. Half of it is for pulling images and starting the pod.",
       }),
     }),
-    commonLabels: words(
+    commonLabels: stringMap(
       "More labels for every object of the chart. Labels of `spillway.dev/` are not allowed.",
     ),
     global: z.looseObject({}).optional().meta({

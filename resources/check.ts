@@ -21,8 +21,8 @@ export interface Checkable<T> {
 }
 
 function checkable<T>(schema: z.ZodType<T>, { isNullAbsent }: { isNullAbsent: boolean }) {
-  const made: Checkable<T> = { schema, document: schemaDocument(schema), isNullAbsent };
-  return made;
+  const result: Checkable<T> = { schema, document: schemaDocument(schema), isNullAbsent };
+  return result;
 }
 
 export const schemas = {
@@ -39,9 +39,9 @@ const maxRefusals = 20;
  * @param checkable One of `schemas`.
  * @param found The output of a YAML or JSON parser.
  */
-export function check<T>(checkable: Checkable<T>, found: unknown): Checked<T> {
+export function check<T>(checkable: Checkable<T>, input: unknown): Checked<T> {
   const { schema, document, isNullAbsent } = checkable;
-  const value = isNullAbsent ? withoutNulls(found, document) : found;
+  const value = isNullAbsent ? withoutNulls(input, document) : input;
   const result = schema.safeParse(value);
   if (result.success) return { ok: true, value: result.data };
   const refusals = result.error.issues.flatMap((issue) => refusalsOf(issue, { value, document }));
@@ -59,9 +59,9 @@ export function withoutNulls(value: unknown, document: SchemaDocument | undefine
     const items: readonly unknown[] = value;
     return items.map((item) => withoutNulls(item, documentAt(document, [0])));
   }
-  const kept = Object.entries(value).flatMap(([name, field]: [string, unknown]) => {
+  const fields = Object.entries(value).flatMap(([name, field]: [string, unknown]) => {
     const part = documentAt(document, [name]);
     return field === null && part !== undefined ? [] : [[name, withoutNulls(field, part)] as const];
   });
-  return Object.fromEntries(kept);
+  return Object.fromEntries(fields);
 }

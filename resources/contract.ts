@@ -2,24 +2,24 @@
 import { z } from "zod";
 import { jsonNameForm } from "../runtime/pure/contract-names.ts";
 import { celRule, immutable, refusedWith } from "./rule.ts";
-import { dnsName, exampleWord, formField, type TextForm } from "./text-form.ts";
+import { dnsName, exampleKeyword, formattedField, type StringFormat } from "./string-format.ts";
 
 /** The full name of a protobuf message, including its package. */
-export const messageNameForm: TextForm = {
+export const messageNameFormat: StringFormat = {
   pattern: /^[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z_][A-Za-z0-9_]*)*$/,
   form: "a full message name such as images.v1.ThumbnailRequest",
   maxLength: 255,
 };
 
 /** The name of a Kubernetes object. */
-export const objectNameForm: TextForm = {
+export const objectNameFormat: StringFormat = {
   pattern: new RegExp(`^${dnsName}$`),
   form: "a name of a to z, 0 to 9, hyphens and dots, such as my-images",
   maxLength: 253,
 };
 
 /** A key in a ConfigMap. */
-export const dataKeyForm: TextForm = {
+export const dataKeyFormat: StringFormat = {
   pattern: /^[-._a-zA-Z0-9]+$/,
   form: "a key of letters, digits, dots, hyphens and underscores, such as images.binpb",
   maxLength: 253,
@@ -28,20 +28,20 @@ export const dataKeyForm: TextForm = {
 export const maxDescriptorSetBytes = 256 * 1024;
 
 /** `maxDescriptorSetBytes` in base64 characters. */
-const maxDescriptorSetText = Math.ceil(maxDescriptorSetBytes / 3) * 4;
+const maxDescriptorSetLength = Math.ceil(maxDescriptorSetBytes / 3) * 4;
 
-export const base64Form: TextForm = {
+export const base64Format: StringFormat = {
   pattern: /^[A-Za-z0-9+/]{2,}={0,2}$/,
   form: "bytes in base64",
-  maxLength: maxDescriptorSetText,
+  maxLength: maxDescriptorSetLength,
 };
 
 const configMapRef = z
   .strictObject({
-    name: formField(objectNameForm, {
+    name: formattedField(objectNameFormat, {
       description: "Name of the ConfigMap, in the same namespace.",
     }),
-    key: formField(dataKeyForm, {
+    key: formattedField(dataKeyFormat, {
       description: "Key in the ConfigMap under which the descriptor set is, in binaryData or data.",
     }),
   })
@@ -68,7 +68,7 @@ const oneSource = {
 const schemaSource = z
   .strictObject({
     configMapRef: configMapRef.optional(),
-    descriptorSet: formField(base64Form, {
+    descriptorSet: formattedField(base64Format, {
       description:
         "The compiled .proto files (a FileDescriptorSet) in base64, at most 256 KiB when decoded.",
     }).optional(),
@@ -79,7 +79,7 @@ const schemaSource = z
   )
   .meta({
     description: "Where the messages are defined. Write one of the two fields.",
-    [exampleWord]: examples.schema,
+    [exampleKeyword]: examples.schema,
     "x-kubernetes-validations": [
       celRule(
         "[has(self.configMapRef), has(self.descriptorSet)].filter(x, x).size() == 1",
@@ -129,16 +129,16 @@ const immutableJson = {
 export const contractField = z
   .strictObject({
     // Queued items and open connections depend on these names.
-    json: formField(jsonNameForm, {
+    json: formattedField(jsonNameForm, {
       description:
         "Name of a JSON contract, in place of the other fields. Requests and results are any JSON values. A Demand and a Capability match if they have the same name here. It cannot be changed later.",
     }).optional(),
-    request: formField(messageNameForm, {
+    request: formattedField(messageNameFormat, {
       description: "Full name of the request message. It cannot be changed later.",
       rules: [immutable],
       example: examples.request,
     }).optional(),
-    response: formField(messageNameForm, {
+    response: formattedField(messageNameFormat, {
       description: "Full name of the response message. It cannot be changed later.",
       rules: [immutable],
       example: examples.response,
@@ -163,7 +163,7 @@ export const contractField = z
   .meta({
     description:
       "What requests and results are. Write either `json`, or `request`, `response` and `schema` for protobuf messages.",
-    [exampleWord]: "`contract: { json: welcome-mail }`, with your own name",
+    [exampleKeyword]: "`contract: { json: welcome-mail }`, with your own name",
     "x-kubernetes-validations": [
       celRule(`has(self.json) != (${hasProtobufField})`, oneKind),
       ...requiredRules,

@@ -8,8 +8,8 @@ import { schemas } from "./check.ts";
 import { type PrintedColumn, printedColumns } from "./printed-columns.ts";
 import { apiGroup } from "./resource.ts";
 import type { SchemaDocument } from "./schema-document.ts";
-import { orderWord } from "./order.ts";
-import { exampleWord, formWord, rangeWord } from "./text-form.ts";
+import { orderKeyword } from "./order.ts";
+import { exampleKeyword, formatKeyword, rangeKeyword } from "./string-format.ts";
 
 interface KindNames {
   readonly plural: string;
@@ -127,8 +127,8 @@ export function customResourceDefinition(kind: DefinedKind): CustomResourceDefin
 }
 
 /** Descriptions of the standard fields, for `kubectl explain`. */
-const versionText = "API version of the object.";
-const kindText = "Kind of the object.";
+const apiVersionDescription = "API version of the object.";
+const kindDescription = "Kind of the object.";
 
 /** The schema of a whole resource. A CRD may restrict only `name` in the metadata. */
 export function resourceSchema(kind: DefinedKind): SchemaDocument {
@@ -139,8 +139,8 @@ export function resourceSchema(kind: DefinedKind): SchemaDocument {
     description: kinds[kind].description,
     required: ["spec"],
     properties: {
-      apiVersion: { type: "string", description: versionText },
-      kind: { type: "string", description: kindText },
+      apiVersion: { type: "string", description: apiVersionDescription },
+      kind: { type: "string", description: kindDescription },
       metadata: { type: "object", properties: { name: structural(name ?? {}) } },
       spec: structural(spec ?? {}),
       status: structural(status ?? {}),
@@ -155,12 +155,12 @@ function properties(part: SchemaDocument | undefined): Readonly<Record<string, S
   );
 }
 
-const largestInt32 = 2 ** 31 - 1;
+const maxInt32 = 2 ** 31 - 1;
 
 /** Keywords that `structural` converts separately or drops. */
-const leftOut: ReadonlySet<string> = new Set([
+const omittedKeywords: ReadonlySet<string> = new Set([
   ...["properties", "items", "additionalProperties", "default"],
-  ...[formWord, rangeWord, exampleWord, orderWord],
+  ...[formatKeyword, rangeKeyword, exampleKeyword, orderKeyword],
 ]);
 
 /**
@@ -170,9 +170,9 @@ const leftOut: ReadonlySet<string> = new Set([
  */
 function structural(part: SchemaDocument): SchemaDocument {
   const { items, additionalProperties } = part;
-  const kept = Object.entries(part).filter(([word]) => {
-    if (word === "pattern") return !Object.hasOwn(part, formWord);
-    return !leftOut.has(word);
+  const kept = Object.entries(part).filter(([keyword]) => {
+    if (keyword === "pattern") return !Object.hasOwn(part, formatKeyword);
+    return !omittedKeywords.has(keyword);
   });
   const fields = Object.entries(properties(part)).map(([name, field]): [string, SchemaDocument] => [
     name,
@@ -180,8 +180,8 @@ function structural(part: SchemaDocument): SchemaDocument {
   ]);
   return {
     ...Object.fromEntries<unknown>(kept),
-    ...(part.default === undefined ? {} : { default: wholeDefault(part) }),
-    ...(part.type === "integer" ? { format: widthOf(part) } : {}),
+    ...(part.default === undefined ? {} : { default: deepDefault(part) }),
+    ...(part.type === "integer" ? { format: integerFormat(part) } : {}),
     // The API server drops empty `properties`, and its copy is compared with this one.
     ...(fields.length === 0 ? {} : { properties: Object.fromEntries(fields) }),
     ...(isSchema(items) ? { items: structural(items) } : {}),
@@ -192,10 +192,10 @@ function structural(part: SchemaDocument): SchemaDocument {
 }
 
 /** A default with its nested defaults. The API server validates it before it fills those in. */
-function wholeDefault(part: SchemaDocument): unknown {
+function deepDefault(part: SchemaDocument): unknown {
   if (part.type !== "object") return part.default;
   const inside = Object.entries(properties(part)).flatMap(([name, field]) =>
-    field.default === undefined ? [] : [[name, wholeDefault(field)] as const],
+    field.default === undefined ? [] : [[name, deepDefault(field)] as const],
   );
   return {
     ...Object.fromEntries(inside),
@@ -209,6 +209,6 @@ function isSchema(
   return typeof part === "object" && !Array.isArray(part);
 }
 
-function widthOf({ maximum = Infinity }: SchemaDocument): "int32" | "int64" {
-  return maximum <= largestInt32 ? "int32" : "int64";
+function integerFormat({ maximum = Infinity }: SchemaDocument): "int32" | "int64" {
+  return maximum <= maxInt32 ? "int32" : "int64";
 }

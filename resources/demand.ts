@@ -8,7 +8,7 @@ import { quantityField } from "./quantity.ts";
 import { resource } from "./resource.ts";
 import { celRule } from "./rule.ts";
 import { selectorField } from "./selector.ts";
-import { exampleWord } from "./text-form.ts";
+import { exampleKeyword } from "./string-format.ts";
 
 const progress = notAbove(
   { low: "progressTimeout", high: "maxRuntime", otherwise: "10m", isOptional: true },
@@ -127,21 +127,21 @@ const retention = z
   .meta({ description: "How many outcomes are kept, and for how long." });
 
 /** One item in 1,000 s. */
-const leastRate = 0.001;
+const minRate = 0.001;
 
 const rateLimit = z
   .strictObject({
     perSecond: z
       .number()
-      .min(leastRate)
+      .min(minRate)
       .max(1_000_000)
       .meta({
         description: "Items given to providers per second, on average.",
         // For an integer value, the API server truncates the minimum too, so 0 would pass.
         "x-kubernetes-validations": [
-          celRule(`self >= ${leastRate}`, {
+          celRule(`self >= ${minRate}`, {
             problem: "is out of range",
-            remedy: `Write a number from ${leastRate} to 1000000.`,
+            remedy: `Write a number from ${minRate} to 1000000.`,
           }),
         ],
       }),
@@ -196,7 +196,7 @@ export const demandSpec = z
   .transform(providers.fill)
   .meta({
     description: "What work is asked for, which pods ask for it, and the limits of their queues.",
-    [exampleWord]: "it, with a `contract` and a `selector`",
+    [exampleKeyword]: "it, with a `contract` and a `selector`",
     ...providers.meta,
   });
 

@@ -6,10 +6,10 @@
  */
 import { parseDurationMs } from "../runtime/pure/duration-format.ts";
 import { celRule, refusedWith } from "./rule.ts";
-import { formField, matchesExpression, type TextForm } from "./text-form.ts";
+import { formattedField, matchesExpression, type StringFormat } from "./string-format.ts";
 
 /** At most four parts. `ms` comes before `m`, so that 5ms is not read as five minutes. */
-export const durationForm: TextForm = {
+export const durationFormat: StringFormat = {
   pattern: /^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$/,
   form: "a duration such as 250ms, 5s or 1h30m",
   maxLength: 32,
@@ -17,7 +17,7 @@ export const durationForm: TextForm = {
 
 /** Parses a duration into whole milliseconds. Returns NaN if it is malformed. */
 export function durationMs(text: string): number {
-  return durationForm.pattern.test(text) ? parseDurationMs(text) : Number.NaN;
+  return durationFormat.pattern.test(text) ? parseDurationMs(text) : Number.NaN;
 }
 
 /** The range of a duration field, as duration strings. */
@@ -29,18 +29,18 @@ export interface DurationBounds {
 /** @param description One sentence. The range is appended to it. */
 export function durationField(description: string, { min, max }: DurationBounds) {
   const bound = `${min} to ${max}`;
-  const words = {
+  const message = {
     problem: "is out of range",
     bound,
     remedy: `Write a duration from ${bound}.`,
   };
   const inRange = `duration(self) >= duration('${min}') && duration(self) <= duration('${max}')`;
-  return formField(durationForm, {
+  return formattedField(durationFormat, {
     description: `${description} From ${bound}.`,
-    rules: [celRule(`!${matchesExpression(durationForm)} || (${inRange})`, words)],
+    rules: [celRule(`!${matchesExpression(durationFormat)} || (${inRange})`, message)],
     range: [durationMs(min), durationMs(max)],
   }).refine(
     (text) => durationMs(text) >= durationMs(min) && durationMs(text) <= durationMs(max),
-    refusedWith(words),
+    refusedWith(message),
   );
 }

@@ -8,14 +8,14 @@
  * description.
  */
 export { apiGroup, apiVersion, resourceNamePattern } from "./resource.ts";
-export { maxReplicasOfFolder } from "./apps.ts";
+export { maxReplicasPerFolder } from "./apps.ts";
 export type { App, Restart } from "./apps.ts";
 export type { Capability } from "./capability.ts";
 export type { Contract, ProtobufContract } from "./contract.ts";
 export { maxDescriptorSetBytes } from "./contract.ts";
 export type { CapabilityStatus } from "./capability-status.ts";
-export { notCarriedOut } from "./carried-out.ts";
-export type { NotCarriedOut } from "./carried-out.ts";
+export { unsupportedFields } from "./unsupported-fields.ts";
+export type { UnsupportedField } from "./unsupported-fields.ts";
 export { conditionReasons, conditionTypes } from "./conditions.ts";
 export type { ConditionReason, ConditionType } from "./conditions.ts";
 export type { Demand } from "./demand.ts";
@@ -25,23 +25,29 @@ export type { Checked } from "./check.ts";
 export { customResourceDefinition, definedKinds, resourcePlurals } from "./crd.ts";
 export type { CustomResourceDefinition, DefinedKind } from "./crd.ts";
 export { durationMs } from "./duration.ts";
-export { cpuForm, millicores, quantityForm } from "./quantity.ts";
+export { cpuFormat, millicores, quantityFormat } from "./quantity.ts";
 export { reliefCpuRequest, type ReliefPodOptions, systemPriorityPrefix } from "./relief-pods.ts";
 export { namespaceQuotaPercent } from "./namespace-quota.ts";
 export { quantityBytes } from "./settings/index.ts";
 export { sidecarResource } from "./sidecar-resource.ts";
-export type { RuleWords } from "./rule.ts";
-export { fieldText, refusalText } from "./refusal.ts";
+export type { RuleMessage } from "./rule.ts";
+export { formatFieldPath, formatRefusal } from "./refusal.ts";
 export type { FieldRefusal } from "./refusal.ts";
 export type { FieldPath } from "./schema-document.ts";
-export { isLossShown, itemLossText, lossShownMs, maxLosses, sessionLossText } from "./losses.ts";
+export {
+  isLossShown,
+  formatItemLoss,
+  lossShownMs,
+  maxLosses,
+  formatSessionLoss,
+} from "./losses.ts";
 export type { ItemLoss, SessionLoss } from "./losses.ts";
 export { nearestName } from "./nearest-name.ts";
 export { selects } from "./selector.ts";
 export type { Selector } from "./selector.ts";
 export type { SessionTier } from "./session-tier.ts";
 export type { SessionTierStatus } from "./session-tier-status.ts";
-export { matchesExpression } from "./text-form.ts";
+export { matchesExpression } from "./string-format.ts";
 export { maxSum } from "./status.ts";
 export type { Condition } from "./status.ts";
 export { storedKinds } from "./stored.ts";

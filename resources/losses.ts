@@ -64,11 +64,11 @@ export function isLossShown({ time }: { readonly time: string }, nowEpochMs: num
 }
 
 /** The message about lost items, for an event and for `spillway status`. */
-export function itemLossText(demand: string, loss: Omit<ItemLoss, "start">): string {
+export function formatItemLoss(demand: string, loss: Omit<ItemLoss, "start">): string {
   const { pod, cause, items, time } = loss;
   const noun = items === 1 ? "item" : "items";
   const what = `about ${items.toLocaleString("en")} unfinished ${noun}, as last reported`;
-  const texts = {
+  const messages = {
     SidecarRestarted:
       `The Demand ${demand} lost ${what}: the sidecar of ${pod} ended at ${time}, and its queue ` +
       "was only in memory. Add the items again. With durability: Disk they outlive a crash.",
@@ -79,11 +79,11 @@ export function itemLossText(demand: string, loss: Omit<ItemLoss, "start">): str
       `The Demand ${demand} may have lost ${what}: the pod ${pod} is not ready, and has not ` +
       `responded since ${time}. The items are lost unless it comes back with its queue.`,
   };
-  return texts[cause];
+  return messages[cause];
 }
 
 /** The message about lost sessions, for an event and for `spillway status`. */
-export function sessionLossText(tier: string, { sessions, time }: SessionLoss): string {
+export function formatSessionLoss(tier: string, { sessions, time }: SessionLoss): string {
   return (
     `The SessionTier ${tier} lost its sessions, about ${sessions.toLocaleString("en")} as last ` +
     `reported: all relief pods were lost together, and came back without them at ${time}. Their ` +

@@ -13,7 +13,7 @@ export interface Order<Low extends string, High extends string, Value extends st
 }
 
 /** The schema keyword that records this constraint. */
-export const orderWord = "x-order";
+export const orderKeyword = "x-order";
 
 type Comparable = string | number | undefined;
 
@@ -47,7 +47,7 @@ export function notAbove<Low extends string, High extends string, As extends key
   as: As,
 ) {
   const { low, high, otherwise, isOptional = false } = order;
-  const words = { problem: `is above ${high}`, remedy: `Lower ${low} or raise ${high}.` };
+  const message = { problem: `is above ${high}`, remedy: `Lower ${low} or raise ${high}.` };
   const expression = (field: string): string =>
     as === "duration" ? `duration(self.${field})` : `self.${field}`;
   const rule = [
@@ -59,21 +59,25 @@ export function notAbove<Low extends string, High extends string, As extends key
   return {
     refine: (it: Fields, context: z.core.$RefinementCtx): void => {
       if (!(amountOf(it[low]) > amountOf(it[high]))) return;
-      const params = { bound: `at most ${String(it[high])}`, remedy: words.remedy, value: it[low] };
-      context.addIssue({ code: "custom", path: [low], message: words.problem, params });
+      const params = {
+        bound: `at most ${String(it[high])}`,
+        remedy: message.remedy,
+        value: it[low],
+      };
+      context.addIssue({ code: "custom", path: [low], message: message.problem, params });
     },
     /** Fills in `high`. The API server cannot default it, because the default depends on `low`. */
     fill: <T extends Partial<Record<Low | High, Amounts[As] | undefined>>>(
       it: T,
     ): T & Record<High, Amounts[As]> => {
-      const least: Amounts[As] | undefined = it[low];
-      const usual = it[high] ?? otherwise;
-      const isMore = it[high] === undefined && amountOf(least) > amountOf(usual);
-      return withField(it, high, isMore ? least : usual);
+      const lowValue: Amounts[As] | undefined = it[low];
+      const highValue = it[high] ?? otherwise;
+      const needsRaise = it[high] === undefined && amountOf(lowValue) > amountOf(highValue);
+      return withField(it, high, needsRaise ? lowValue : highValue);
     },
     meta: {
-      [orderWord]: { low, high, ...(otherwise === undefined ? {} : { otherwise }) },
-      "x-kubernetes-validations": [celRule(rule, words, low)],
+      [orderKeyword]: { low, high, ...(otherwise === undefined ? {} : { otherwise }) },
+      "x-kubernetes-validations": [celRule(rule, message, low)],
     },
   };
 }

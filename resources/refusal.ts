@@ -4,15 +4,15 @@
  */
 import type { z } from "zod";
 import { jsonNameForm } from "../runtime/pure/contract-names.ts";
-import { pathForm } from "./capability.ts";
-import { base64Form, dataKeyForm, messageNameForm, objectNameForm } from "./contract.ts";
-import { durationForm } from "./duration.ts";
+import { pathFormat } from "./capability.ts";
+import { base64Format, dataKeyFormat, messageNameFormat, objectNameFormat } from "./contract.ts";
+import { durationFormat } from "./duration.ts";
 import { nearestName } from "./nearest-name.ts";
-import { quantityForm } from "./quantity.ts";
-import { annotationKeyForm, resourceNamePattern } from "./resource.ts";
-import { labelKeyForm, labelValueForm } from "./selector.ts";
-import { hashSeedForm } from "./session-tier.ts";
-import { exampleWord, type TextForm } from "./text-form.ts";
+import { quantityFormat } from "./quantity.ts";
+import { annotationKeyFormat, resourceNamePattern } from "./resource.ts";
+import { labelKeyFormat, labelValueFormat } from "./selector.ts";
+import { hashSeedFormat } from "./session-tier.ts";
+import { exampleKeyword, type StringFormat } from "./string-format.ts";
 import { documentAt, type FieldPath, type SchemaDocument } from "./schema-document.ts";
 
 /** One validation error. */
@@ -37,7 +37,7 @@ export interface FieldRefusal {
  * Formats a refusal without its remedy: `spec.paused is not true or false (it is 3)`. The limit is
  * omitted if the remedy repeats it.
  */
-export function refusalText({ field, problem, value, bound, remedy }: FieldRefusal): string {
+export function formatRefusal({ field, problem, value, bound, remedy }: FieldRefusal): string {
   const facts = [
     ...(value === undefined ? [] : [`it is ${value}`]),
     ...(bound === undefined || remedy.includes(bound) ? [] : [`allowed: ${bound}`]),
@@ -47,7 +47,7 @@ export function refusalText({ field, problem, value, bound, remedy }: FieldRefus
 
 type Issue = z.core.$ZodIssue;
 
-export interface Refused {
+export interface RefusalContext {
   /** The value that was validated. */
   readonly value: unknown;
   /** The schema that it was validated against. */
@@ -55,26 +55,26 @@ export interface Refused {
 }
 
 /** Converts a zod issue. An issue about unknown fields yields one refusal for each. */
-export function refusalsOf(issue: Issue, refused: Refused): FieldRefusal[] {
+export function refusalsOf(issue: Issue, context: RefusalContext): FieldRefusal[] {
   const path = issue.path.map((key) => (typeof key === "number" ? key : String(key)));
   switch (issue.code) {
     case "unrecognized_keys":
-      return issue.keys.map((key) => unknownField([...path, key], refused));
+      return issue.keys.map((key) => unknownField([...path, key], context));
     case "invalid_key":
-      return issue.issues.slice(0, 1).map((inner) => badKey(path, inner, refused));
+      return issue.issues.slice(0, 1).map((inner) => badKey(path, inner, context));
     default:
-      return [badValue(path, issue, refused)];
+      return [badValue(path, issue, context)];
   }
 }
 
-function unknownField(path: FieldPath, { document }: Refused): FieldRefusal {
+function unknownField(path: FieldPath, { document }: RefusalContext): FieldRefusal {
   const known = Object.keys(documentAt(document, path.slice(0, -1))?.properties ?? {});
   const near = nearestName(String(path.at(-1)), known);
   const remedy =
     near === undefined ? "Remove it, or write one of the known fields." : `Write ${near}.`;
   return {
     path,
-    field: fieldText(path),
+    field: formatFieldPath(path),
     at: "key",
     problem: "is not a known field",
     bound: known.join(", "),
@@ -82,34 +82,34 @@ function unknownField(path: FieldPath, { document }: Refused): FieldRefusal {
   };
 }
 
-function badKey(path: FieldPath, inner: Issue, refused: Refused): FieldRefusal {
-  const base = badValue(path, inner, { ...refused, value: undefined });
+function badKey(path: FieldPath, inner: Issue, context: RefusalContext): FieldRefusal {
+  const base = badValue(path, inner, { ...context, value: undefined });
   return {
     ...base,
     at: "key",
     problem: "has an invalid name",
     remedy: "Rename it.",
-    bound: inner.code === "invalid_format" ? patternText(inner) : (base.bound ?? ""),
+    bound: inner.code === "invalid_format" ? describePattern(inner) : (base.bound ?? ""),
   };
 }
 
-function badValue(path: FieldPath, issue: Issue, refused: Refused): FieldRefusal {
-  const value = valueAt(refused.value, path);
-  const part = documentAt(refused.document, path);
+function badValue(path: FieldPath, issue: Issue, context: RefusalContext): FieldRefusal {
+  const value = valueAt(context.value, path);
+  const part = documentAt(context.document, path);
   if (value === undefined && (issue.code === "invalid_type" || issue.code === "invalid_value")) {
     return {
       path,
-      field: fieldText(path),
+      field: formatFieldPath(path),
       at: "parent",
       problem: "is missing",
       remedy: missingRemedy(part),
     };
   }
-  const { problem, bound, remedy } = wordsFor(issue, part, value);
-  const shown = path.includes("env") ? undefined : valueText(foundValue(issue, value));
+  const { problem, bound, remedy } = messageFor(issue, part, value);
+  const shown = path.includes("env") ? undefined : formatValue(foundValue(issue, value));
   return {
     path,
-    field: fieldText(path),
+    field: formatFieldPath(path),
     at: "value",
     problem,
     ...(shown === undefined ? {} : { value: shown }),
@@ -119,30 +119,34 @@ function badValue(path: FieldPath, issue: Issue, refused: Refused): FieldRefusal
 }
 
 function missingRemedy(part: SchemaDocument | undefined): string {
-  const example: unknown = part?.[exampleWord];
+  const example: unknown = part?.[exampleKeyword];
   if (typeof example === "string") return `Add ${example}.`;
-  return part?.description === undefined ? "Add it." : `Add it: ${sentence(part.description)}`;
+  return part?.description === undefined ? "Add it." : `Add it: ${asClause(part.description)}`;
 }
 
-interface Words {
+interface Message {
   readonly problem: string;
   readonly bound?: string;
   readonly remedy: string;
 }
 
-function wordsFor(issue: Issue, part: SchemaDocument | undefined, value: unknown): Words {
+function messageFor(issue: Issue, part: SchemaDocument | undefined, value: unknown): Message {
   switch (issue.code) {
     case "too_big":
     case "too_small":
-      return sizeWords(issue.origin, issue.code, part);
+      return sizeMessage(issue.origin, issue.code, part);
     case "invalid_type":
-      return typeWords(issue.expected, part, value);
+      return typeMessage(issue.expected, part, value);
     case "invalid_value": {
-      const bound = either(issue.values.map(String).join(", "));
+      const bound = joinWithOr(issue.values.map(String).join(", "));
       return { problem: "is not an allowed value", bound, remedy: `Write ${bound}.` };
     }
     case "invalid_format":
-      return { problem: "is malformed", bound: patternText(issue), remedy: formatRemedy(issue) };
+      return {
+        problem: "is malformed",
+        bound: describePattern(issue),
+        remedy: formatRemedy(issue),
+      };
     case "custom": {
       const bound = parameter(issue, "bound");
       const remedy = parameter(issue, "remedy") ?? "Correct it.";
@@ -163,24 +167,24 @@ function parameter(issue: z.core.$ZodIssueCustom, name: string): string | undefi
   return typeof value === "string" ? value : undefined;
 }
 
-function either(list: string): string {
+function joinWithOr(list: string): string {
   const at = list.lastIndexOf(", ");
   return at < 0 ? list : `${list.slice(0, at)} or ${list.slice(at + 2)}`;
 }
 
-function sizeWords(
+function sizeMessage(
   origin: string,
   code: "too_big" | "too_small",
   part: SchemaDocument | undefined,
-): Words {
+): Message {
   const big = code === "too_big";
   switch (origin) {
     case "string": {
-      const bound = `${countText(part?.minLength, part?.maxLength)} characters`;
+      const bound = `${formatCount(part?.minLength, part?.maxLength)} characters`;
       return { problem: big ? "is too long" : "is too short", bound, remedy: `Write ${bound}.` };
     }
     case "array": {
-      const bound = `${countText(part?.minItems, part?.maxItems)} entries`;
+      const bound = `${formatCount(part?.minItems, part?.maxItems)} entries`;
       const problem = big ? "has too many entries" : "has too few entries";
       return { problem, bound, remedy: `Give ${bound}.` };
     }
@@ -192,8 +196,8 @@ function sizeWords(
   }
 }
 
-function countText(least = 0, most = Infinity): string {
-  return least === 0 ? `at most ${most}` : `${least} to ${most}`;
+function formatCount(min = 0, max = Infinity): string {
+  return min === 0 ? `at most ${max}` : `${min} to ${max}`;
 }
 
 const typeNames: Readonly<Record<string, string>> = {
@@ -203,17 +207,17 @@ const typeNames: Readonly<Record<string, string>> = {
   boolean: "true or false",
 };
 
-function typeWords(expected: string, part: SchemaDocument | undefined, value: unknown): Words {
+function typeMessage(expected: string, part: SchemaDocument | undefined, value: unknown): Message {
   const bound = typeNames[expected] ?? expected;
-  if (part?.pattern === durationForm.pattern.source) {
+  if (part?.pattern === durationFormat.pattern.source) {
     return {
       problem: "is not a duration",
-      bound: durationForm.form,
+      bound: durationFormat.form,
       remedy: "Add the unit, for example 10s.",
     };
   }
-  if (part?.pattern === quantityForm.pattern.source) {
-    return { problem: "is not a string", bound: quantityForm.form, remedy: "Put it in quotes." };
+  if (part?.pattern === quantityFormat.pattern.source) {
+    return { problem: "is not a string", bound: quantityFormat.form, remedy: "Put it in quotes." };
   }
   if (expected === "array") {
     return { problem: "is not a list", remedy: "Write a list, such as [a, b]." };
@@ -229,39 +233,39 @@ function typeWords(expected: string, part: SchemaDocument | undefined, value: un
   };
 }
 
-const forms: readonly TextForm[] = [
-  durationForm,
-  quantityForm,
-  messageNameForm,
+const formats: readonly StringFormat[] = [
+  durationFormat,
+  quantityFormat,
+  messageNameFormat,
   jsonNameForm,
-  objectNameForm,
-  dataKeyForm,
-  base64Form,
-  labelKeyForm,
-  labelValueForm,
-  annotationKeyForm,
-  pathForm,
-  hashSeedForm,
+  objectNameFormat,
+  dataKeyFormat,
+  base64Format,
+  labelKeyFormat,
+  labelValueFormat,
+  annotationKeyFormat,
+  pathFormat,
+  hashSeedFormat,
 ];
 
 /** The description of each format by its pattern, which is all that an issue carries. */
-const formTexts: ReadonlyMap<string, string> = new Map([
-  ...forms.map(({ pattern, form }) => [String(pattern), form] as const),
+const formatDescriptions: ReadonlyMap<string, string> = new Map([
+  ...formats.map(({ pattern, form }) => [String(pattern), form] as const),
   [String(resourceNamePattern), "a name of a to z, 0 to 9 and hyphens, such as my-images"],
 ]);
 
-function patternText(issue: Issue): string {
+function describePattern(issue: Issue): string {
   const pattern = issue.code === "invalid_format" ? String(issue.pattern) : "";
-  return formTexts.get(pattern) ?? pattern;
+  return formatDescriptions.get(pattern) ?? pattern;
 }
 
 function formatRemedy(issue: Issue): string {
-  const text = patternText(issue);
+  const text = describePattern(issue);
   return text.startsWith("/") ? `Write a text that matches ${text}.` : `Write ${text}.`;
 }
 
 /** Formats a path for messages: `apps[0].env.NAME`. The empty path is `the document`. */
-export function fieldText(path: FieldPath): string {
+export function formatFieldPath(path: FieldPath): string {
   let text = "";
   for (const key of path) {
     if (typeof key === "number") text += `[${key}]`;
@@ -283,13 +287,13 @@ function isContainer(value: unknown): value is Readonly<Record<string | number, 
   return typeof value === "object" && value !== null;
 }
 
-function valueText(value: unknown): string | undefined {
+function formatValue(value: unknown): string | undefined {
   if (value === undefined || (typeof value === "object" && value !== null)) return undefined;
   const text = JSON.stringify(value);
   return text.length <= 60 ? text : `${text.slice(0, 57)}…`;
 }
 
-function sentence(text: string): string {
+function asClause(text: string): string {
   const lower = text.charAt(0).toLowerCase() + text.slice(1);
   return lower.endsWith(".") ? lower : `${lower}.`;
 }

@@ -4,11 +4,11 @@
  * StatefulSet is refused in the tier, where its author sees the error.
  */
 import { z } from "zod";
-import { cpuForm, millicores, quantityField, quantityForm } from "./quantity.ts";
-import { celRule, refusedWith, type RuleWords } from "./rule.ts";
-import { labelKeyForm, labelMap, labelValueForm } from "./selector.ts";
+import { cpuFormat, millicores, quantityField, quantityFormat } from "./quantity.ts";
+import { celRule, refusedWith, type RuleMessage } from "./rule.ts";
+import { labelKeyFormat, labelMap, labelValueFormat } from "./selector.ts";
 import { quantityBytes } from "./settings/index.ts";
-import { dnsName, formField, matchesExpression, type TextForm } from "./text-form.ts";
+import { dnsName, formattedField, matchesExpression, type StringFormat } from "./string-format.ts";
 
 /** The default CPU request of a relief pod. See docs/sizing.md. */
 export const reliefCpuRequest = "250m";
@@ -16,7 +16,7 @@ export const reliefCpuRequest = "250m";
 /** Priority classes with this prefix are for the cluster's own pods, and preempt all others. */
 export const systemPriorityPrefix = "system-";
 
-const objectName: TextForm = {
+const objectName: StringFormat = {
   pattern: new RegExp(`^${dnsName}$`),
   form: "a name of a to z, 0 to 9, hyphens and dots",
   maxLength: 253,
@@ -26,7 +26,7 @@ const memoryBounds = { min: "32Mi", max: "1024Gi" } as const;
 
 const requests = z
   .strictObject({
-    cpu: formField(cpuForm, {
+    cpu: formattedField(cpuFormat, {
       description: `CPU request. Default: ${reliefCpuRequest}, or the limit if that is less.`,
     }).optional(),
     memory: quantityField(
@@ -38,7 +38,7 @@ const requests = z
 
 const limits = z
   .strictObject({
-    cpu: formField(cpuForm, {
+    cpu: formattedField(cpuFormat, {
       description: "CPU limit. Default: none. Write one only if a quota requires it.",
     }).optional(),
     memory: quantityField(
@@ -48,17 +48,17 @@ const limits = z
   })
   .meta({ description: "What each pod may use at most." });
 
-const aboveLimit = (name: string): RuleWords => ({
+const aboveLimit = (name: string): RuleMessage => ({
   problem: `requests more ${name} than its limit`,
   remedy: `Lower requests.${name} or raise limits.${name}.`,
 });
 
-function withinLimitRule(name: "cpu" | "memory", form: TextForm) {
+function withinLimitRule(name: "cpu" | "memory", format: StringFormat) {
   const [request, limit] = [`self.requests.${name}`, `self.limits.${name}`];
-  const areWritten = `has(self.requests) && has(${request}) && has(self.limits) && has(${limit})`;
-  const areValid = `${matchesExpression(form, request)} && ${matchesExpression(form, limit)}`;
+  const areSet = `has(self.requests) && has(${request}) && has(self.limits) && has(${limit})`;
+  const areValid = `${matchesExpression(format, request)} && ${matchesExpression(format, limit)}`;
   const isAbove = `quantity(${request}).isGreaterThan(quantity(${limit}))`;
-  return celRule(`!(${areWritten} && ${areValid} && ${isAbove})`, aboveLimit(name));
+  return celRule(`!(${areSet} && ${areValid} && ${isAbove})`, aboveLimit(name));
 }
 
 const resources = z
@@ -74,8 +74,8 @@ const resources = z
   .meta({
     description: "Requests and limits of the container.",
     "x-kubernetes-validations": [
-      withinLimitRule("cpu", cpuForm),
-      withinLimitRule("memory", quantityForm),
+      withinLimitRule("cpu", cpuFormat),
+      withinLimitRule("memory", quantityFormat),
     ],
   });
 
@@ -92,11 +92,11 @@ const secondsWithoutEviction = {
 const toleration = z
   .strictObject({
     // Without a key, a pod would return to a node that is being drained, and stay on a dead one.
-    key: formField(labelKeyForm, { description: "Key of the taint." }),
+    key: formattedField(labelKeyFormat, { description: "Key of the taint." }),
     operator: z.enum(["Equal", "Exists"]).default("Equal").meta({
       description: "Equal: the taint has this value. Exists: it has any value.",
     }),
-    value: formField(labelValueForm, { description: "Value of the taint." }).optional(),
+    value: formattedField(labelValueFormat, { description: "Value of the taint." }).optional(),
     effect: z.enum(["NoSchedule", "PreferNoSchedule", "NoExecute"]).optional().meta({
       description: "Effect of the taint. Absent: every effect.",
     }),
@@ -126,13 +126,13 @@ const systemPriority = {
 };
 
 const pullSecret = z
-  .strictObject({ name: formField(objectName, { description: "Name of the Secret." }) })
+  .strictObject({ name: formattedField(objectName, { description: "Name of the Secret." }) })
   .meta({ description: "A Secret in the tier's namespace." });
 
 export const reliefPods = z
   .strictObject({
     resources: resources.optional(),
-    priorityClassName: formField(objectName, {
+    priorityClassName: formattedField(objectName, {
       description: "PriorityClass of the pods. Absent: the cluster's default.",
       rules: [celRule(`!self.startsWith('${systemPriorityPrefix}')`, systemPriority)],
     })

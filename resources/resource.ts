@@ -1,8 +1,8 @@
 /** What all resources of the API group share: version, kind and metadata. */
 import { z } from "zod";
 import { refusedWith, tooMany } from "./rule.ts";
-import { labelKeyForm, labelMap } from "./selector.ts";
-import type { TextForm } from "./text-form.ts";
+import { labelKeyFormat, labelMap } from "./selector.ts";
+import type { StringFormat } from "./string-format.ts";
 
 /** A DNS label, so that the name is safe in a URL path. */
 export const resourceNamePattern = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/;
@@ -15,15 +15,15 @@ export const apiVersion = "spillway.dev/v1alpha1";
 const maxMetadataEntries = 1_000;
 
 /** The same as a label's key, but case-insensitive. */
-export const annotationKeyForm: TextForm = {
-  pattern: new RegExp(labelKeyForm.pattern.source, "i"),
+export const annotationKeyFormat: StringFormat = {
+  pattern: new RegExp(labelKeyFormat.pattern.source, "i"),
   form: "an annotation's key such as example.com/note",
-  maxLength: labelKeyForm.maxLength,
+  maxLength: labelKeyFormat.maxLength,
 };
 
 const annotationMap = z
   .record(
-    z.string().min(1).max(annotationKeyForm.maxLength).regex(annotationKeyForm.pattern),
+    z.string().min(1).max(annotationKeyFormat.maxLength).regex(annotationKeyFormat.pattern),
     z
       .string()
       .max(256 * 1024)
@@ -36,7 +36,7 @@ const annotationMap = z
   .meta({ description: "Annotations of the resource.", maxProperties: maxMetadataEntries });
 
 /** A metadata field that the API server owns. Accepted so that an exported resource is valid. */
-const owned = z.unknown().optional();
+const serverOwned = z.unknown().optional();
 
 const metadata = z
   .strictObject({
@@ -48,17 +48,17 @@ const metadata = z
     }),
     labels: labelMap("Labels of the resource itself.", maxMetadataEntries).optional(),
     annotations: annotationMap.optional(),
-    creationTimestamp: owned,
-    deletionGracePeriodSeconds: owned,
-    deletionTimestamp: owned,
-    finalizers: owned,
-    generateName: owned,
-    generation: owned,
-    managedFields: owned,
-    ownerReferences: owned,
-    resourceVersion: owned,
-    selfLink: owned,
-    uid: owned,
+    creationTimestamp: serverOwned,
+    deletionGracePeriodSeconds: serverOwned,
+    deletionTimestamp: serverOwned,
+    finalizers: serverOwned,
+    generateName: serverOwned,
+    generation: serverOwned,
+    managedFields: serverOwned,
+    ownerReferences: serverOwned,
+    resourceVersion: serverOwned,
+    selfLink: serverOwned,
+    uid: serverOwned,
   })
   .meta({ description: "Metadata, as of every Kubernetes object." });
 

@@ -7,7 +7,7 @@
  * exceeds that budget, so messages are constant.
  */
 /** The parts of a refusal that do not depend on the field or its value. */
-export interface RuleWords {
+export interface RuleMessage {
   /** What is wrong, as a clause that follows the field's name. */
   readonly problem: string;
   /** What is allowed. */
@@ -28,10 +28,10 @@ export interface CelRule {
  * Builds a rule for the API server. The message omits the limit if the remedy repeats it.
  * @param field The field to report, relative to the rule's position.
  */
-export function celRule(rule: string, words: RuleWords, field?: string): CelRule {
-  const { problem, bound, remedy } = words;
-  const isTold = bound === undefined || remedy.includes(bound);
-  const message = `${problem}${isTold ? "" : ` (allowed: ${bound})`}. ${remedy}`;
+export function celRule(rule: string, parts: RuleMessage, field?: string): CelRule {
+  const { problem, bound, remedy } = parts;
+  const omitsBound = bound === undefined || remedy.includes(bound);
+  const message = `${problem}${omitsBound ? "" : ` (allowed: ${bound})`}. ${remedy}`;
   return { rule, message, ...(field === undefined ? {} : { fieldPath: `.${field}` }) };
 }
 
@@ -42,7 +42,7 @@ export const immutable = celRule("self == oldSelf", {
 });
 
 /** The same message as options for a zod refinement. */
-export function refusedWith({ problem, bound, remedy }: RuleWords) {
+export function refusedWith({ problem, bound, remedy }: RuleMessage) {
   return { error: problem, params: { remedy, ...(bound === undefined ? {} : { bound }) } };
 }
 
@@ -50,7 +50,7 @@ export function refusedWith({ problem, bound, remedy }: RuleWords) {
  * The message for a map with too many entries.
  * @param noun What the entries are, in the plural.
  */
-export function tooMany(maxEntries: number, noun: string): RuleWords {
+export function tooMany(maxEntries: number, noun: string): RuleMessage {
   return {
     problem: "has too many entries",
     bound: String(maxEntries),

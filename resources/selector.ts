@@ -1,31 +1,37 @@
 /** Kubernetes' label selector, with size limits. It selects pods, or programs in `spillway up`. */
 import { z } from "zod";
 import { celRule, refusedWith, tooMany } from "./rule.ts";
-import { dnsName, exampleWord, formField, matchesExpression, type TextForm } from "./text-form.ts";
+import {
+  dnsName,
+  exampleKeyword,
+  formattedField,
+  matchesExpression,
+  type StringFormat,
+} from "./string-format.ts";
 
 /** As Kubernetes defines it. */
-export const labelKeyForm: TextForm = {
+export const labelKeyFormat: StringFormat = {
   pattern: new RegExp(`^(${dnsName}/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$`),
   form: "a label's key such as app or example.com/tier",
   maxLength: 317,
 };
 
 /** As Kubernetes defines it. */
-export const labelValueForm: TextForm = {
+export const labelValueFormat: StringFormat = {
   pattern: /^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$/,
   form: "a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores",
   maxLength: 63,
 };
 
-const labelKey = z.string().min(1).max(labelKeyForm.maxLength).regex(labelKeyForm.pattern);
-const labelValue = formField(labelValueForm, { description: "A label's value." });
+const labelKey = z.string().min(1).max(labelKeyFormat.maxLength).regex(labelKeyFormat.pattern);
+const labelValue = formattedField(labelValueFormat, { description: "A label's value." });
 const badKey = {
   problem: "has an invalid name",
-  bound: labelKeyForm.form,
+  bound: labelKeyFormat.form,
   remedy: "Rename it.",
 };
 
-const keyIsRight = `size(key) <= ${labelKeyForm.maxLength} && ${matchesExpression(labelKeyForm, "key")}`;
+const keyIsValid = `size(key) <= ${labelKeyFormat.maxLength} && ${matchesExpression(labelKeyFormat, "key")}`;
 
 /** A map of labels with a size limit. */
 export function labelMap(description: string, maxProperties = 16) {
@@ -38,18 +44,18 @@ export function labelMap(description: string, maxProperties = 16) {
     .meta({
       description,
       maxProperties,
-      "x-kubernetes-validations": [celRule(`self.all(key, ${keyIsRight})`, badKey)],
+      "x-kubernetes-validations": [celRule(`self.all(key, ${keyIsValid})`, badKey)],
     });
 }
 
-const unfit = {
+const valuesMismatch = {
   problem: "does not match the operator",
   remedy: "Write values with In and NotIn. Leave them out with Exists and DoesNotExist.",
 };
 
 const expression = z
   .strictObject({
-    key: formField(labelKeyForm, { description: "Key of the label." }),
+    key: formattedField(labelKeyFormat, { description: "Key of the label." }),
     operator: z.enum(["In", "NotIn", "Exists", "DoesNotExist"]).meta({
       description:
         "In: the label has one of the values. NotIn: it has none of them. Exists: the pod has the label. DoesNotExist: it does not have it.",
@@ -60,14 +66,14 @@ const expression = z
   })
   .refine((it) => it.operator.endsWith("In") === (it.values?.length ?? 0) > 0, {
     path: ["values"],
-    ...refusedWith(unfit),
+    ...refusedWith(valuesMismatch),
   })
   .meta({
     description: "One condition on a label.",
     "x-kubernetes-validations": [
       celRule(
         "self.operator.endsWith('In') == (has(self.values) && size(self.values) > 0)",
-        unfit,
+        valuesMismatch,
         "values",
       ),
     ],
@@ -95,7 +101,7 @@ export function selectorField(description: string) {
     )
     .meta({
       description,
-      [exampleWord]: "`selector: { matchLabels: { app: web } }`, with labels of your pods",
+      [exampleKeyword]: "`selector: { matchLabels: { app: web } }`, with labels of your pods",
       "x-kubernetes-map-type": "atomic",
       "x-kubernetes-validations": [
         celRule(

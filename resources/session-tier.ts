@@ -2,17 +2,22 @@
 import { z } from "zod";
 import { durationField } from "./duration.ts";
 import { notAbove } from "./order.ts";
-import { quantityField, quantityForm } from "./quantity.ts";
+import { quantityField, quantityFormat } from "./quantity.ts";
 import { reliefPods } from "./relief-pods.ts";
 import { resource } from "./resource.ts";
 import { celRule, immutable, refusedWith } from "./rule.ts";
 import { selectorField } from "./selector.ts";
 import { sessionTierStatus } from "./session-tier-status.ts";
 import { quantityBytes } from "./settings/index.ts";
-import { exampleWord, formField, matchesExpression, type TextForm } from "./text-form.ts";
+import {
+  exampleKeyword,
+  formattedField,
+  matchesExpression,
+  type StringFormat,
+} from "./string-format.ts";
 
 /** 64 bits as a string, because a JSON number would lose digits. */
-export const hashSeedForm: TextForm = {
+export const hashSeedFormat: StringFormat = {
   pattern: /^[0-9a-fA-F]{16}$/,
   form: "16 hex digits such as 5f3a09c2d41b7e86",
   maxLength: 16,
@@ -29,7 +34,7 @@ const table = z
     entrySizeBytes: z.int().min(64).max(1_048_576).default(1_024).meta({
       description: "Bytes for one session: its id, its value, 8 for each tag, and 32 more.",
     }),
-    hashSeed: formField(hashSeedForm, {
+    hashSeed: formattedField(hashSeedFormat, {
       description:
         "Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. With `relief`, it cannot be changed later.",
     }).optional(),
@@ -39,22 +44,22 @@ const table = z
       "The table of sessions in each pod. If you change it, the sessions move to a new table.",
   });
 
-const life = notAbove({ low: "idle", high: "absolute", otherwise: "24h" }, "duration");
-const lifeBounds = { min: "1s", max: "8760h" } as const;
+const ttlOrder = notAbove({ low: "idle", high: "absolute", otherwise: "24h" }, "duration");
+const ttlBounds = { min: "1s", max: "8760h" } as const;
 
 const ttl = z
   .strictObject({
-    idle: durationField("A session ends after this time without use.", lifeBounds).default("30m"),
+    idle: durationField("A session ends after this time without use.", ttlBounds).default("30m"),
     absolute: durationField(
       "A session ends after this time, even if it is in use.",
-      lifeBounds,
+      ttlBounds,
     ).optional(),
   })
-  .superRefine(life.refine)
-  .transform(life.fill)
+  .superRefine(ttlOrder.refine)
+  .transform(ttlOrder.fill)
   .meta({
     description: "How long sessions last, unless the program says otherwise.",
-    ...life.meta,
+    ...ttlOrder.meta,
   });
 
 const front = z
@@ -65,7 +70,8 @@ const front = z
   })
   .meta({
     description: "Which pods read and write the sessions.",
-    [exampleWord]: "`front: { selector: { matchLabels: { app: web } } }`, with labels of your pods",
+    [exampleKeyword]:
+      "`front: { selector: { matchLabels: { app: web } } }`, with labels of your pods",
   });
 
 const replicas = notAbove({ low: "minReplicas", high: "maxReplicas", otherwise: 9 }, "number");
@@ -105,7 +111,7 @@ const aging = z
   });
 
 /** The rule that an optional field cannot be added or removed after creation. */
-const isStaying = (field: string) =>
+const immutablePresence = (field: string) =>
   celRule(
     `has(self.${field}) == has(oldSelf.${field})`,
     {
@@ -119,7 +125,7 @@ const isStaying = (field: string) =>
 const port =
   "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])";
 
-const valkeyAddress: TextForm = {
+const valkeyAddress: StringFormat = {
   pattern: new RegExp(`^(valkey|valkeys|redis|rediss)://[-A-Za-z0-9.]{1,253}:${port}$`),
   form: "an address such as valkey://valkey.data:6379, with valkeys:// for TLS",
   maxLength: 280,
@@ -132,7 +138,7 @@ const oneKind = {
 
 const valkey = z
   .strictObject({
-    address: formField(valkeyAddress, {
+    address: formattedField(valkeyAddress, {
       description: "Address of the server, of any node of a cluster, or of a sentinel.",
     }),
     cluster: z
@@ -152,7 +158,7 @@ const valkey = z
     "x-kubernetes-validations": [celRule("!self.cluster || !has(self.sentinel)", oneKind)],
   });
 
-const gatewayUrl: TextForm = {
+const gatewayUrl: StringFormat = {
   pattern: new RegExp(`^https?://[-A-Za-z0-9.]{1,253}(:${port})?(/[-A-Za-z0-9._~%/]*)?$`),
   form: "an address such as http://sign-in.accounts/session",
   maxLength: 1_024,
@@ -160,33 +166,33 @@ const gatewayUrl: TextForm = {
 
 const gateway = z
   .strictObject({
-    url: formField(gatewayUrl, {
+    url: formattedField(gatewayUrl, {
       description:
         "It gets a POST with the session's id as JSON. It must answer 200 with the session, or 404 if there is none.",
     }),
   })
   .meta({ description: "Another system that is asked for a session when no pod has it." });
 
-const oneKeeper = {
+const oneBackend = {
   problem: "has both aging and valkey, but sessions can be kept in one place only",
   remedy: "Write only one of them.",
 };
 
 /** What the process of a relief pod needs under load, besides the sessions. */
-const leastOwnMemory = "128Mi";
+const minProcessMemory = "128Mi";
 
 const limitTooLow = {
   problem: "has a memory limit at which its pods would be killed when they fill up",
-  remedy: `Raise pods.resources.limits.memory to expansion.memory plus ${leastOwnMemory} or more, or lower expansion.memory.`,
+  remedy: `Raise pods.resources.limits.memory to expansion.memory plus ${minProcessMemory} or more, or lower expansion.memory.`,
 };
 
 const limitFits = [
   "has(self.valkey)",
   "!has(self.pods) || !has(self.pods.resources) || !has(self.pods.resources.limits)",
   "!has(self.pods.resources.limits.memory)",
-  `!${matchesExpression(quantityForm, "self.pods.resources.limits.memory")}`,
-  `!${matchesExpression(quantityForm, "self.expansion.memory")}`,
-  `!quantity(self.pods.resources.limits.memory).isLessThan(quantity(self.expansion.memory).add(quantity('${leastOwnMemory}')))`,
+  `!${matchesExpression(quantityFormat, "self.pods.resources.limits.memory")}`,
+  `!${matchesExpression(quantityFormat, "self.expansion.memory")}`,
+  `!quantity(self.pods.resources.limits.memory).isLessThan(quantity(self.expansion.memory).add(quantity('${minProcessMemory}')))`,
 ].join(" || ");
 
 const relief = z
@@ -197,10 +203,10 @@ const relief = z
     gateway: gateway.optional(),
     pods: reliefPods.optional(),
   })
-  .refine((it) => it.aging === undefined || it.valkey === undefined, refusedWith(oneKeeper))
+  .refine((it) => it.aging === undefined || it.valkey === undefined, refusedWith(oneBackend))
   .refine((it) => {
     const limitBytes = quantityBytes(it.pods?.resources?.limits?.memory ?? "");
-    const neededBytes = quantityBytes(it.expansion.memory) + quantityBytes(leastOwnMemory);
+    const neededBytes = quantityBytes(it.expansion.memory) + quantityBytes(minProcessMemory);
     return it.valkey !== undefined || !(limitBytes < neededBytes);
   }, refusedWith(limitTooLow))
   .meta({
@@ -208,14 +214,14 @@ const relief = z
       "Makes the pods share their sessions. Extra pods store them, and every pod caches them. " +
       "Without it, each pod has its own. You cannot add or remove `relief` later.",
     "x-kubernetes-validations": [
-      isStaying("aging"),
-      isStaying("valkey"),
-      celRule("!has(self.aging) || !has(self.valkey)", oneKeeper),
+      immutablePresence("aging"),
+      immutablePresence("valkey"),
+      celRule("!has(self.aging) || !has(self.valkey)", oneBackend),
       celRule(limitFits, limitTooLow),
     ],
   });
 
-const seedStays = celRule(
+const immutableSeed = celRule(
   "!has(self.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && " +
     "(!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))",
   {
@@ -238,8 +244,8 @@ export const sessionTierSpec = z
   })
   .meta({
     description: "Which pods use the sessions, how many there may be, and how long they last.",
-    [exampleWord]: "`spec: { front: { selector: { matchLabels: { app: web } } } }`",
-    "x-kubernetes-validations": [isStaying("relief"), seedStays],
+    [exampleKeyword]: "`spec: { front: { selector: { matchLabels: { app: web } } } }`",
+    "x-kubernetes-validations": [immutablePresence("relief"), immutableSeed],
   });
 
 export const sessionTierResource = resource({

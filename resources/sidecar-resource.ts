@@ -15,7 +15,7 @@ import {
   capabilitySettings,
   demandSettings,
   sessionTierSettings,
-  writtenSettings,
+  pickSettings,
 } from "./settings/index.ts";
 
 /** What the message needs besides the kind and the spec. */
@@ -44,7 +44,7 @@ export function sidecarResource(
   { kind, spec }: Pick<Demand | Capability | SessionTier, "kind" | "spec">,
   { name, uid = "", generation = 0, descriptorSet = "", sharing, roster }: ResourceOrigin,
 ): Resource {
-  const settings = writtenSettings(settingsOf[kind], spec);
+  const settings = pickSettings(settingsOf[kind], spec);
   const contract = "contract" in spec ? { contract: withoutSchema(spec.contract) } : {};
   return create(ResourceSchema, {
     ...{ uid, kind, name, descriptorSet, sharing, roster },

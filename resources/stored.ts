@@ -14,7 +14,7 @@ import type { SessionTier } from "./session-tier.ts";
 import { type SessionTierStatus, sessionTierStatus } from "./session-tier-status.ts";
 import { type StatusAsStored, type WithConditions, withKnownConditions } from "./status.ts";
 
-const words = z.record(z.string(), z.string()).default({});
+const stringMap = z.record(z.string(), z.string()).default({});
 
 /** The metadata that the operator reads. */
 const storedMetadata = z.object({
@@ -25,8 +25,8 @@ const storedMetadata = z.object({
   generation: z.int().min(0),
   creationTimestamp: z.string().min(1).optional(),
   deletionTimestamp: z.string().min(1).optional(),
-  labels: words,
-  annotations: words,
+  labels: stringMap,
+  annotations: stringMap,
 });
 
 export type StoredMetadata = z.output<typeof storedMetadata>;
@@ -97,13 +97,13 @@ function storedKind<
   return { kind, readStatus, read: (value) => read(value, { kind, checkable, readStatus }) };
 }
 
-interface Reading<Kind, Resource, Status> {
+interface KindParsers<Kind, Resource, Status> {
   readonly kind: Kind;
   readonly checkable: Checkable<Resource>;
   readonly readStatus: (status: unknown) => Status | undefined;
 }
 
-const outside = z.object({
+const envelope = z.object({
   apiVersion: z.unknown().optional(),
   kind: z.unknown().optional(),
   metadata: storedMetadata,
@@ -113,13 +113,13 @@ const outside = z.object({
 
 function read<Kind extends string, Resource extends { spec: unknown }, Status>(
   value: unknown,
-  { kind, checkable, readStatus }: Reading<Kind, Resource, Status>,
+  { kind, checkable, readStatus }: KindParsers<Kind, Resource, Status>,
 ): ReadStored<Stored<Resource, Status> & { readonly kind: Kind }> {
-  const { metadata, status, ...rest } = outside.parse(value);
-  const around = { kind, metadata, status: readStatus(status) };
+  const { metadata, status, ...rest } = envelope.parse(value);
+  const withoutSpec = { kind, metadata, status: readStatus(status) };
   // Unknown metadata from a newer API server, or an invalid status, must not invalidate the spec.
   const checked = check(checkable, { ...rest, metadata: { name: metadata.name } });
   return checked.ok
-    ? { ok: true, resource: { ...around, spec: checked.value.spec } }
-    : { ok: false, resource: around, refusals: checked.refusals };
+    ? { ok: true, resource: { ...withoutSpec, spec: checked.value.spec } }
+    : { ok: false, resource: withoutSpec, refusals: checked.refusals };
 }

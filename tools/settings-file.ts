@@ -4,12 +4,12 @@
  */
 import { schemas } from "../resources/index.ts";
 import type { SchemaDocument } from "../resources/schema-document.ts";
-import { durationForm } from "../resources/duration.ts";
-import { orderWord } from "../resources/order.ts";
-import { quantityForm } from "../resources/quantity.ts";
+import { durationFormat } from "../resources/duration.ts";
+import { orderKeyword } from "../resources/order.ts";
+import { quantityFormat } from "../resources/quantity.ts";
 import type { Field } from "../resources/settings/field.ts";
 import { quantityBytes } from "../resources/settings/quantity-bytes.ts";
-import { formWord, rangeWord } from "../resources/text-form.ts";
+import { formatKeyword, rangeKeyword } from "../resources/string-format.ts";
 import { parseDurationMs } from "../runtime/pure/duration-format.ts";
 
 /** Parts of a spec that a sidecar is told otherwise, or does not carry out. */
@@ -31,7 +31,7 @@ function propertiesOf(record: SchemaDocument): Properties {
 }
 
 function fieldsOf(record: SchemaDocument, { path, isLeftOut }: Place): Field[] {
-  const order = record[orderWord] as
+  const order = record[orderKeyword] as
     | { readonly low: string; readonly high: string; readonly otherwise?: string | number }
     | undefined;
   return Object.entries(propertiesOf(record)).flatMap(([name, part]): Field[] => {
@@ -62,7 +62,7 @@ function fieldOf(
   isLeftOut: Place["isLeftOut"],
 ): Field {
   const otherwise = part.default;
-  const [min, max] = (part[rangeWord] ?? [part.minimum ?? 0, part.maximum ?? 0]) as [
+  const [min, max] = (part[rangeKeyword] ?? [part.minimum ?? 0, part.maximum ?? 0]) as [
     number,
     number,
   ];
@@ -80,10 +80,10 @@ function fieldOf(
     return { name, is: "choice", of: words, otherwise: lowered(String(otherwise)) };
   }
   if (part.type === "string") {
-    if (part[formWord] === durationForm.form) {
+    if (part[formatKeyword] === durationFormat.form) {
       return { name, is: "duration", min, max, ...amount(parseDurationMs) };
     }
-    if (part[formWord] === quantityForm.form) {
+    if (part[formatKeyword] === quantityFormat.form) {
       return { name, is: "bytes", min, max, ...amount(quantityBytes) };
     }
     return {

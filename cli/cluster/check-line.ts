@@ -9,7 +9,7 @@ export interface CheckLine {
 }
 
 /** Formats aligned lines, each ending in a newline. */
-export function checkText(lines: readonly CheckLine[]): string {
+export function formatCheckLines(lines: readonly CheckLine[]): string {
   const width = Math.max(...lines.map(({ subject }) => subject.length));
   return lines
     .map(({ verdict, subject, text }) => {

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import {
   hasSidecar,
-  isMarkedInjected,
+  hasInjectedLabel,
   lacksSidecar,
   optedIn,
 } from "../../operator/injection/index.ts";
@@ -16,13 +16,13 @@ import type { ConfigMap, InstalledDefinition, Pod } from "./resources.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
 /** The oldest Kubernetes 1.x with native sidecars and admission policies. */
-const leastMinor = 30;
+const minMinorVersion = 30;
 
 /** From this version on, MutatingAdmissionPolicy v1 replaces the webhook. */
-const policyMinor = 36;
+const mutatingPolicyMinorVersion = 36;
 
 /** A CA that expires within 30 days is reported. */
-const soonMs = 30 * 24 * 3_600_000;
+const expiryWarningMs = 30 * 24 * 3_600_000;
 
 /** The maximum number of names in one line. */
 const maxNames = 10;
@@ -31,20 +31,20 @@ const noOperator = "Install the operator, or name its namespace with --operator-
 const kubectlApply = "kubectl apply --server-side -f crds/";
 
 /** @param response The response of `/version`. */
-export function checkVersion(answer: unknown, server: string): CheckLine {
+export function checkVersion(response: unknown, server: string): CheckLine {
   const subject = "API server";
-  const version = gitVersionOf(answer);
-  const minor = minorOf(answer);
+  const version = gitVersionOf(response);
+  const minor = minorOf(response);
   if (minor === undefined)
     return bad(
       subject,
       `${server} does not say its version. Check that the kubeconfig has the address of a Kubernetes cluster.`,
     );
-  if (minor < leastMinor) {
-    const needed = `1.${leastMinor} or later is needed for admission policies. Upgrade the cluster`;
+  if (minor < minMinorVersion) {
+    const needed = `1.${minMinorVersion} or later is needed for admission policies. Upgrade the cluster`;
     return bad(subject, `${version}; ${needed}.`);
   }
-  const webhook = minor < policyMinor ? "; sidecars are added by a webhook" : "";
+  const webhook = minor < mutatingPolicyMinorVersion ? "; sidecars are added by a webhook" : "";
   return good(subject, `${version} at ${server}${webhook}`);
 }
 
@@ -64,7 +64,7 @@ export function checkDefinition(
       `is not installed. Install or upgrade the chart. Without Helm: ${kubectlApply}`,
     );
   }
-  const update = updateOf(installed);
+  const update = updateCommand(installed);
   const established = (installed.status?.conditions ?? []).some(
     ({ type, status }) => type === "Established" && status === "True",
   );
@@ -83,7 +83,7 @@ export function checkDefinition(
 /**
  * The command that updates a CRD. If Helm created it, Helm owns its fields and kubectl conflicts.
  */
-function updateOf({ metadata }: InstalledDefinition): string {
+function updateCommand({ metadata }: InstalledDefinition): string {
   const release = metadata.annotations?.["meta.helm.sh/release-name"];
   if (release === undefined) return kubectlApply;
   const namespace = metadata.annotations?.["meta.helm.sh/release-namespace"] ?? "NAMESPACE";
@@ -136,19 +136,21 @@ export function checkOperatorPods(
   pods: readonly Pod[],
   namespace: string,
 ): CheckLine {
-  const living = pods.filter((it) => !hasEnded(it) && it.metadata.deletionTimestamp === undefined);
-  if (living.length === 0) {
+  const active = pods.filter(
+    (it) => !hasTerminated(it) && it.metadata.deletionTimestamp === undefined,
+  );
+  if (active.length === 0) {
     const text = `${leader.text}, but namespace ${namespace} has no pod with the labels ${operatorPodSelector}, so it is not known whether it is ready.`;
     return { ...leader, verdict: "skipped", text };
   }
-  const unready = living.filter(
+  const unready = active.filter(
     ({ status }) => !status?.conditions?.some((it) => it.type === "Ready" && it.status === "True"),
   );
   const [first] = unready;
   if (first === undefined) return leader;
   return bad(
     leader.subject,
-    `is not ready in ${unready.length} of ${living.length} pods: ${told(unready)}. If this lasts, read the log: kubectl logs ${first.metadata.name} -n ${namespace}`,
+    `is not ready in ${unready.length} of ${active.length} pods: ${formatPodNames(unready)}. If this lasts, read the log: kubectl logs ${first.metadata.name} -n ${namespace}`,
   );
 }
 
@@ -173,11 +175,12 @@ export function checkTrust(
     );
   }
   try {
-    const ends = pems.map((pem) => Date.parse(new X509Certificate(pem).validTo));
-    const last = Math.max(...ends);
+    const expiries = pems.map((pem) => Date.parse(new X509Certificate(pem).validTo));
+    const last = Math.max(...expiries);
     const until = new Date(last).toISOString().slice(0, 10);
     const which = pems.length === 1 ? "the authority" : `the last of ${pems.length} authorities`;
-    if (last > nowEpochMs + soonMs) return good(subject, `${which} is valid until ${until}`);
+    if (last > nowEpochMs + expiryWarningMs)
+      return good(subject, `${which} is valid until ${until}`);
     const how = last > nowEpochMs ? `is valid until ${until} only` : `ended on ${until}`;
     return bad(subject, `${which} ${how}. The operator should have replaced it. Read its log.`);
   } catch (error) {
@@ -196,27 +199,29 @@ export function checkInjection(
   operatorNamespace: string,
 ): CheckLine {
   const subject = "sidecars";
-  const open = new Set(namespaces.filter(optedIn).map(({ metadata }) => metadata.name));
-  const living = pods.filter((pod) => !hasEnded(pod));
-  const without = living.filter((pod) => {
-    const namespaceOptedIn = open.has(pod.metadata.namespace ?? "");
+  const optedInNames = new Set(namespaces.filter(optedIn).map(({ metadata }) => metadata.name));
+  const active = pods.filter((pod) => !hasTerminated(pod));
+  const missing = active.filter((pod) => {
+    const namespaceOptedIn = optedInNames.has(pod.metadata.namespace ?? "");
     return lacksSidecar(pod, { namespaceOptedIn, operatorNamespace });
   });
-  const wrong = living.filter((pod) => hasSidecar(pod) !== isMarkedInjected(pod));
-  if (without.length === 0 && wrong.length === 0) {
-    const count = living.filter(hasSidecar).length;
+  const mislabelled = active.filter((pod) => hasSidecar(pod) !== hasInjectedLabel(pod));
+  if (missing.length === 0 && mislabelled.length === 0) {
+    const count = active.filter(hasSidecar).length;
     return good(subject, `${count} ${count === 1 ? "pod has" : "pods have"} one, none is missing`);
   }
   const parts = [
-    ...(without.length === 0 ? [] : [`${without.length} missing: ${told(without)}`]),
-    ...(wrong.length === 0
+    ...(missing.length === 0 ? [] : [`${missing.length} missing: ${formatPodNames(missing)}`]),
+    ...(mislabelled.length === 0
       ? []
-      : [`${wrong.length} with a wrong label ${labels.injected}: ${told(wrong)}`]),
+      : [
+          `${mislabelled.length} with a wrong label ${labels.injected}: ${formatPodNames(mislabelled)}`,
+        ]),
   ];
   return bad(subject, `${parts.join("; ")}. Create them again: only new pods get a sidecar.`);
 }
 
-function told(pods: readonly Pod[]): string {
+function formatPodNames(pods: readonly Pod[]): string {
   const names = pods
     .slice(0, maxNames)
     .map(({ metadata }) => `${metadata.namespace ?? ""}/${metadata.name}`);
@@ -224,6 +229,6 @@ function told(pods: readonly Pod[]): string {
   return `${names.join(", ")}${more}`;
 }
 
-function hasEnded({ status }: Pod): boolean {
+function hasTerminated({ status }: Pod): boolean {
   return status?.phase === "Succeeded" || status?.phase === "Failed";
 }

@@ -12,7 +12,7 @@ import {
   RuntimeMetrics,
   type Selection,
 } from "../../operator/kubernetes/index.ts";
-import { ClusterError, clusterErrorOf } from "./cluster-error.ts";
+import { ClusterError, toClusterError } from "./cluster-error.ts";
 
 const pageLimit = 500;
 
@@ -26,7 +26,7 @@ const timeoutMs = 6_000;
 const admissionTimeoutMs = 35_000;
 
 /** The server that the client library falls back to if there is no kubeconfig. */
-const nowhere = "http://localhost:8080";
+const fallbackServer = "http://localhost:8080";
 
 /** A client of the API server with the user's own kubeconfig. It throws only ClusterErrors. */
 export class ClusterAccess {
@@ -42,24 +42,21 @@ export class ClusterAccess {
   static async open(options: KubeconfigOptions): Promise<ClusterAccess> {
     try {
       const credentials = await kubeconfigCredentials(options);
-      if (credentials.server === nowhere) throw noKubeconfig();
+      if (credentials.server === fallbackServer) throw noKubeconfig();
       const components = { surroundings: realSurroundings(), metrics: new RuntimeMetrics() };
       return new ClusterAccess(credentials, ApiClient.connect(credentials, components));
     } catch (error) {
-      throw clusterErrorOf(error, "");
+      throw toClusterError(error, "");
     }
   }
 
   /** Returns undefined if the object does not exist. */
-  async find<T extends ApiObject>(
-    type: ResourceType<T>,
-    place: ObjectPlace,
-  ): Promise<T | undefined> {
+  async find<T extends ApiObject>(type: ResourceType<T>, key: ObjectPlace): Promise<T | undefined> {
     try {
-      return await this.#client.get(type, place, { timeoutMs });
+      return await this.#client.get(type, key, { timeoutMs });
     } catch (error) {
       if (isMissing(error)) return undefined;
-      throw this.#translated(error);
+      throw this.#toClusterError(error);
     }
   }
 
@@ -79,7 +76,7 @@ export class ClusterAccess {
       } while (continueToken !== undefined && objects.length < maxObjects);
     } catch (error) {
       if (isMissing(error)) return undefined;
-      throw this.#translated(error);
+      throw this.#toClusterError(error);
     }
     return objects;
   }
@@ -94,7 +91,7 @@ export class ClusterAccess {
       return await this.#client.create(type, object, options);
     } catch (error) {
       if (error instanceof ApiError && error.status !== undefined) return error;
-      throw this.#translated(error);
+      throw this.#toClusterError(error);
     }
   }
 
@@ -103,7 +100,7 @@ export class ClusterAccess {
     try {
       return await this.#client.request({ timeoutMs, ...raw });
     } catch (error) {
-      throw this.#translated(error);
+      throw this.#toClusterError(error);
     }
   }
 
@@ -111,8 +108,8 @@ export class ClusterAccess {
     return this.#client.close();
   }
 
-  #translated(error: unknown): ClusterError {
-    return clusterErrorOf(error, this.credentials.server);
+  #toClusterError(error: unknown): ClusterError {
+    return toClusterError(error, this.credentials.server);
   }
 }
 

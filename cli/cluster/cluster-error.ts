@@ -31,7 +31,7 @@ export type ClusterErrorCode =
   | "API_FAILED";
 
 /** Codes that apply to all pods, so that trying the next pod is pointless. */
-const general: ReadonlySet<ClusterErrorCode> = new Set([
+const clusterWideCodes: ReadonlySet<ClusterErrorCode> = new Set([
   "NO_KUBECONFIG",
   "KUBECONFIG_INVALID",
   "UNREACHABLE",
@@ -59,8 +59,8 @@ export class ClusterError extends Error {
     this.remedy = what.remedy;
   }
 
-  get isGeneral(): boolean {
-    return general.has(this.code);
+  get appliesToAllPods(): boolean {
+    return clusterWideCodes.has(this.code);
   }
 }
 
@@ -89,11 +89,14 @@ export interface Permission {
  * @param serverMessage The API server's message.
  * @param likely The permission to name if that message names none.
  */
-export function forbiddenError(said: string, likely?: Permission): ClusterError {
-  const permission = permissionIn(said) ?? likely;
+export function forbiddenError(serverMessage: string, likely?: Permission): ClusterError {
+  const permission = permissionIn(serverMessage) ?? likely;
   if (permission === undefined) {
     const remedy = "Ask the administrator of the cluster for the permission.";
-    return new ClusterError("FORBIDDEN", { text: `the API server refuses: ${said}`, remedy });
+    return new ClusterError("FORBIDDEN", {
+      text: `the API server refuses: ${serverMessage}`,
+      remedy,
+    });
   }
   const { user, verb, resource, group, namespace } = permission;
   const where = namespace === undefined ? "in the whole cluster" : `in namespace ${namespace}`;
@@ -115,14 +118,14 @@ export function isMissingPermission({ code, message }: ApiError): boolean {
   return code === "FORBIDDEN" && permissionIn(message) !== undefined;
 }
 
-function permissionIn(said: string): Permission | undefined {
-  const [, user, verb, resource, group = "", namespace] = forbidden.exec(said) ?? [];
+function permissionIn(serverMessage: string): Permission | undefined {
+  const [, user, verb, resource, group = "", namespace] = forbidden.exec(serverMessage) ?? [];
   if (user === undefined || verb === undefined || resource === undefined) return undefined;
   return { user, verb, resource, group, namespace };
 }
 
 /** Converts an error of the API client. Any other error is rethrown. */
-export function clusterErrorOf(error: unknown, server: string): ClusterError {
+export function toClusterError(error: unknown, server: string): ClusterError {
   if (error instanceof ClusterError) return error;
   if (!(error instanceof ApiError)) throw error;
   const { message } = error;

@@ -1,4 +1,4 @@
-import { askSidecar, type Place } from "../inspect/index.ts";
+import { fetchReport, type SidecarEndpoint } from "../inspect/index.ts";
 import { labels } from "../../operator/manifests/index.ts";
 import type { KubeconfigOptions } from "../../operator/kubernetes/index.ts";
 import {
@@ -11,12 +11,12 @@ import {
   type StoredSessionTier,
   storedKinds,
 } from "../../resources/index.ts";
-import { askPods, maxAsked } from "./ask-pods.ts";
+import { queryPods, maxQueriedPods } from "./query-pods.ts";
 import { ClusterAccess } from "./cluster-access.ts";
 import { ClusterError } from "./cluster-error.ts";
 import { canRespond, clusterStatus, type ClusterStatus } from "./cluster-status.ts";
-import { refuseMissing } from "./namespace-exists.ts";
-import { placeOfPod } from "./pod-place.ts";
+import { assertNamespaceExists } from "./namespace-exists.ts";
+import { podEndpoint } from "./pod-endpoint.ts";
 import { isRunning, type Pod, types } from "./resources.ts";
 import { needlesslySharedNodes } from "./shared-nodes.ts";
 import { strandedClaims } from "./stranded-claims.ts";
@@ -51,24 +51,24 @@ export class ClusterNamespace {
    * The running sidecars, sorted by name.
    * @throws {ClusterError} `NO_PODS` or `NO_NAMESPACE`, among others.
    */
-  async places(): Promise<Place[]> {
+  async endpoints(): Promise<SidecarEndpoint[]> {
     const pods = await this.#pods();
-    if (pods.length === 0) await this.#refuseMissing();
-    return this.#placesOf(pods, `no pod with a sidecar runs in namespace ${this.#namespace}`);
+    if (pods.length === 0) await this.#assertExists();
+    return this.#endpointsOf(pods, `no pod with a sidecar runs in namespace ${this.#namespace}`);
   }
 
   /**
    * The running sidecars that should have a queue of the Demand, sorted by name.
    * @throws {ClusterError} `UNKNOWN_DEMAND`, `NOT_INSTALLED` or `NO_PODS`, among others.
    */
-  async placesOfDemand(name: string): Promise<Place[]> {
+  async endpointsOfDemand(name: string): Promise<SidecarEndpoint[]> {
     const demands = await this.#demands();
     const found = demands.find(({ resource }) => resource.metadata.name === name);
-    if (demands.length === 0) await this.#refuseMissing();
+    if (demands.length === 0) await this.#assertExists();
     if (found === undefined) throw this.#unknownDemand(name, demands);
     const selected = found.ok ? selectedBy(found.resource) : () => true;
     const pods = (await this.#pods()).filter(selected);
-    return this.#placesOf(pods, `the Demand ${name} selects no running pod with a sidecar`);
+    return this.#endpointsOf(pods, `the Demand ${name} selects no running pod with a sidecar`);
   }
 
   /**
@@ -83,35 +83,37 @@ export class ClusterNamespace {
       this.#pods(),
     ]);
     const found = [demands, capabilities, tiers, pods];
-    if (found.every(({ length }) => length === 0)) await this.#refuseMissing();
-    const running = pods.filter(canRespond).slice(0, maxAsked);
-    const { answers, notAsked } = await askPods(running, (pod) => askSidecar(this.#placeOf(pod)));
+    if (found.every(({ length }) => length === 0)) await this.#assertExists();
+    const running = pods.filter(canRespond).slice(0, maxQueriedPods);
+    const { results, queryError } = await queryPods(running, (pod) =>
+      fetchReport(this.#endpointOf(pod)),
+    );
     return clusterStatus({
       namespace: this.#namespace,
-      pods: pods.map((pod) => ({ pod, report: answers.get(pod) })),
+      pods: pods.map((pod) => ({ pod, report: results.get(pod) })),
       demands,
       capabilities,
       tiers,
       stranded: await strandedClaims(this.#access, { namespace: this.#namespace, demands, pods }),
-      notAsked,
+      queryError,
       sharedNodes: await needlesslySharedNodes(this.#access, pods),
       nowEpochMs,
     });
   }
 
-  #refuseMissing(): Promise<void> {
-    return refuseMissing(this.#access, this.#namespace);
+  #assertExists(): Promise<void> {
+    return assertNamespaceExists(this.#access, this.#namespace);
   }
 
-  #placesOf(pods: readonly Pod[], none: string): Place[] {
-    const places = pods.filter(isRunning).map((pod) => this.#placeOf(pod));
-    if (places.length > 0) return places;
+  #endpointsOf(pods: readonly Pod[], none: string): SidecarEndpoint[] {
+    const endpoints = pods.filter(isRunning).map((pod) => this.#endpointOf(pod));
+    if (endpoints.length > 0) return endpoints;
     const remedy = `To see pods without a sidecar: spillway check -n ${this.#namespace}`;
     throw new ClusterError("NO_PODS", { text: none, remedy });
   }
 
-  #placeOf(pod: Pod): Place {
-    return placeOfPod(this.#access.credentials, pod);
+  #endpointOf(pod: Pod): SidecarEndpoint {
+    return podEndpoint(this.#access.credentials, pod);
   }
 
   /** The pods with the `injected` label, sorted by name. */
@@ -146,8 +148,8 @@ export class ClusterNamespace {
   #unknownDemand(name: string, demands: readonly ReadStored<StoredDemand>[]): ClusterError {
     const known = demands.map(({ resource }) => resource.metadata.name);
     const near = nearestName(name, known);
-    const there = known.length === 0 ? "none" : known.slice(0, 10).join(", ");
-    const text = `namespace ${this.#namespace} has no Demand ${name} (existing ones: ${there})`;
+    const existing = known.length === 0 ? "none" : known.slice(0, 10).join(", ");
+    const text = `namespace ${this.#namespace} has no Demand ${name} (existing ones: ${existing})`;
     const remedy = near === undefined ? "Write the name of one of them." : `Did you mean ${near}?`;
     return new ClusterError("UNKNOWN_DEMAND", { text, remedy });
   }

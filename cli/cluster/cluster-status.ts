@@ -11,19 +11,19 @@ import {
   type SidecarReport,
   type StatusSections,
   type TierStatus,
-  type ToldProblems,
-  toldProblems,
+  type ProblemLists,
+  toProblemLists,
   withNames,
   workStatus,
 } from "../inspect/index.ts";
 import {
   type Condition,
   isLossShown,
-  itemLossText,
+  formatItemLoss,
   type ReadStored,
   type Selector,
   selects,
-  sessionLossText,
+  formatSessionLoss,
   type StoredCapability,
   type StoredDemand,
   type StoredSessionTier,
@@ -51,7 +51,7 @@ export interface ObservedNamespace {
    */
   readonly stranded?: readonly Problem[];
   /** The error that prevented querying the sidecars. */
-  readonly notAsked: ClusterError | undefined;
+  readonly queryError: ClusterError | undefined;
   /** Messages about relief pods that share a node without need. @default none */
   readonly sharedNodes?: readonly string[];
   readonly nowEpochMs: number;
@@ -79,7 +79,7 @@ interface FromResource {
 }
 
 /** `spillway status -n NAMESPACE --json`. Like a folder's status, with pods instead of programs. */
-export interface ClusterStatus extends ToldProblems {
+export interface ClusterStatus extends ProblemLists {
   readonly pods: readonly PodStatus[];
   readonly demands: readonly (DemandStatus & FromResource)[];
   readonly capabilities: readonly (CapabilityStatus &
@@ -87,35 +87,35 @@ export interface ClusterStatus extends ToldProblems {
   readonly tiers: readonly (TierStatus & FromResource)[];
 }
 
-export function clusterStatus(seen: ObservedNamespace): ClusterStatus {
-  const names = seen.pods.map(({ pod }) => ({ name: pod.metadata.name, nodeId: uidOf(pod) }));
-  const finished = finishedResources(seen);
+export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
+  const names = observed.pods.map(({ pod }) => ({ name: pod.metadata.name, nodeId: uidOf(pod) }));
+  const finished = finishedResources(observed);
   const work = workStatus(
-    seen.pods.flatMap(({ pod, report }) => {
+    observed.pods.flatMap(({ pod, report }) => {
       if (report === undefined) return [];
-      const shown = withoutIdleWorkers(report, seen.demands, finished.demands);
+      const shown = withoutIdleWorkers(report, observed.demands, finished.demands);
       return [{ name: pod.metadata.name, nodeId: uidOf(pod), report: shown }];
     }),
-    `-n ${seen.namespace}`,
+    `-n ${observed.namespace}`,
   );
-  const demands = seen.demands.map((read) => demandOf(read, work.demands, seen.nowEpochMs));
-  const capabilities = seen.capabilities.map((read) => capabilityOf(read, work.capabilities));
-  const tiers = seen.tiers.map((read) => tierOf(read, work.tiers));
+  const demands = observed.demands.map((read) => demandOf(read, work.demands, observed.nowEpochMs));
+  const capabilities = observed.capabilities.map((read) => capabilityOf(read, work.capabilities));
+  const tiers = observed.tiers.map((read) => tierOf(read, work.tiers));
   return {
-    pods: seen.pods.map((it) => podStatus(it, names)),
+    pods: observed.pods.map((it) => podStatus(it, names)),
     demands,
     capabilities,
     tiers,
-    ...toldProblems([
-      ...seen.pods.flatMap((it) => podProblems(it, seen.namespace)),
-      ...notAskedProblems(seen),
-      ...lossProblems(seen),
-      ...(seen.stranded ?? []),
+    ...toProblemLists([
+      ...observed.pods.flatMap((it) => podProblems(it, observed.namespace)),
+      ...unqueriedProblems(observed),
+      ...lossProblems(observed),
+      ...(observed.stranded ?? []),
       ...work.problems.map(({ code, text }) => ({ code, text: withNames(text, names) })),
       ...demands.flatMap((it) => conditionProblems("Demand", it, finished.demands)),
       ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),
       ...tiers.flatMap((it) => conditionProblems("SessionTier", it, finished.tiers)),
-      ...(seen.sharedNodes ?? []).map((text) => problem("RELIEF_PODS_SHARE_NODE", text)),
+      ...(observed.sharedNodes ?? []).map((text) => problem("RELIEF_PODS_SHARE_NODE", text)),
     ]),
   };
 }
@@ -167,22 +167,26 @@ function withoutIdleWorkers(
 
 /** The sections of the text output. */
 export function clusterSections({ pods, ...work }: ClusterStatus): StatusSections {
-  const words = { true: "sidecar answers", false: "sidecar does not answer", null: "not asked" };
+  const responseLabels = {
+    true: "sidecar answers",
+    false: "sidecar does not answer",
+    null: "not asked",
+  };
   const rows = pods.map(({ name, phase, ready, sidecarAnswers, stopping = "" }) => [
     name,
     phase,
     ready ? "ready" : "not ready",
-    words[`${sidecarAnswers}`],
+    responseLabels[`${sidecarAnswers}`],
     stopping,
   ]);
-  return { places: { title: "pods", rows }, ...work };
+  return { hosts: { title: "pods", rows }, ...work };
 }
 
 function podStatus(
   { pod, report }: ObservedPod,
   names: Parameters<typeof withNames>[1],
 ): PodStatus {
-  const stopping = withNames(stoppingText(report), names);
+  const stopping = withNames(describeStopping(report), names);
   return {
     name: pod.metadata.name,
     nodeId: uidOf(pod),
@@ -201,7 +205,7 @@ function phaseOf(pod: Pod): string {
 }
 
 /** Describes where a terminating pod's items are. Empty if it has none or is not terminating. */
-function stoppingText(report: SidecarReport | undefined): string {
+function describeStopping(report: SidecarReport | undefined): string {
   if (report?.ok !== true) return "";
   const texts = report.demands.flatMap(({ name, isEnding, counts, copy }) => {
     const size = Object.values(counts).reduce((sum, count) => sum + count, 0);
@@ -292,21 +296,33 @@ function podProblems({ pod, report }: ObservedPod, namespace: string): Problem[]
   if (deletionTimestamp !== undefined || hasFinished(pod)) return [];
   if (!isRunning(pod)) {
     const phase = pod.status?.phase ?? "Unknown";
-    return [problem("POD_NOT_RUNNING", `The pod ${name} is ${phase}${whyNot(pod, namespace)}`)];
+    return [
+      problem(
+        "POD_NOT_RUNNING",
+        `The pod ${name} is ${phase}${describeUnreadyContainer(pod, namespace)}`,
+      ),
+    ];
   }
   const problems = isReady(pod)
     ? []
-    : [problem("POD_NOT_READY", `The pod ${name} is not ready${whyNot(pod, namespace)}`)];
+    : [
+        problem(
+          "POD_NOT_READY",
+          `The pod ${name} is not ready${describeUnreadyContainer(pod, namespace)}`,
+        ),
+      ];
   if (report?.ok === false) {
     const { reason, remedy } = report;
-    const told = sentence(`The sidecar of ${name} does not answer: ${reason}`);
-    problems.push(problem("SIDECAR_SILENT", remedy === undefined ? told : `${told} ${remedy}`));
+    const message = sentence(`The sidecar of ${name} does not answer: ${reason}`);
+    problems.push(
+      problem("SIDECAR_SILENT", remedy === undefined ? message : `${message} ${remedy}`),
+    );
   }
   return problems;
 }
 
 /** Describes the first container that is not ready. Empty if there is nothing to say. */
-function whyNot({ metadata, status }: Pod, namespace: string): string {
+function describeUnreadyContainer({ metadata, status }: Pod, namespace: string): string {
   const found = status?.containerStatuses?.find(({ ready }) => ready !== true);
   const { name = "", restartCount = 0, state, lastState } = found ?? {};
   if (restartCount > 0) {
@@ -326,34 +342,34 @@ function lossProblems({ demands, tiers, nowEpochMs }: ObservedNamespace): Proble
     ...demands.flatMap(({ resource: { metadata, status } }) =>
       (status?.losses ?? [])
         .filter((loss) => isLossShown(loss, nowEpochMs))
-        .map((loss) => problem("ITEMS_LOST", itemLossText(metadata.name, loss))),
+        .map((loss) => problem("ITEMS_LOST", formatItemLoss(metadata.name, loss))),
     ),
     ...tiers.flatMap(({ resource: { metadata, status } }) =>
       status?.loss !== undefined && isLossShown(status.loss, nowEpochMs)
-        ? [problem("SESSIONS_LOST", sessionLossText(metadata.name, status.loss))]
+        ? [problem("SESSIONS_LOST", formatSessionLoss(metadata.name, status.loss))]
         : [],
     ),
   ];
 }
 
-function notAskedProblems({ pods, notAsked }: ObservedNamespace): Problem[] {
-  if (notAsked !== undefined) {
+function unqueriedProblems({ pods, queryError }: ObservedNamespace): Problem[] {
+  if (queryError !== undefined) {
     return [
       problem(
         "NOT_LIVE",
-        `The numbers are old, because the sidecars could not be asked: ${notAsked.message}`,
+        `The numbers are old, because the sidecars could not be asked: ${queryError.message}`,
       ),
     ];
   }
   const running = pods.filter(({ pod }) => canRespond(pod));
-  const asked = running.filter(({ report }) => report !== undefined).length;
-  if (asked === running.length) return [];
-  const found = `Only ${asked} of ${running.length} sidecars were asked, so the numbers cover only those`;
+  const queried = running.filter(({ report }) => report !== undefined).length;
+  if (queried === running.length) return [];
+  const found = `Only ${queried} of ${running.length} sidecars were asked, so the numbers cover only those`;
   return [problem("NOT_ALL_ASKED", found)];
 }
 
 /** Reasons that the sidecars' live reports cover better, and with numbers. */
-const toldLive: ReadonlySet<string> = new Set([
+const coveredByLiveReports: ReadonlySet<string> = new Set([
   ...["ApplicationNotAccepting", "BelowDesired", "NoProviders"],
 ]);
 
@@ -371,18 +387,19 @@ export function conditionProblems(
     const unseen = `The ${kind} ${name} has no status, because no operator has read it`;
     return [problem("NO_STATUS", `${unseen}. spillway check says why`)];
   }
-  const told = new Set<string>(finished.has(name) ? ["NoPods"] : []);
+  const reported = new Set<string>(finished.has(name) ? ["NoPods"] : []);
   return conditions.flatMap((condition) => {
     const { reason, message } = condition;
-    const wrong = whatIsWrong(condition);
-    if (wrong === undefined || told.has(reason) || (live && toldLive.has(reason))) return [];
-    told.add(reason);
+    const wrong = describeCondition(condition);
+    if (wrong === undefined || reported.has(reason) || (live && coveredByLiveReports.has(reason)))
+      return [];
+    reported.add(reason);
     return [problem("CONDITION", `The ${kind} ${name} ${wrong} (${reason}): ${message}`)];
   });
 }
 
 /** Returns undefined if the condition is healthy or does not affect the work. */
-function whatIsWrong({ type, status, reason }: Condition): string | undefined {
+function describeCondition({ type, status, reason }: Condition): string | undefined {
   switch (type) {
     case "Accepted":
     case "Ready":

@@ -3,14 +3,14 @@
  * its whole admission chain and stores nothing. This finds what the manifests do not show: an
  * unreachable webhook, missing settings, a quota or a policy that refuses the sidecar.
  */
-import { hasSidecar, leftAlone, optedIn } from "../../operator/injection/index.ts";
+import { hasSidecar, excludedNamespaces, optedIn } from "../../operator/injection/index.ts";
 import { ApiError, type ApiObject } from "../../operator/kubernetes/index.ts";
 import { labels } from "../../operator/manifests/index.ts";
 import { apiGroup } from "../../resources/index.ts";
 import { type CheckLine, good } from "./check-line.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 import { isMissingPermission } from "./cluster-error.ts";
-import { saidOf } from "./injection-checks.ts";
+import { parseInjectionConfig } from "./injection-checks.ts";
 import { type ConfigMap, types } from "./resources.ts";
 
 export interface DryRunScope {
@@ -38,10 +38,10 @@ const maxMessageLength = 1_000;
 
 /** Returns one line, or none if the installation adds no sidecars. */
 export async function checkDryRun(access: Access, scope: DryRunScope): Promise<CheckLine[]> {
-  const { way, watchNamespaces } = saidOf(scope.config);
-  if (way === "none") return [];
+  const { mode, watchNamespaces } = parseInjectionConfig(scope.config);
+  if (mode === "none") return [];
   const isServed = (name: string): boolean =>
-    !leftAlone(scope.operatorNamespace).includes(name) &&
+    !excludedNamespaces(scope.operatorNamespace).includes(name) &&
     (watchNamespaces.length === 0 || watchNamespaces.includes(name));
   const wanted = scope.namespace === undefined ? await labelled(access) : [scope.namespace];
   let names = wanted.filter(isServed);

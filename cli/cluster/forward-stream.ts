@@ -33,19 +33,19 @@ const maxErrorLength = 2_000;
 export class ForwardStream extends Duplex {
   readonly #socket: MessageSocket;
   /** The channels whose port prefix has been received. */
-  readonly #begun = new Set<number>();
-  #refusal = "";
+  readonly #openedChannels = new Set<number>();
+  #errorMessage = "";
 
   /** @param toError Converts the pod's error message, or the reason for an abnormal close. */
-  constructor(socket: MessageSocket, errorOf: (said: string) => Error) {
+  constructor(socket: MessageSocket, toError: (message: string) => Error) {
     super();
     this.#socket = socket;
     socket.onMessage((message) => {
-      this.#take(message);
+      this.#onMessage(message);
     });
     socket.onClose((reason) => {
-      if (this.#refusal !== "") this.destroy(errorOf(this.#refusal));
-      else if (reason !== "") this.destroy(errorOf(reason));
+      if (this.#errorMessage !== "") this.destroy(toError(this.#errorMessage));
+      else if (reason !== "") this.destroy(toError(reason));
       else this.push(null);
     });
   }
@@ -76,18 +76,21 @@ export class ForwardStream extends Duplex {
     done(error);
   }
 
-  #take(message: Uint8Array): void {
+  #onMessage(message: Uint8Array): void {
     const [channel] = message;
     if (channel !== dataChannel && channel !== errorChannel) return;
-    const skip = this.#begun.has(channel) ? 0 : portBytes;
-    this.#begun.add(channel);
+    const skip = this.#openedChannels.has(channel) ? 0 : portBytes;
+    this.#openedChannels.add(channel);
     const rest = message.subarray(1 + skip);
     if (rest.length === 0) return;
     if (channel === dataChannel) {
       if (!this.push(rest)) this.#socket.pause();
       return;
     }
-    this.#refusal = (this.#refusal + new TextDecoder().decode(rest)).slice(0, maxErrorLength);
+    this.#errorMessage = (this.#errorMessage + new TextDecoder().decode(rest)).slice(
+      0,
+      maxErrorLength,
+    );
     // The kubelet sends one error and then leaves the connection open.
     this.#socket.close();
   }

@@ -5,7 +5,7 @@
  * Invariant: this module stores nothing in the cluster, and has only the permissions of the user's
  * kubeconfig. Imported by `cli`.
  */
-export { type CheckLine, checkText } from "./check-line.ts";
+export { type CheckLine, formatCheckLines } from "./check-line.ts";
 export { ClusterError, type ClusterErrorCode } from "./cluster-error.ts";
 export { ClusterNamespace, type NamespaceOptions } from "./cluster-namespace.ts";
 export { clusterSections, type ClusterStatus } from "./cluster-status.ts";

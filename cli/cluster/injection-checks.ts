@@ -1,15 +1,15 @@
 /** The checks of the injection mode and of the webhook. No I/O. */
-import type { InjectionWay, Manifest } from "../../operator/manifests/index.ts";
-import { injectionWays, ownObjects } from "../../operator/manifests/index.ts";
+import type { InjectionMode, Manifest } from "../../operator/manifests/index.ts";
+import { injectionModes, ownObjects } from "../../operator/manifests/index.ts";
 import { hashOf } from "./canonical-hash.ts";
 import { bad, type CheckLine, good } from "./check-line.ts";
-import { namespaceInstead } from "./namespace-instead.ts";
+import { substitutedNamespace } from "./substituted-namespace.ts";
 import type { ConfigMap, InstalledWebhook } from "./resources.ts";
 
 /** What the injection ConfigMap says about the installation. */
-export interface SaidOfInjection {
+export interface InjectionConfig {
   /** Undefined if the ConfigMap names no mode or could not be read. */
-  readonly way: InjectionWay | undefined;
+  readonly mode: InjectionMode | undefined;
   /** An empty list means all namespaces. */
   readonly watchNamespaces: readonly string[];
 }
@@ -21,20 +21,20 @@ export interface FoundInjection {
 }
 
 /** @param config Undefined if it does not exist. */
-export function saidOf(config: ConfigMap | undefined): SaidOfInjection {
+export function parseInjectionConfig(config: ConfigMap | undefined): InjectionConfig {
   const { injection, watchNamespaces = "" } = config?.data ?? {};
   return {
-    way: injectionWays.find((way) => way === injection),
+    mode: injectionModes.find((mode) => mode === injection),
     watchNamespaces: watchNamespaces.split(",").filter((name) => name !== ""),
   };
 }
 
 /** The configured mode, or else the mode that the existing objects imply. */
-export function wayOf(
-  { way }: SaidOfInjection,
+export function effectiveMode(
+  { mode }: InjectionConfig,
   { hasPolicy, hasWebhook }: FoundInjection,
-): InjectionWay | undefined {
-  if (way !== undefined) return way;
+): InjectionMode | undefined {
+  if (mode !== undefined) return mode;
   if (hasPolicy) return "policy";
   return hasWebhook ? "webhook" : undefined;
 }
@@ -44,21 +44,21 @@ const name = ownObjects.webhookConfiguration;
 const apply = "Apply the manifests of this version again";
 
 /** Checks that there is a mode, and that no object of another mode is left over. */
-export function checkWay(way: InjectionWay | undefined, found: FoundInjection): CheckLine {
-  if (way === undefined) {
+export function checkMode(mode: InjectionMode | undefined, found: FoundInjection): CheckLine {
+  if (mode === undefined) {
     return bad(
       subject,
       "no pod gets a sidecar, because there is no policy and no webhook for it. Install the chart.",
     );
   }
-  const left = [
-    ...(found.hasPolicy && way !== "policy" ? [`MutatingAdmissionPolicy ${name}`] : []),
-    ...(found.hasWebhook && way !== "webhook" ? [`MutatingWebhookConfiguration ${name}`] : []),
+  const leftovers = [
+    ...(found.hasPolicy && mode !== "policy" ? [`MutatingAdmissionPolicy ${name}`] : []),
+    ...(found.hasWebhook && mode !== "webhook" ? [`MutatingWebhookConfiguration ${name}`] : []),
   ];
-  if (left.length > 0) {
-    return bad(subject, `uses ${way}, but ${left.join(", ")} exists too. Delete it.`);
+  if (leftovers.length > 0) {
+    return bad(subject, `uses ${mode}, but ${leftovers.join(", ")} exists too. Delete it.`);
   }
-  return good(subject, way === "none" ? "only by spillway inject" : `by ${way}`);
+  return good(subject, mode === "none" ? "only by spillway inject" : `by ${mode}`);
 }
 
 /**
@@ -76,7 +76,7 @@ export function checkWebhook(
   const { webhooks = [] } = installed;
   const seen = webhooks.map(withoutBundle);
   if (hashOf(seen) !== hashOf(expected["webhooks"])) {
-    return bad(name, otherWebhook(expected["webhooks"], seen));
+    return bad(name, describeWebhookMismatch(expected["webhooks"], seen));
   }
   const bundles = webhooks.map(({ clientConfig }) => clientConfig?.caBundle ?? "");
   if (bundles.includes("")) {
@@ -97,10 +97,10 @@ function withoutBundle(webhook: NonNullable<InstalledWebhook["webhooks"]>[number
 }
 
 /** Explains how the installed webhooks differ from the expected ones. */
-function otherWebhook(expected: unknown, seen: unknown): string {
+function describeWebhookMismatch(expected: unknown, seen: unknown): string {
   const [, ours = ""] =
     /"service":{[^}]*"namespace":"([^"]+)"/.exec(JSON.stringify(expected)) ?? [];
-  const other = ours === "" ? undefined : namespaceInstead(expected, seen, ours);
+  const other = ours === "" ? undefined : substitutedNamespace(expected, seen, ours);
   if (other === undefined) return `belongs to another version: its webhooks differ. ${apply}.`;
   const remedy = `${apply}, or set the operator's namespace with --operator-namespace`;
   return `is for an operator in ${other}, not in ${ours}. ${remedy}.`;

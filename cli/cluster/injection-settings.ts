@@ -14,8 +14,8 @@ export async function readInjectionSettings(
 ): Promise<Readonly<Record<string, string>>> {
   const access = await ClusterAccess.open(kubeconfig);
   try {
-    const place = { namespace: operatorNamespace, name: ownObjects.injection };
-    const found = await access.find(types.configMaps, place);
+    const key = { namespace: operatorNamespace, name: ownObjects.injection };
+    const found = await access.find(types.configMaps, key);
     if (found !== undefined) return found.data ?? {};
     throw new ClusterError("NO_SETTINGS", {
       text: `there is no ConfigMap ${ownObjects.injection} in namespace ${operatorNamespace}`,

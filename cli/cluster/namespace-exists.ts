@@ -7,7 +7,7 @@ import { types } from "./resources.ts";
  * common for users of a single namespace.
  * @throws {ClusterError} `NO_NAMESPACE`.
  */
-export async function refuseMissing(access: ClusterAccess, name: string): Promise<void> {
+export async function assertNamespaceExists(access: ClusterAccess, name: string): Promise<void> {
   if (!(await isMissing(access, name))) return;
   throw new ClusterError("NO_NAMESPACE", {
     text: `there is no namespace ${name}`,

@@ -1,7 +1,7 @@
 /** HTTP over a port forward. */
 import { Agent, type ClientRequest, type IncomingMessage, request } from "node:http";
 import type { Duplex } from "node:stream";
-import { type Answer, bodyOf, type Call, maxAnswerBytes } from "../inspect/index.ts";
+import { type OpsResult, parseBody, type OpsRequest, maxResponseBytes } from "../inspect/index.ts";
 import { ClusterError } from "./cluster-error.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
@@ -15,7 +15,7 @@ const host = "127.0.0.1:17080";
  * Sends one request over a new connection.
  * @throws {ClusterError} If the error applies to all pods. Other failures are returned.
  */
-export async function callPod(open: OpenConnection, call: Call): Promise<Answer> {
+export async function callPod(open: OpenConnection, call: OpsRequest): Promise<OpsResult> {
   const late = AbortSignal.timeout(call.timeoutMs);
   let stream: Duplex | undefined;
   try {
@@ -23,7 +23,7 @@ export async function callPod(open: OpenConnection, call: Call): Promise<Answer>
     return await exchange(stream, call, late);
   } catch (error) {
     if (error instanceof ClusterError) {
-      if (error.isGeneral) throw error;
+      if (error.appliesToAllPods) throw error;
       return { ok: false, reason: error.text, remedy: error.remedy };
     }
     if (late.aborted) {
@@ -35,7 +35,7 @@ export async function callPod(open: OpenConnection, call: Call): Promise<Answer>
   }
 }
 
-async function exchange(stream: Duplex, call: Call, signal: AbortSignal): Promise<Answer> {
+async function exchange(stream: Duplex, call: OpsRequest, signal: AbortSignal): Promise<OpsResult> {
   // An agent that is given its one connection: without it node:http would dial.
   const agent = new Agent({ keepAlive: false });
   agent.createConnection = () => stream;
@@ -62,9 +62,9 @@ async function exchange(stream: Duplex, call: Call, signal: AbortSignal): Promis
   let text = "";
   for await (const chunk of answer.setEncoding("utf8")) {
     text += String(chunk);
-    if (text.length > maxAnswerBytes) throw new Error("its answer is too long");
+    if (text.length > maxResponseBytes) throw new Error("its answer is too long");
   }
-  return { ok: true, status: answer.statusCode ?? 0, body: bodyOf(text) };
+  return { ok: true, status: answer.statusCode ?? 0, body: parseBody(text) };
 }
 
 /** The error of the stream says more than the "socket hang up" that node:http makes of it. */

@@ -5,7 +5,7 @@ import type { ApiObject } from "../../operator/kubernetes/index.ts";
 import { hashOf } from "./canonical-hash.ts";
 import { bad, type CheckLine, good } from "./check-line.ts";
 import { minorOf } from "./minor-version.ts";
-import { namespaceInstead } from "./namespace-instead.ts";
+import { substitutedNamespace } from "./substituted-namespace.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -60,7 +60,7 @@ const elsewhere = `${apply}, or set the operator's namespace with --operator-nam
 const maxWarningLength = 200;
 
 /** The oldest Kubernetes 1.x that serves admission policies as v1. */
-const leastMinor = 30;
+const minMinorVersion = 30;
 
 /** A policy's name in the output. A validating and a mutating policy may have the same name. */
 export function subjectOf({ kind, metadata }: Manifest): string {
@@ -72,10 +72,10 @@ export function subjectOf({ kind, metadata }: Manifest): string {
  * @param version The response of `/version`.
  * @returns Undefined if the API server is new enough or its version is unknown.
  */
-export function policiesLacking(subject: string, version: unknown): CheckLine | undefined {
+export function policiesUnsupported(subject: string, version: unknown): CheckLine | undefined {
   const minor = minorOf(version);
-  if (minor === undefined || minor >= leastMinor) return undefined;
-  return { verdict: "skipped", subject, text: `needs 1.${leastMinor}` };
+  if (minor === undefined || minor >= minMinorVersion) return undefined;
+  return { verdict: "skipped", subject, text: `needs 1.${minMinorVersion}` };
 }
 
 /**
@@ -89,53 +89,54 @@ export function checkPolicy(
 ): CheckLine {
   const subject = subjectOf(plain);
   const { policy } = found;
-  if (policy === undefined) return bad(subject, `is not installed: ${withoutIt(plain)}. ${apply}.`);
-  const guarded = guardedBy(policy);
-  if (guarded !== undefined && guarded.namespace !== operatorNamespace) {
-    const who = `is for ServiceAccount ${guarded.serviceAccount} of ${guarded.namespace}`;
+  if (policy === undefined)
+    return bad(subject, `is not installed: ${effectIfMissing(plain)}. ${apply}.`);
+  const account = restrictedAccount(policy);
+  if (account !== undefined && account.namespace !== operatorNamespace) {
+    const who = `is for ServiceAccount ${account.serviceAccount} of ${account.namespace}`;
     return bad(subject, `${who}, not of ${operatorNamespace}. ${elsewhere}.`);
   }
-  const ofOperator = guarded === undefined ? [] : installedPolicies(guarded);
+  const ofOperator = account === undefined ? [] : installedPolicies(account);
   const expected = ofOperator.find((it) => it.metadata.name === plain.metadata.name) ?? plain;
-  const trouble = specTrouble(
+  const mismatch = specMismatch(
     withDefaults(specOf(expected), "matchConstraints"),
     policy.spec ?? {},
     operatorNamespace,
   );
-  if (trouble !== undefined) return bad(subject, trouble);
+  if (mismatch !== undefined) return bad(subject, mismatch);
   const warned = typeWarning(plain, policy);
   if (warned !== undefined) return bad(subject, warned);
-  const unbound = bindingTrouble(bindings, found.bindings, operatorNamespace);
+  const unbound = bindingMismatch(bindings, found.bindings, operatorNamespace);
   if (unbound !== undefined) return bad(subject, unbound);
-  const whose = guarded === undefined ? "" : ` for ServiceAccount ${guarded.serviceAccount}`;
+  const whose = account === undefined ? "" : ` for ServiceAccount ${account.serviceAccount}`;
   return good(subject, `installed${whose}, and right for this version`);
 }
 
 /** Explains how a policy's spec differs from the expected one, if it does. */
-function specTrouble(expected: Fields, found: Fields, operatorNamespace: string) {
+function specMismatch(expected: Fields, found: Fields, operatorNamespace: string) {
   const changed = differing(expected, found);
   if (changed.length === 0) return undefined;
-  const other = namespaceInstead(expected, found, operatorNamespace);
+  const other = substitutedNamespace(expected, found, operatorNamespace);
   return other === undefined
     ? `belongs to another version: it differs in ${changed.join(", ")}. ${apply}.`
     : `is for an operator in ${other}, not in ${operatorNamespace}. ${elsewhere}.`;
 }
 
 /** The consequence of a missing policy. */
-function withoutIt({ kind }: Manifest): string {
+function effectIfMissing({ kind }: Manifest): string {
   return kind === "MutatingAdmissionPolicy" ? "it adds no sidecars" : "it refuses nothing";
 }
 
 function typeWarning({ kind, metadata }: Manifest, { status }: InstalledPolicy) {
   const [warning] = status?.typeChecking?.expressionWarnings ?? [];
   if (warning === undefined) return undefined;
-  const said = `${warning.fieldRef}: ${warning.warning.trim().slice(0, maxWarningLength)}`;
+  const quoted = `${warning.fieldRef}: ${warning.warning.trim().slice(0, maxWarningLength)}`;
   const remedy = `To see all of it: kubectl describe ${kind.toLowerCase()} ${metadata.name}`;
-  return `has errors on this API server: ${said}. ${remedy}`;
+  return `has errors on this API server: ${quoted}. ${remedy}`;
 }
 
 /** Explains which binding is missing or differs, if one does. */
-function bindingTrouble(
+function bindingMismatch(
   expected: readonly Manifest[],
   found: FoundPolicy["bindings"],
   operatorNamespace: string,
@@ -150,7 +151,7 @@ function bindingTrouble(
     const changed = differing(spec, installed.spec ?? {});
     if (changed.length === 0) continue;
     const which = hasOne ? "its binding" : `its binding ${metadata.name}`;
-    const other = namespaceInstead(spec, installed.spec ?? {}, operatorNamespace);
+    const other = substitutedNamespace(spec, installed.spec ?? {}, operatorNamespace);
     return other === undefined
       ? `belongs to another version: ${which} differs in ${changed.join(", ")}. ${apply}.`
       : `is for an operator in ${other}: ${which} is not for ${operatorNamespace}. ${elsewhere}.`;
@@ -159,7 +160,7 @@ function bindingTrouble(
 }
 
 /** The ServiceAccount that a policy restricts, if any. */
-function guardedBy({ spec = {} }: InstalledPolicy) {
+function restrictedAccount({ spec = {} }: InstalledPolicy) {
   const text = JSON.stringify(spec["matchConditions"] ?? []);
   const [, namespace, serviceAccount] =
     /'system:serviceaccount:([-a-z0-9]+):([-a-z0-9.]+)'/.exec(text) ?? [];

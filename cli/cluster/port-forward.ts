@@ -18,7 +18,7 @@ export interface ForwardTarget {
 const openTimeoutMs = 10_000;
 
 /** How much of an error response is read. */
-const maxRefusalBytes = 64 * 1024;
+const maxErrorBodyBytes = 64 * 1024;
 
 /**
  * Opens one connection. If nothing listens in the pod, the stream fails later with
@@ -43,7 +43,9 @@ export async function openForward(
   });
   return new Promise((resolve, reject) => {
     socket.once("open", () => {
-      const stream = new ForwardStream(messageSocketOf(socket), (said) => saidError(said, target));
+      const stream = new ForwardStream(messageSocketOf(socket), (message) =>
+        streamError(message, target),
+      );
       resolve(stream);
     });
     socket.on("error", (cause) => {
@@ -51,8 +53,8 @@ export async function openForward(
       const remedy = "Check that the cluster runs, and that the kubeconfig has its address.";
       reject(new ClusterError("UNREACHABLE", { text, remedy }, { cause }));
     });
-    socket.once("unexpected-response", (request: ClientRequest, answer: IncomingMessage) => {
-      void refusalOf(answer, target).then((error) => {
+    socket.once("unexpected-response", (request: ClientRequest, response: IncomingMessage) => {
+      void upgradeError(response, target).then((error) => {
         request.destroy();
         reject(error);
       });
@@ -91,17 +93,17 @@ function messageSocketOf(socket: WebSocket): MessageSocket {
     onClose: (listener) => {
       socket.on("close", (code, reason) => {
         // 1000 is a normal close. 1005 and 1006 have no status, as when a kubelet is finished.
-        const isPlain = code === 1_000 || code === 1_005 || code === 1_006;
-        listener(isPlain ? "" : `closed with ${String(code)} ${reason.toString()}`.trim());
+        const isNormal = code === 1_000 || code === 1_005 || code === 1_006;
+        listener(isNormal ? "" : `closed with ${String(code)} ${reason.toString()}`.trim());
       });
     },
   };
 }
 
 /** Converts the kubelet's message on the error channel, or the reason why the WebSocket closed. */
-function saidError(said: string, { namespace, pod, port }: ForwardTarget): ClusterError {
-  if (!/connection refused/i.test(said)) {
-    const text = `the port forward to pod ${pod} was interrupted: ${said.trim()}`;
+function streamError(message: string, { namespace, pod, port }: ForwardTarget): ClusterError {
+  if (!/connection refused/i.test(message)) {
+    const text = `the port forward to pod ${pod} was interrupted: ${message.trim()}`;
     return new ClusterError("FORWARD_FAILED", { text, remedy: "Try again." });
   }
   const text = `nothing listens on port ${String(port)} in pod ${pod}`;
@@ -110,15 +112,18 @@ function saidError(said: string, { namespace, pod, port }: ForwardTarget): Clust
 }
 
 /** Converts the API server's response to an upgrade request that it refused. */
-async function refusalOf(answer: IncomingMessage, target: ForwardTarget): Promise<ClusterError> {
+async function upgradeError(
+  response: IncomingMessage,
+  target: ForwardTarget,
+): Promise<ClusterError> {
   const { namespace, pod } = target;
-  const said = await messageOf(answer);
-  switch (answer.statusCode) {
+  const message = await readErrorMessage(response);
+  switch (response.statusCode) {
     case 401:
       return unauthorized();
     case 403:
       // Since 1.35 an upgrade also needs the verb create, and the refusal does not say so.
-      return forbiddenError(said, {
+      return forbiddenError(message, {
         user: "you",
         verb: "create",
         resource: "pods/portforward",
@@ -131,19 +136,19 @@ async function refusalOf(answer: IncomingMessage, target: ForwardTarget): Promis
     }
     default: {
       const remedy = `To see its state: kubectl describe pod ${pod} -n ${namespace}`;
-      const text = `the port forward to pod ${pod} failed: ${said}`;
+      const text = `the port forward to pod ${pod} failed: ${message}`;
       return new ClusterError("FORWARD_FAILED", { text, remedy });
     }
   }
 }
 
 /** The message of a Status object, or else the beginning of the body. */
-async function messageOf(answer: IncomingMessage): Promise<string> {
+async function readErrorMessage(response: IncomingMessage): Promise<string> {
   let text = "";
   try {
-    for await (const chunk of answer.setEncoding("utf8")) {
+    for await (const chunk of response.setEncoding("utf8")) {
       text += String(chunk);
-      if (text.length > maxRefusalBytes) break;
+      if (text.length > maxErrorBodyBytes) break;
     }
   } catch {
     // Quote what was read before the connection closed.
@@ -156,5 +161,5 @@ async function messageOf(answer: IncomingMessage): Promise<string> {
   } catch {
     // Kubelets and proxies respond with plain text.
   }
-  return text.slice(0, 300).trim() || `status ${String(answer.statusCode)}`;
+  return text.slice(0, 300).trim() || `status ${String(response.statusCode)}`;
 }

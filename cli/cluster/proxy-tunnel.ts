@@ -49,7 +49,7 @@ function connectTo(
 ): Promise<Duplex> {
   const { host: authority } = headers;
   const request = proxy.protocol === "https:" ? requestTls : requestPlain;
-  const asked = request({
+  const connectRequest = request({
     method: "CONNECT",
     host: proxy.hostname.replace(/^\[|\]$/g, ""),
     ...(proxy.port === "" ? {} : { port: proxy.port }),
@@ -59,23 +59,23 @@ function connectTo(
     signal: AbortSignal.timeout(timeoutMs),
   });
   return new Promise((resolve, reject) => {
-    asked.once("connect", (answer: IncomingMessage, socket: Duplex, head: Buffer) => {
-      const { statusCode = 0, statusMessage = "" } = answer;
+    connectRequest.once("connect", (response: IncomingMessage, socket: Duplex, head: Buffer) => {
+      const { statusCode = 0, statusMessage = "" } = response;
       if (statusCode >= 200 && statusCode < 300) {
         if (head.length > 0) socket.unshift(head);
         resolve(socket);
         return;
       }
       socket.destroy();
-      const said = `${String(statusCode)} ${statusMessage.slice(0, 100)}`.trim();
-      reject(unreachable(`the proxy ${proxy.host} refuses to connect to ${authority}: ${said}`));
+      const detail = `${String(statusCode)} ${statusMessage.slice(0, 100)}`.trim();
+      reject(unreachable(`the proxy ${proxy.host} refuses to connect to ${authority}: ${detail}`));
     });
-    asked.once("error", (cause) => {
-      const said =
+    connectRequest.once("error", (cause) => {
+      const detail =
         cause.name === "AbortError" ? `it took more than ${timeoutMs} ms` : cause.message;
-      reject(unreachable(`the proxy ${proxy.host} does not answer: ${said}`, cause));
+      reject(unreachable(`the proxy ${proxy.host} does not answer: ${detail}`, cause));
     });
-    asked.end();
+    connectRequest.end();
   });
 }
 

@@ -17,14 +17,14 @@ export interface FoundResource {
 }
 
 /** The maximum number of messages in one line, and the maximum length of each. */
-const maxTold = 5;
+const maxListed = 5;
 const maxLength = 1_000;
 
 /** How many namespaces get their own line. The others are named in the last line. */
 const maxNamespaces = 20;
 
 /** Reasons that are transient or that the user chose. */
-const ordinary: ReadonlySet<Condition["reason"]> = new Set(["Scaling", "Paused"]);
+const benignReasons: ReadonlySet<Condition["reason"]> = new Set(["Scaling", "Paused"]);
 
 /**
  * Repeats the problems in the resources' conditions, one line for each namespace. A resource
@@ -49,9 +49,9 @@ export function checkResources(found: readonly FoundResource[]): CheckLine[] {
   const rest = wrong.slice(maxNamespaces).map(({ namespace }) => namespace);
   return [
     ...wrong.slice(0, maxNamespaces).map(({ namespace, problems }) => {
-      const told = problems.slice(0, maxTold).map((text) => text.slice(0, maxLength));
-      const more = problems.length > maxTold ? [`And ${problems.length - maxTold} more.`] : [];
-      return bad(`resources of ${namespace}`, [...told, ...more].join(" "));
+      const listed = problems.slice(0, maxListed).map((text) => text.slice(0, maxLength));
+      const more = problems.length > maxListed ? [`And ${problems.length - maxListed} more.`] : [];
+      return bad(`resources of ${namespace}`, [...listed, ...more].join(" "));
     }),
     ...(rest.length === 0 ? [] : [bad("resources", `also wrong in ${rest.join(", ")}`)]),
   ];
@@ -59,7 +59,7 @@ export function checkResources(found: readonly FoundResource[]): CheckLine[] {
 
 function problemsOf({ kind, object: { metadata, status } }: FoundResource): string[] {
   const all = status?.conditions ?? [];
-  const conditions = all.filter(({ reason }) => !ordinary.has(reason));
+  const conditions = all.filter(({ reason }) => !benignReasons.has(reason));
   if (conditions.length === 0 || metadata.deletionTimestamp !== undefined) return [];
   return conditionProblems(kind, { name: metadata.name, live: false, conditions }).map(
     ({ text }) => text,
@@ -72,7 +72,10 @@ function problemsOf({ kind, object: { metadata, status } }: FoundResource): stri
  * @param events The events with the reason `NamespaceFull`.
  * @returns One line if some of them are recent, otherwise none.
  */
-export function checkRoom(events: readonly DatedEvent[], nowEpochMs: number): CheckLine[] {
+export function checkNamespaceQuota(
+  events: readonly DatedEvent[],
+  nowEpochMs: number,
+): CheckLine[] {
   const recentMs = 2 * namespaceFull.gapMs;
   const recent = events.filter(({ eventTime, series }) => {
     return nowEpochMs - Date.parse(series?.lastObservedTime ?? eventTime) <= recentMs;
@@ -89,8 +92,8 @@ export function checkRoom(events: readonly DatedEvent[], nowEpochMs: number): Ch
 /** Returns one line if there are messages about relief pods that share a node, otherwise none. */
 export function checkSharedNodes(messages: readonly string[]): CheckLine[] {
   if (messages.length === 0) return [];
-  const more = messages.length > maxTold ? [`And ${messages.length - maxTold} more.`] : [];
-  return [bad("relief pods", [...messages.slice(0, maxTold), ...more].join(" "))];
+  const more = messages.length > maxListed ? [`And ${messages.length - maxListed} more.`] : [];
+  return [bad("relief pods", [...messages.slice(0, maxListed), ...more].join(" "))];
 }
 
 /**
@@ -111,7 +114,7 @@ export function checkQueues(demands: readonly OwnResource[], pods: readonly Pod[
   if (names.length === 0) return [];
   const remedy =
     "Run two pods that do not end, with the labels that the Demand selects. See docs/queues.md.";
-  const which = names.slice(0, maxTold).join(", ");
+  const which = names.slice(0, maxListed).join(", ");
   return [
     bad("queues", `are lost when their Jobs end: all pods of ${which} belong to Jobs. ${remedy}`),
   ];
@@ -142,7 +145,7 @@ export function checkRollouts(
   if (found.length === 0) return [];
   const text =
     "lose unfinished items, because strategy: Recreate ends all pods of these Deployments at " +
-    `once: ${found.slice(0, maxTold).join(", ")}. Use RollingUpdate, or put the queue on a ` +
+    `once: ${found.slice(0, maxListed).join(", ")}. Use RollingUpdate, or put the queue on a ` +
     "claim. See docs/queues.md.";
   return [bad("rollouts", text)];
 }

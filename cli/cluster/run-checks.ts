@@ -1,7 +1,7 @@
 /** Reads the objects that `spillway check` needs, and runs all checks on them. */
-import { askVersion } from "../inspect/index.ts";
+import { fetchVersion } from "../inspect/index.ts";
 import {
-  admissionOf,
+  admissionManifests,
   hasSidecar,
   installedPolicies,
   mutatingWebhook,
@@ -9,7 +9,7 @@ import {
 import { namespaceFull, ownObjects } from "../../operator/manifests/index.ts";
 import type { KubeconfigOptions } from "../../operator/kubernetes/index.ts";
 import { customResourceDefinition, definedKinds } from "../../resources/index.ts";
-import { askPods } from "./ask-pods.ts";
+import { queryPods } from "./query-pods.ts";
 import { ClusterAccess } from "./cluster-access.ts";
 import { ClusterError } from "./cluster-error.ts";
 import type { CheckLine } from "./check-line.ts";
@@ -23,24 +23,30 @@ import {
   checkVersion,
 } from "./checks.ts";
 import { checkDryRun } from "./dry-run-check.ts";
-import { checkWay, checkWebhook, type FoundInjection, saidOf, wayOf } from "./injection-checks.ts";
-import { checkNamespaces, checkWords } from "./mark-checks.ts";
-import { refuseMissing } from "./namespace-exists.ts";
+import {
+  checkMode,
+  checkWebhook,
+  type FoundInjection,
+  parseInjectionConfig,
+  effectiveMode,
+} from "./injection-checks.ts";
+import { checkNamespaces, checkPodMetadata } from "./metadata-checks.ts";
+import { assertNamespaceExists } from "./namespace-exists.ts";
 import {
   checkQueues,
   checkResources,
   checkRollouts,
-  checkRoom,
+  checkNamespaceQuota,
   checkSharedNodes,
 } from "./resource-checks.ts";
 import {
   checkPolicy,
   type ExpectedPolicy,
   policiesIn,
-  policiesLacking,
+  policiesUnsupported,
   subjectOf,
 } from "./policy-checks.ts";
-import { placeOfPod } from "./pod-place.ts";
+import { podEndpoint } from "./pod-endpoint.ts";
 import { type ConfigMap, type InstalledWebhook, isRunning, types } from "./resources.ts";
 import { needlesslySharedNodes } from "./shared-nodes.ts";
 import { checkCommandVersion, checkSidecarVersions } from "./version-checks.ts";
@@ -74,7 +80,7 @@ export async function runChecks(options: CheckOptions): Promise<CheckLine[]> {
     // This goes first and alone: if it fails, everything would, and one error is enough.
     const version = await access.request({ method: "GET", path: "/version" });
     const { namespace, operatorNamespace } = options;
-    if (namespace !== undefined) await refuseMissing(access, namespace);
+    if (namespace !== undefined) await assertNamespaceExists(access, namespace);
     const injection = access.find(types.configMaps, {
       namespace: operatorNamespace,
       name: ownObjects.injection,
@@ -86,9 +92,12 @@ export async function runChecks(options: CheckOptions): Promise<CheckLine[]> {
       ...operatorChecks(access, injection, options),
       podChecks(access, injection, options),
       resourceChecks(access, options),
-      allowed("full namespaces", async () => {
+      skipIfForbidden("full namespaces", async () => {
         const selection = { namespace, fieldSelector: `reason=${namespaceFull.reason}` };
-        return checkRoom((await access.list(types.events, selection)) ?? [], options.nowEpochMs);
+        return checkNamespaceQuota(
+          (await access.list(types.events, selection)) ?? [],
+          options.nowEpochMs,
+        );
       }),
     ]);
     return [checkVersion(version, access.credentials.server), ...lines.flat()];
@@ -100,13 +109,13 @@ export async function runChecks(options: CheckOptions): Promise<CheckLine[]> {
 function definitionChecks(access: ClusterAccess): Promise<CheckLine[]>[] {
   return definedKinds.map((kind) => {
     const { name } = customResourceDefinition(kind).metadata;
-    return allowed(name, async () => [
+    return skipIfForbidden(name, async () => [
       checkDefinition(kind, await access.find(types.definitions, { name })),
     ]);
   });
 }
 
-interface AdmissionAsked {
+interface AdmissionContext {
   readonly access: ClusterAccess;
   /** The response of `/version`. */
   readonly version: unknown;
@@ -115,49 +124,49 @@ interface AdmissionAsked {
 }
 
 /** Checks every policy of this version, and then the injection mode. */
-async function admissionChecks(asked: AdmissionAsked): Promise<CheckLine[]> {
-  const { access, injection, options } = asked;
+async function admissionChecks(context: AdmissionContext): Promise<CheckLine[]> {
+  const { access, injection, options } = context;
   const { operatorNamespace } = options;
   const config = await injection.catch(() => undefined);
-  const said = saidOf(config);
+  const configured = parseInjectionConfig(config);
   const name = ownObjects.webhookConfiguration;
   let found: FoundInjection = { hasPolicy: false, hasWebhook: false };
   let webhook: InstalledWebhook | undefined;
-  const wayLines = await allowed("injection", async () => {
+  const modeLines = await skipIfForbidden("injection", async () => {
     const [policy, configuration] = await Promise.all([
       access.find(types.mutatingPolicies, { name }),
       access.find(types.webhooks, { name }),
     ]);
     webhook = configuration;
     found = { hasPolicy: policy !== undefined, hasWebhook: webhook !== undefined };
-    return [checkWay(wayOf(said, found), found)];
+    return [checkMode(effectiveMode(configured, found), found)];
   });
-  const way = wayOf(said, found);
-  const scope = { operatorNamespace, watchNamespaces: said.watchNamespaces };
+  const mode = effectiveMode(configured, found);
+  const scope = { operatorNamespace, watchNamespaces: configured.watchNamespaces };
   const manifests = [
     ...installedPolicies({ namespace: operatorNamespace, serviceAccount: "" }),
-    ...admissionOf(way ?? "none", scope),
+    ...admissionManifests(mode ?? "none", scope),
   ];
   const policyLines = await Promise.all(
-    policiesIn(manifests).map((expected) => policyCheck(expected, asked)),
+    policiesIn(manifests).map((expected) => policyCheck(expected, context)),
   );
-  const isByWebhook = way === "webhook" && wayLines.every(({ verdict }) => verdict !== "skipped");
+  const isByWebhook = mode === "webhook" && modeLines.every(({ verdict }) => verdict !== "skipped");
   const webhookLines = isByWebhook
     ? [checkWebhook(mutatingWebhook(scope), webhook, config?.data?.["trustBundle"])]
     : [];
-  return [...policyLines.flat(), ...webhookLines, ...wayLines];
+  return [...policyLines.flat(), ...webhookLines, ...modeLines];
 }
 
 function policyCheck(
   expected: ExpectedPolicy,
-  { access, version, options }: AdmissionAsked,
+  { access, version, options }: AdmissionContext,
 ): Promise<CheckLine[]> {
   const { kind, metadata } = expected.policy;
   const { name } = metadata;
   const subject = subjectOf(expected.policy);
-  return allowed(subject, async () => {
-    const lacking = policiesLacking(subject, version);
-    if (lacking !== undefined) return [lacking];
+  return skipIfForbidden(subject, async () => {
+    const unsupported = policiesUnsupported(subject, version);
+    if (unsupported !== undefined) return [unsupported];
     const mutates = kind === "MutatingAdmissionPolicy";
     const bindingType = mutates ? types.mutatingPolicyBindings : types.policyBindings;
     const [policy, bindings] = await Promise.all([
@@ -183,7 +192,7 @@ async function dryRunCheck(
     operatorNamespace,
     config: config === "unreadable" ? undefined : config,
   };
-  return allowed("new pods", () => checkDryRun(access, scope));
+  return skipIfForbidden("new pods", () => checkDryRun(access, scope));
 }
 
 function operatorChecks(
@@ -192,15 +201,19 @@ function operatorChecks(
   { operatorNamespace: namespace, nowEpochMs, version }: CheckOptions,
 ): Promise<CheckLine[]>[] {
   return [
-    allowed("operator", async () => {
+    skipIfForbidden("operator", async () => {
       const lease = await access.find(types.leases, { namespace, name: ownObjects.lease });
       const leader = checkLeader(lease, namespace, nowEpochMs);
       if (leader.verdict !== "ok") return [leader];
       const pods = await access.list(types.pods, { namespace, labelSelector: operatorPodSelector });
       return [checkOperatorPods(leader, pods ?? [], namespace)];
     }),
-    allowed("certificates", async () => [checkTrust(await injection, namespace, nowEpochMs)]),
-    allowed("command", async () => [checkCommandVersion(version, versionIn(await injection))]),
+    skipIfForbidden("certificates", async () => [
+      checkTrust(await injection, namespace, nowEpochMs),
+    ]),
+    skipIfForbidden("command", async () => [
+      checkCommandVersion(version, versionIn(await injection)),
+    ]),
   ];
 }
 
@@ -209,7 +222,7 @@ async function podChecks(
   injection: Injection,
   { namespace, operatorNamespace, version }: CheckOptions,
 ): Promise<CheckLine[]> {
-  return allowed("sidecars", async () => {
+  return skipIfForbidden("sidecars", async () => {
     const [pods = [], namespaces = []] = await Promise.all([
       access.list(types.pods, { namespace }),
       namespace === undefined
@@ -221,19 +234,21 @@ async function podChecks(
     const config = await injection.catch(() => undefined);
     const operator = versionIn(config);
     const running = pods.filter((pod) => isRunning(pod) && hasSidecar(pod));
-    const seen = await askPods(running, (pod) => askVersion(placeOfPod(access.credentials, pod)));
+    const versions = await queryPods(running, (pod) =>
+      fetchVersion(podEndpoint(access.credentials, pod)),
+    );
     return [
       checkInjection(pods, namespaces, operatorNamespace),
-      checkSidecarVersions({ ...seen, pods: running, operator, command: version }),
-      checkWords(pods),
+      checkSidecarVersions({ ...versions, pods: running, operator, command: version }),
+      checkPodMetadata(pods),
       ...checkSharedNodes(await needlesslySharedNodes(access, pods)),
       ...checkQueues(demands ?? [], pods),
-      ...(await allowed("rollouts", async () => {
+      ...(await skipIfForbidden("rollouts", async () => {
         if (demands === undefined || demands.length === 0) return [];
         const deployments = await access.list(types.deployments, { namespace });
         return checkRollouts(demands, deployments ?? [], pods);
       })),
-      checkNamespaces(namespaces, saidOf(config).watchNamespaces),
+      checkNamespaces(namespaces, parseInjectionConfig(config).watchNamespaces),
     ];
   });
 }
@@ -247,7 +262,7 @@ async function resourceChecks(
     ["Capability", types.capabilities],
     ["SessionTier", types.tiers],
   ] as const;
-  return allowed("resources", async () => {
+  return skipIfForbidden("resources", async () => {
     const found = await Promise.all(
       kinds.map(async ([kind, type]) => {
         const objects = (await access.list(type, { namespace })) ?? [];
@@ -263,7 +278,10 @@ function versionIn(injection: ConfigMap | undefined): string | undefined {
 }
 
 /** Turns a missing permission into a `skipped` line. */
-async function allowed(subject: string, check: () => Promise<CheckLine[]>): Promise<CheckLine[]> {
+async function skipIfForbidden(
+  subject: string,
+  check: () => Promise<CheckLine[]>,
+): Promise<CheckLine[]> {
   try {
     return await check();
   } catch (error) {

@@ -41,7 +41,7 @@ const volumeClaims = resourceType({
 });
 
 /** What the caller has already read. */
-interface Seen {
+interface NamespaceObjects {
   readonly namespace: string;
   readonly demands: readonly ReadStored<StoredDemand>[];
   readonly pods: readonly ApiObject[];
@@ -53,7 +53,7 @@ interface Seen {
  */
 export async function strandedClaims(
   access: Pick<ClusterAccess, "list">,
-  { namespace, demands, pods }: Seen,
+  { namespace, demands, pods }: NamespaceObjects,
 ): Promise<Problem[]> {
   const onDisk = demands.flatMap((read) =>
     read.ok && read.resource.spec.queue.durability === "Disk" ? [read.resource] : [],

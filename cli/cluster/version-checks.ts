@@ -30,75 +30,85 @@ export interface SidecarVersions {
   readonly command: string;
   /** The running pods with a sidecar. Those that were not queried are not in `results`. */
   readonly pods: readonly Pod[];
-  readonly answers: ReadonlyMap<Pod, SidecarVersion>;
+  readonly results: ReadonlyMap<Pod, SidecarVersion>;
   /** The error that stopped the queries because it applies to all pods. */
-  readonly notAsked: ClusterError | undefined;
+  readonly queryError: ClusterError | undefined;
 }
 
-interface Told {
+interface PodVersion {
   readonly pod: Pod;
   readonly version: string | undefined;
 }
 
 /** Compares the sidecars with the operator, or with this command if that version is unknown. */
-export function checkSidecarVersions(seen: SidecarVersions): CheckLine {
+export function checkSidecarVersions(observed: SidecarVersions): CheckLine {
   const subject = "sidecar versions";
-  const { answers, command, notAsked, operator, pods } = seen;
+  const { results, command, queryError, operator, pods } = observed;
   if (pods.length === 0) return good(subject, "no sidecar runs");
-  const told: Told[] = [];
-  let silence = notAsked?.text ?? "none was asked";
-  for (const [pod, answer] of answers) {
-    if (answer.ok) told.push({ pod, version: answer.version });
-    else silence = answer.reason;
+  const versions: PodVersion[] = [];
+  let failure = queryError?.text ?? "none was asked";
+  for (const [pod, result] of results) {
+    if (result.ok) versions.push({ pod, version: result.version });
+    else failure = result.reason;
   }
-  if (told.length === 0) {
+  if (versions.length === 0) {
     return {
       verdict: "skipped",
       subject,
-      text: `no sidecar answered with its version: ${silence}.`,
+      text: `no sidecar answered with its version: ${failure}.`,
     };
   }
   const reference = operator ?? command;
   const whose = operator === undefined ? "this command" : "the operator";
   const parts = [
-    ...behind(
-      told.filter(({ version }) => compare(version, reference) < 0),
+    ...describeOlder(
+      versions.filter(({ version }) => compareVersions(version, reference) < 0),
       whose,
       reference,
     ),
-    ...ahead(
-      told.filter(({ version }) => compare(version, reference) > 0),
+    ...describeNewer(
+      versions.filter(({ version }) => compareVersions(version, reference) > 0),
       whose,
       reference,
     ),
   ];
-  const missing = pods.length - told.length;
+  const missing = pods.length - versions.length;
   const unknown = missing === 0 ? "" : `; ${missing} of ${pods.length} did not answer`;
   if (parts.length > 0) return bad(subject, `${parts.join(" ")}${unknown}`);
-  const all = `${told.length} ${told.length === 1 ? "sidecar is" : "sidecars are"} ${reference}`;
+  const all = `${versions.length} ${versions.length === 1 ? "sidecar is" : "sidecars are"} ${reference}`;
   return good(subject, `${all}, the same as ${whose}${unknown}`);
 }
 
-function behind(told: readonly Told[], whose: string, reference: string): string[] {
-  if (told.length === 0) return [];
-  const commands = [...new Set(told.map(({ pod }) => restartCommand(pod.metadata)))];
+function describeOlder(
+  versions: readonly PodVersion[],
+  whose: string,
+  reference: string,
+): string[] {
+  if (versions.length === 0) return [];
+  const commands = [...new Set(versions.map(({ pod }) => restartCommand(pod.metadata)))];
   const first = commands.slice(0, maxNames).join("; ");
   const more = commands.length > maxNames ? `; and ${commands.length - maxNames} more` : "";
-  const what = `${told.length} older than ${whose} (${reference}): ${namesOf(told)}.`;
+  const what = `${versions.length} older than ${whose} (${reference}): ${namesOf(versions)}.`;
   return [`${what} Replace their pods: ${first}${more}.`];
 }
 
-function ahead(told: readonly Told[], whose: string, reference: string): string[] {
-  if (told.length === 0) return [];
+function describeNewer(
+  versions: readonly PodVersion[],
+  whose: string,
+  reference: string,
+): string[] {
+  if (versions.length === 0) return [];
   const remedy = whose === "the operator" ? "Upgrade the operator" : "Use the newer command";
-  return [`${told.length} newer than ${whose} (${reference}): ${namesOf(told)}. ${remedy}.`];
+  return [
+    `${versions.length} newer than ${whose} (${reference}): ${namesOf(versions)}. ${remedy}.`,
+  ];
 }
 
-function namesOf(told: readonly Told[]): string {
-  const names = told.slice(0, maxNames).map(({ pod: { metadata }, version }) => {
+function namesOf(versions: readonly PodVersion[]): string {
+  const names = versions.slice(0, maxNames).map(({ pod: { metadata }, version }) => {
     return `${metadata.namespace ?? ""}/${metadata.name} ${version ?? "tells none"}`;
   });
-  const more = told.length > names.length ? `, and ${told.length - names.length} more` : "";
+  const more = versions.length > names.length ? `, and ${versions.length - names.length} more` : "";
   return `${names.join(", ")}${more}`;
 }
 
@@ -106,23 +116,23 @@ function namesOf(told: readonly Told[]): string {
  * Negative if `version` is older. An unknown version is older than all others. One that is not a
  * semantic version is compared as a string. Source: Semantic Versioning 2.0.0, §11.
  */
-export function compare(version: string | undefined, reference: string): number {
+export function compareVersions(version: string | undefined, reference: string): number {
   if (version === reference) return 0;
   if (version === undefined) return -1;
-  const [left, right] = [partsOf(version), partsOf(reference)];
+  const [left, right] = [parseVersion(version), parseVersion(reference)];
   if (left === undefined || right === undefined) return version < reference ? -1 : 1;
   for (const [index, number] of left.numbers.entries()) {
     const other = right.numbers[index] ?? 0;
     if (number !== other) return number - other;
   }
-  if (left.before === right.before) return 0;
+  if (left.prerelease === right.prerelease) return 0;
   // 1.0.0-rc.1 comes before 1.0.0.
-  if (left.before === "" || right.before === "") return left.before === "" ? 1 : -1;
-  return left.before.localeCompare(right.before, "en", { numeric: true });
+  if (left.prerelease === "" || right.prerelease === "") return left.prerelease === "" ? 1 : -1;
+  return left.prerelease.localeCompare(right.prerelease, "en", { numeric: true });
 }
 
-function partsOf(version: string) {
+function parseVersion(version: string) {
   const match = /^(\d+)\.(\d+)\.(\d+)(?:-([0-9A-Za-z.-]+))?(?:\+.*)?$/.exec(version);
   if (match === null) return undefined;
-  return { numbers: match.slice(1, 4).map(Number), before: match[4] ?? "" };
+  return { numbers: match.slice(1, 4).map(Number), prerelease: match[4] ?? "" };
 }

@@ -2,7 +2,7 @@ import { type Problem, problem } from "./problem.ts";
 import type { ReportedDemand } from "./sidecar-report.ts";
 
 /** Names and tickets come from sidecars. Only safe ones go into a command that users paste. */
-const plainWord = /^\w[-\w.]{0,255}$/;
+const shellSafe = /^\w[-\w.]{0,255}$/;
 
 /**
  * Reports items that died recently. One bad input kills one item, and a bad release kills all.
@@ -26,9 +26,9 @@ export function deadProblems(
     const commands =
       `. spillway explain ${target} ${last.ticket} shows why. After you have corrected it, ` +
       `spillway redrive ${target} ${name} tries them again`;
-    const areWords = [last.ticket, name].every((word) => plainWord.test(word));
+    const areShellSafe = [last.ticket, name].every((word) => shellSafe.test(word));
     const text = `${items} of the Demand ${name} ${areDead} with ${last.code || "no code"}`;
-    problems.push(problem("ITEMS_DEAD", areWords ? `${text}${commands}` : text));
+    problems.push(problem("ITEMS_DEAD", areShellSafe ? `${text}${commands}` : text));
   }
   if (dropped !== undefined) {
     const text = `Dead items of the Demand ${name} were deleted because too many are kept: ${dropped}`;

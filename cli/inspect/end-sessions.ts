@@ -2,8 +2,8 @@
 import { z } from "zod";
 import { InspectError } from "./inspect-error.ts";
 import { findSessions } from "./list-sessions.ts";
-import type { Place } from "./place.ts";
-import { reasonOf } from "./sidecar-problem.ts";
+import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
+import { describeFailure } from "./sidecar-problem.ts";
 
 export interface EndRequest {
   readonly tier: string;
@@ -12,7 +12,7 @@ export interface EndRequest {
   readonly which: string;
 }
 
-export interface EndAnswer {
+export interface EndResult {
   /** The output of `spillway sessions --end --json`. */
   readonly body: {
     /** The handles of the revoked sessions. */
@@ -34,24 +34,24 @@ const revoked = z.object({ revokedAt: z.string() });
  * @throws {InspectError} `UNKNOWN_SESSION`, and the errors of `findSessions`.
  */
 export async function endSessions(
-  places: readonly Place[],
+  endpoints: readonly SidecarEndpoint[],
   { tier, tag, which }: EndRequest,
-): Promise<EndAnswer> {
+): Promise<EndResult> {
   const isAll = which === "all";
-  const { found, problems: unasked } = await findSessions(places, { tier, tag });
-  const problems = [...unasked];
+  const { found, problems: queryProblems } = await findSessions(endpoints, { tier, tag });
+  const problems = [...queryProblems];
   const ended: string[] = [];
   const path = `/v1/tiers/${encodeURIComponent(tier)}/revocations`;
   const body = JSON.stringify(isAll ? { tag } : { handle: which });
-  for (const { place, sessions } of found) {
+  for (const { endpoint, sessions } of found) {
     const handles = sessions.map(({ handle }) => handle).filter((it) => isAll || it === which);
     if (handles.length === 0) continue;
-    const answer = await place.ask({ method: "POST", path, body, timeoutMs });
-    if (answer.ok && revoked.safeParse(answer.body).success) {
+    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
+    if (response.ok && revoked.safeParse(response.body).success) {
       ended.push(...handles);
       continue;
     }
-    problems.push(`${place.name}: ${reasonOf(answer)}`);
+    problems.push(`${endpoint.name}: ${describeFailure(response)}`);
   }
   if (!isAll && ended.length === 0 && problems.length === 0) {
     const text = `no session of "${tag}" has the handle "${which}"`;

@@ -1,8 +1,8 @@
 /** `spillway explain`: asks the sidecar with the item's queue why the item is not moving. */
 import { z } from "zod";
-import { askStatus, InspectError } from "./inspect-error.ts";
-import { type Answer, type Place, withNames } from "./place.ts";
-import { problemOf, refuseBadInput } from "./sidecar-problem.ts";
+import { seeStatus, InspectError } from "./inspect-error.ts";
+import { type OpsResult, type SidecarEndpoint, withNames } from "./sidecar-endpoint.ts";
+import { parseProblem, throwIfBadInput } from "./sidecar-problem.ts";
 
 const explanation = z.object({
   state: z.string(),
@@ -15,7 +15,7 @@ const explanation = z.object({
   ),
 });
 
-export interface ExplainAnswer {
+export interface ExplainResult {
   /** The output of `spillway explain --json`. */
   readonly body: unknown;
   /** The text output, ending in a newline. */
@@ -27,10 +27,10 @@ export interface ExplainAnswer {
 const timeoutMs = 10_000;
 
 /** How many characters of an invalid ticket are quoted. */
-const maxToldTicket = 64;
+const maxQuotedTicket = 64;
 
 /** The maximum number of sidecars to try. Those without the Demand do not count. */
-const maxAsked = 20;
+const maxQueried = 20;
 
 /**
  * Queries the sidecar that issued the ticket first, and then the others, because every pod of the
@@ -38,31 +38,34 @@ const maxAsked = 20;
  * @throws {InspectError} `NOTHING_ANSWERS`, `ARGUMENT_INVALID`, `INPUT_REFUSED`.
  */
 export async function explainItem(
-  places: readonly Place[],
+  endpoints: readonly SidecarEndpoint[],
   ticket: string,
-): Promise<ExplainAnswer> {
+): Promise<ExplainResult> {
   if (!/^[A-Za-z0-9_-]{1,256}$/.test(ticket)) {
-    const text = `"${ticket.slice(0, maxToldTicket)}" is not a ticket`;
+    const text = `"${ticket.slice(0, maxQuotedTicket)}" is not a ticket`;
     throw new InspectError(
       "ARGUMENT_INVALID",
       text,
       "Write the ticket that `spillway send` printed.",
     );
   }
-  const asked = await askEach(givenFirst(places, ticket), ticket);
-  return explainAnswer(asked, ticket, places);
+  const reply = await queryEach(issuerFirst(endpoints, ticket), ticket);
+  return toExplainResult(reply, ticket, endpoints);
 }
 
-interface Asked {
-  readonly place: Place;
-  readonly answer: Extract<Answer, { readonly ok: true }>;
+interface Reply {
+  readonly endpoint: SidecarEndpoint;
+  readonly response: Extract<OpsResult, { readonly ok: true }>;
 }
 
 /** A ticket contains the id of the node that issued it. */
-function givenFirst(places: readonly Place[], ticket: string): readonly Place[] {
+function issuerFirst(
+  endpoints: readonly SidecarEndpoint[],
+  ticket: string,
+): readonly SidecarEndpoint[] {
   const content = Buffer.from(ticket, "base64url");
-  const gave = places.filter(({ nodeId }) => nodeId !== "" && content.includes(nodeId));
-  return [...gave, ...places.filter((place) => !gave.includes(place))];
+  const issuers = endpoints.filter(({ nodeId }) => nodeId !== "" && content.includes(nodeId));
+  return [...issuers, ...endpoints.filter((endpoint) => !issuers.includes(endpoint))];
 }
 
 /**
@@ -77,38 +80,38 @@ const refusalOrder = [
   "NOT_CONFIGURED",
 ];
 
-function codeOf({ answer }: Asked): string {
-  return problemOf(answer.body)?.code ?? "";
+function codeOf({ response }: Reply): string {
+  return parseProblem(response.body)?.code ?? "";
 }
 
 /** Returns the first explanation, or else the most informative refusal. */
-async function askEach(places: readonly Place[], ticket: string): Promise<Asked> {
-  let silence: InspectError | undefined;
-  const refusals: Asked[] = [];
-  let askedCount = 0;
-  for (const place of places) {
-    if (askedCount >= maxAsked) break;
-    const answer = await place.ask({ method: "GET", path: pathOf(ticket), timeoutMs });
-    if (answer.ok && answer.status === 200) return { place, answer };
-    if (answer.ok) refusals.push({ place, answer });
-    else silence ??= silent(place, answer);
+async function queryEach(endpoints: readonly SidecarEndpoint[], ticket: string): Promise<Reply> {
+  let unreachable: InspectError | undefined;
+  const refusals: Reply[] = [];
+  let queriedCount = 0;
+  for (const endpoint of endpoints) {
+    if (queriedCount >= maxQueried) break;
+    const response = await endpoint.request({ method: "GET", path: pathOf(ticket), timeoutMs });
+    if (response.ok && response.status === 200) return { endpoint, response };
+    if (response.ok) refusals.push({ endpoint, response });
+    else unreachable ??= noResponseError(endpoint, response);
     // A namespace may have many workers before the first pod of the Demand.
-    if (!answer.ok || codeOf({ place, answer }) !== "UNKNOWN_DEMAND") askedCount += 1;
+    if (!response.ok || codeOf({ endpoint, response }) !== "UNKNOWN_DEMAND") queriedCount += 1;
   }
-  const rank = (asked: Asked): number => refusalOrder.indexOf(codeOf(asked));
+  const rank = (reply: Reply): number => refusalOrder.indexOf(codeOf(reply));
   const [best] = refusals.sort((one, other) => rank(one) - rank(other));
   // The sidecar that did not respond may be the only one that has the Demand.
-  const isInconclusive = best === undefined || (silence && codeOf(best) === "UNKNOWN_DEMAND");
+  const isInconclusive = best === undefined || (unreachable && codeOf(best) === "UNKNOWN_DEMAND");
   if (!isInconclusive) return best;
   const remedy = "Start programs with sidecars first.";
-  throw silence ?? new InspectError("NOTHING_ANSWERS", "there is no sidecar to ask", remedy);
+  throw unreachable ?? new InspectError("NOTHING_ANSWERS", "there is no sidecar to ask", remedy);
 }
 
-function silent(
-  place: Place,
-  { reason, remedy = askStatus }: { readonly reason: string; readonly remedy?: string },
+function noResponseError(
+  endpoint: SidecarEndpoint,
+  { reason, remedy = seeStatus }: { readonly reason: string; readonly remedy?: string },
 ): InspectError {
-  const text = `the sidecar of ${place.name} does not answer: ${reason}`;
+  const text = `the sidecar of ${endpoint.name} does not answer: ${reason}`;
   return new InspectError("NOTHING_ANSWERS", text, remedy);
 }
 
@@ -116,23 +119,24 @@ function pathOf(ticket: string): string {
   return `/v1/items/${ticket}/explain`;
 }
 
-function explainAnswer(
-  { place, answer }: Asked,
+function toExplainResult(
+  { endpoint, response }: Reply,
   ticket: string,
-  places: readonly Place[],
-): ExplainAnswer {
-  const { body } = answer;
+  endpoints: readonly SidecarEndpoint[],
+): ExplainResult {
+  const { body } = response;
   const explained = explanation.safeParse(body);
   if (explained.success) {
     const { state, reasons } = explained.data;
-    const head = `${ticket} is ${state}, says the sidecar of ${place.name}`;
-    const lines = reasons.map(({ message }) => `  ${withNames(message, places)}`);
+    const head = `${ticket} is ${state}, says the sidecar of ${endpoint.name}`;
+    const lines = reasons.map(({ message }) => `  ${withNames(message, endpoints)}`);
     return { body, text: `${[head, ...lines].join("\n")}\n`, good: true };
   }
-  const told = problemOf(body);
-  if (told === undefined) throw silent(place, { reason: `it answered ${String(answer.status)}` });
-  refuseBadInput(body, `"${ticket.slice(0, maxToldTicket)}"`);
-  const { code, detail } = told;
+  const problem = parseProblem(body);
+  if (problem === undefined)
+    throw noResponseError(endpoint, { reason: `it answered ${String(response.status)}` });
+  throwIfBadInput(body, `"${ticket.slice(0, maxQuotedTicket)}"`);
+  const { code, detail } = problem;
   const text = code === "NOT_CONFIGURED" ? `not configured yet: ${detail}` : `${code}: ${detail}`;
   return { body, text: `${text}\n`, good: false };
 }

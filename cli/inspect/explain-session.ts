@@ -1,8 +1,8 @@
 /** `spillway explain --session`: asks each pod of a tier why it has a session, or does not. */
 import { z } from "zod";
-import { askStatus, InspectError } from "./inspect-error.ts";
-import type { Place } from "./place.ts";
-import { problemOf, reasonOf, refuseBadInput } from "./sidecar-problem.ts";
+import { seeStatus, InspectError } from "./inspect-error.ts";
+import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
+import { parseProblem, describeFailure, throwIfBadInput } from "./sidecar-problem.ts";
 
 const explanation = z.object({ isThere: z.boolean(), message: z.string(), scope: z.string() });
 
@@ -29,27 +29,27 @@ const timeoutMs = 10_000;
  * @throws {InspectError} `INPUT_REFUSED`, `UNKNOWN_TIER`, `NOTHING_ANSWERS`.
  */
 export async function explainSession(
-  places: readonly Place[],
+  endpoints: readonly SidecarEndpoint[],
   { tier, id }: { readonly tier: string; readonly id: string },
 ): Promise<ExplainedSession> {
   const path = `/v1/tiers/${encodeURIComponent(tier)}/explanations`;
   const body = JSON.stringify({ id });
   const pods: ExplainedSession["body"]["pods"][number][] = [];
-  for (const place of places) {
-    const { name } = place;
-    const answer = await place.ask({ method: "POST", path, body, timeoutMs });
-    const found = answer.ok ? explanation.safeParse(answer.body) : undefined;
+  for (const endpoint of endpoints) {
+    const { name } = endpoint;
+    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
+    const found = response.ok ? explanation.safeParse(response.body) : undefined;
     if (found?.success === true) {
       const { isThere, message } = found.data;
       pods.push({ name, isThere, message });
       continue;
     }
-    if (answer.ok) refuseBadInput(answer.body, "the id");
-    const isOther = answer.ok && problemOf(answer.body)?.code === "UNKNOWN_TIER";
-    if (!isOther) pods.push({ name, message: reasonOf(answer) });
+    if (response.ok) throwIfBadInput(response.body, "the id");
+    const lacksTier = response.ok && parseProblem(response.body)?.code === "UNKNOWN_TIER";
+    if (!lacksTier) pods.push({ name, message: describeFailure(response) });
   }
   if (pods.length === 0) {
-    throw new InspectError("UNKNOWN_TIER", `no pod has the SessionTier "${tier}"`, askStatus);
+    throw new InspectError("UNKNOWN_TIER", `no pod has the SessionTier "${tier}"`, seeStatus);
   }
   const text = pods.map(({ name, message }) => `${name}: ${message}\n`).join("");
   return { body: { pods }, text, good: pods.every(({ isThere }) => isThere === true) };

@@ -5,37 +5,44 @@
  * Invariant: this module opens no connection. It gets each sidecar as a `SidecarEndpoint`. Imported
  * by `cli/up`, `cli/cluster` and `cli`.
  */
-export { type EndAnswer, endSessions } from "./end-sessions.ts";
-export { type ExplainAnswer, explainItem } from "./explain-item.ts";
+export { type EndResult, endSessions } from "./end-sessions.ts";
+export { type ExplainResult, explainItem } from "./explain-item.ts";
 export { type ExplainedSession, explainSession } from "./explain-session.ts";
 export { InspectError, type InspectErrorCode } from "./inspect-error.ts";
-export { listSessions, type SessionsAnswer, type SessionsRequest } from "./list-sessions.ts";
-export { type Answer, bodyOf, type Call, maxAnswerBytes, type Place, withNames } from "./place.ts";
+export { listSessions, type SessionsResult, type SessionsRequest } from "./list-sessions.ts";
+export {
+  type OpsResult,
+  parseBody,
+  type OpsRequest,
+  maxResponseBytes,
+  type SidecarEndpoint,
+  withNames,
+} from "./sidecar-endpoint.ts";
 export {
   type Problem,
   problem,
   problemCodes,
   type ProblemCode,
   sentence,
-  type ToldProblems,
-  toldProblems,
+  type ProblemLists,
+  toProblemLists,
 } from "./problem.ts";
 export {
   maxRedrive,
-  type RedriveAnswer,
+  type RedriveResult,
   redriveItems,
   type RedriveRequest,
 } from "./redrive-items.ts";
 export {
   maxWaitSeconds,
-  refuseBadJson,
-  type SendAnswer,
+  assertValidJson,
+  type SendResult,
   sendItem,
   type SendRequest,
 } from "./send-item.ts";
-export { askSidecar, type SidecarReport } from "./sidecar-report.ts";
-export { askVersion, type SidecarVersion } from "./sidecar-version.ts";
-export { type StatusSections, statusText } from "./status-text.ts";
+export { fetchReport, type SidecarReport } from "./sidecar-report.ts";
+export { fetchVersion, type SidecarVersion } from "./sidecar-version.ts";
+export { type StatusSections, formatStatus } from "./status-text.ts";
 export type { TierStatus } from "./tier-status.ts";
 export {
   type CapabilityStatus,

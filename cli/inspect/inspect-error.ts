@@ -13,7 +13,7 @@ export type InspectErrorCode =
   | "NOTHING_ANSWERS";
 
 /** The default remedy for a sidecar that does not respond. */
-export const askStatus = "See its state with spillway status.";
+export const seeStatus = "See its state with spillway status.";
 
 /** An expected failure of a query, with its remedy. */
 export class InspectError extends Error {

@@ -1,9 +1,9 @@
 /** Lists the sessions with a tag, such as those of one user, across all pods of a tier. */
 import { z } from "zod";
 import { formatSeconds } from "../../runtime/pure/duration-format.ts";
-import { askStatus, InspectError } from "./inspect-error.ts";
-import type { Place } from "./place.ts";
-import { problemOf, reasonOf, refuseBadInput } from "./sidecar-problem.ts";
+import { seeStatus, InspectError } from "./inspect-error.ts";
+import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
+import { parseProblem, describeFailure, throwIfBadInput } from "./sidecar-problem.ts";
 
 const session = z.object({
   handle: z.string(),
@@ -24,7 +24,7 @@ export interface SessionsRequest {
   readonly nowMs: number;
 }
 
-export interface SessionsAnswer {
+export interface SessionsResult {
   /** The output of `spillway sessions --json`. */
   readonly body: {
     /** `place` is the program or pod that has the session. Absent for shared sessions. */
@@ -39,23 +39,23 @@ export interface SessionsAnswer {
 }
 
 const timeoutMs = 10_000;
-const pageSessions = 1_000;
+const pageSize = 1_000;
 
 /** @throws {InspectError} The errors of `findSessions`. */
 export async function listSessions(
-  places: readonly Place[],
+  endpoints: readonly SidecarEndpoint[],
   request: SessionsRequest,
-): Promise<SessionsAnswer> {
-  const { found, problems } = await findSessions(places, request);
-  const sessions = found.flatMap(({ place, isShared, ...its }) =>
-    isShared ? its.sessions : its.sessions.map((it) => ({ ...it, place: place.name })),
+): Promise<SessionsResult> {
+  const { found, problems } = await findSessions(endpoints, request);
+  const sessions = found.flatMap(({ endpoint, isShared, ...its }) =>
+    isShared ? its.sessions : its.sessions.map((it) => ({ ...it, place: endpoint.name })),
   );
-  return answerOf({ sessions, problems }, request.nowMs);
+  return toSessionsResult({ sessions, problems }, request.nowMs);
 }
 
 /** One pod's sessions with a tag. */
 interface FoundSessions {
-  readonly place: Place;
+  readonly endpoint: SidecarEndpoint;
   readonly sessions: readonly z.output<typeof session>[];
   /** If true, the list covers all pods. */
   readonly isShared: boolean;
@@ -67,25 +67,25 @@ interface FoundSessions {
  * @throws {InspectError} `INPUT_REFUSED`, `UNKNOWN_TIER`, `NOTHING_ANSWERS`.
  */
 export async function findSessions(
-  places: readonly Place[],
+  endpoints: readonly SidecarEndpoint[],
   { tier, tag }: Pick<SessionsRequest, "tier" | "tag">,
 ): Promise<{ readonly found: readonly FoundSessions[]; readonly problems: readonly string[] }> {
   const all: FoundSessions[] = [];
   const problems: string[] = [];
-  for (const place of places) {
-    const found = await sessionsAt(place, tier, tag);
+  for (const endpoint of endpoints) {
+    const found = await sessionsAt(endpoint, tier, tag);
     if (found === undefined) continue;
     if (typeof found === "string") {
-      problems.push(`${place.name}: ${found}`);
+      problems.push(`${endpoint.name}: ${found}`);
       continue;
     }
-    if (found.isShared) return { found: [{ place, ...found }], problems: [] };
-    all.push({ place, ...found });
+    if (found.isShared) return { found: [{ endpoint, ...found }], problems: [] };
+    all.push({ endpoint, ...found });
   }
   if (all.length > 0) return { found: all, problems };
   const [problem] = problems;
   if (problem !== undefined) {
-    throw new InspectError("NOTHING_ANSWERS", `no pod could be asked; ${problem}`, askStatus);
+    throw new InspectError("NOTHING_ANSWERS", `no pod could be asked; ${problem}`, seeStatus);
   }
   const text = `no sidecar has a SessionTier "${tier}"`;
   throw new InspectError("UNKNOWN_TIER", text, "spillway status lists the existing ones.");
@@ -93,24 +93,24 @@ export async function findSessions(
 
 /** Returns undefined if the sidecar does not have the tier, and the reason if the query failed. */
 async function sessionsAt(
-  place: Place,
+  endpoint: SidecarEndpoint,
   tier: string,
   tag: string,
-): Promise<Omit<FoundSessions, "place"> | string | undefined> {
+): Promise<Omit<FoundSessions, "endpoint"> | string | undefined> {
   const sessions: z.output<typeof session>[] = [];
   let cursor: string | undefined;
   for (;;) {
-    const query = new URLSearchParams({ tag, limit: String(pageSessions) });
+    const query = new URLSearchParams({ tag, limit: String(pageSize) });
     if (cursor !== undefined) query.set("cursor", cursor);
     const path = `/v1/tiers/${encodeURIComponent(tier)}/sessions?${String(query)}`;
-    const answer = await place.ask({ method: "GET", path, timeoutMs });
-    if (!answer.ok) return answer.reason;
-    const found = page.safeParse(answer.body);
+    const response = await endpoint.request({ method: "GET", path, timeoutMs });
+    if (!response.ok) return response.reason;
+    const found = page.safeParse(response.body);
     if (!found.success) {
-      const told = problemOf(answer.body);
-      if (told?.code === "UNKNOWN_TIER") return undefined;
-      refuseBadInput(answer.body, "the tag");
-      return reasonOf(answer);
+      const refusal = parseProblem(response.body);
+      if (refusal?.code === "UNKNOWN_TIER") return undefined;
+      throwIfBadInput(response.body, "the tag");
+      return describeFailure(response);
     }
     sessions.push(...found.data.sessions);
     cursor = found.data.next;
@@ -118,7 +118,7 @@ async function sessionsAt(
   }
 }
 
-function answerOf(body: SessionsAnswer["body"], nowMs: number): SessionsAnswer {
+function toSessionsResult(body: SessionsResult["body"], nowMs: number): SessionsResult {
   const { sessions, problems } = body;
   const between = (first: number, last: number): string => formatSeconds(Math.max(0, last - first));
   const lines = sessions.map(({ createdAt, lastUsedAt, expiresAt, handle, place }) => {

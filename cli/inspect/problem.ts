@@ -82,12 +82,12 @@ export interface Problem {
 }
 
 /** Problems in `spillway status --json`: two lists in the same order. */
-export interface ToldProblems {
+export interface ProblemLists {
   readonly problems: readonly string[];
   readonly problemCodes: readonly ProblemCode[];
 }
 
-export function toldProblems(found: readonly Problem[]): ToldProblems {
+export function toProblemLists(found: readonly Problem[]): ProblemLists {
   return {
     problems: found.map(({ text }) => text),
     problemCodes: found.map(({ code }) => code),

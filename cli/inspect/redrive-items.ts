@@ -1,8 +1,8 @@
 /** `spillway redrive`: retries the dead items of a Demand, in all its queues. */
 import { z } from "zod";
-import { askStatus, InspectError } from "./inspect-error.ts";
-import type { Place } from "./place.ts";
-import { problemOf, reasonOf, refuseBadInput } from "./sidecar-problem.ts";
+import { seeStatus, InspectError } from "./inspect-error.ts";
+import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
+import { parseProblem, describeFailure, throwIfBadInput } from "./sidecar-problem.ts";
 
 export interface RedriveRequest {
   readonly demand: string;
@@ -14,7 +14,7 @@ export interface RedriveRequest {
   readonly limit: number;
 }
 
-export interface RedriveAnswer {
+export interface RedriveResult {
   /** The output of `spillway redrive --json`. */
   readonly body: {
     readonly redriven: number;
@@ -34,7 +34,7 @@ export const maxRedrive = 1_000;
 
 const timeoutMs = 10_000;
 
-const redriveResult = z.object({ redriven: z.number(), left: z.number() });
+const redriveResponse = z.object({ redriven: z.number(), left: z.number() });
 
 /**
  * Redrives at one sidecar after another until the limit is reached. The remaining sidecars only
@@ -43,9 +43,9 @@ const redriveResult = z.object({ redriven: z.number(), left: z.number() });
  * @throws {InspectError} `INPUT_REFUSED`, `UNKNOWN_DEMAND`, `NOTHING_ANSWERS`.
  */
 export async function redriveItems(
-  places: readonly Place[],
+  endpoints: readonly SidecarEndpoint[],
   request: RedriveRequest,
-): Promise<RedriveAnswer> {
+): Promise<RedriveResult> {
   const { demand, code, olderThan, limit } = request;
   if (/[A-Z]/.test(demand)) {
     const remedy = "Name the Demand, not a ticket. Choose items with --code and --older-than.";
@@ -54,37 +54,37 @@ export async function redriveItems(
   const path = `/v1/demands/${encodeURIComponent(demand)}/redrive`;
   const problems: string[] = [];
   let [queues, redriven, left] = [0, 0, 0];
-  for (const place of places) {
+  for (const endpoint of endpoints) {
     const body = JSON.stringify({ code, olderThan, limit: limit - redriven });
-    const answer = await place.ask({ method: "POST", path, body, timeoutMs });
-    const result = answer.ok ? redriveResult.safeParse(answer.body) : undefined;
+    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
+    const result = response.ok ? redriveResponse.safeParse(response.body) : undefined;
     if (result?.success === true) {
       queues += 1;
       redriven += result.data.redriven;
       left += result.data.left;
       continue;
     }
-    const told = answer.ok ? problemOf(answer.body) : undefined;
-    if (told?.code === "UNKNOWN_DEMAND") continue;
-    if (answer.ok) refuseBadInput(answer.body, "the choice of items");
-    problems.push(`${place.name}: ${reasonOf(answer)}`);
+    const refusal = response.ok ? parseProblem(response.body) : undefined;
+    if (refusal?.code === "UNKNOWN_DEMAND") continue;
+    if (response.ok) throwIfBadInput(response.body, "the choice of items");
+    problems.push(`${endpoint.name}: ${describeFailure(response)}`);
   }
-  if (queues === 0) throw nothingAsked(demand, problems);
+  if (queues === 0) throw noQueueError(demand, problems);
   const full = redriven < limit && left > 0;
-  const text = answerText({ demand, redriven, left, full }, problems);
+  const text = formatResult({ demand, redriven, left, full }, problems);
   const good = problems.length === 0 && (redriven > 0 || !full);
   return { body: { redriven, left, problems }, text, good };
 }
 
-function nothingAsked(demand: string, [problem]: readonly string[]): InspectError {
+function noQueueError(demand: string, [problem]: readonly string[]): InspectError {
   if (problem !== undefined) {
-    return new InspectError("NOTHING_ANSWERS", `no queue could be asked; ${problem}`, askStatus);
+    return new InspectError("NOTHING_ANSWERS", `no queue could be asked; ${problem}`, seeStatus);
   }
   const text = `no sidecar has a Demand "${demand}"`;
   return new InspectError("UNKNOWN_DEMAND", text, "spillway status lists the existing ones.");
 }
 
-function answerText(
+function formatResult(
   facts: {
     readonly demand: string;
     readonly redriven: number;

@@ -1,8 +1,8 @@
 /** `spillway send`: adds one item to the queue of a sidecar. */
-import { askStatus, InspectError } from "./inspect-error.ts";
-import type { Answer, Place } from "./place.ts";
-import { refuseBadInput } from "./sidecar-problem.ts";
-import { demandsOf } from "./sidecar-report.ts";
+import { seeStatus, InspectError } from "./inspect-error.ts";
+import type { OpsResult, SidecarEndpoint } from "./sidecar-endpoint.ts";
+import { throwIfBadInput } from "./sidecar-problem.ts";
+import { fetchDemands } from "./sidecar-report.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
 export interface SendRequest {
@@ -14,7 +14,7 @@ export interface SendRequest {
 }
 
 /** The sidecar's HTTP response. */
-export interface SendAnswer {
+export interface SendResult {
   readonly status: number;
   readonly body: unknown;
   /** Whether the item was accepted and, if it already has an outcome, succeeded. */
@@ -25,13 +25,13 @@ export interface SendAnswer {
 export const maxWaitSeconds = 300;
 
 /** The time that the response may take beyond the wait. */
-const answerMs = 10_000;
+const responseMarginMs = 10_000;
 
 /** The maximum number of sidecars that are searched for the Demand. */
-const maxAsked = 20;
+const maxQueried = 20;
 
 /** @throws {InspectError} `ARGUMENT_INVALID`. */
-export function refuseBadJson(json: string): void {
+export function assertValidJson(json: string): void {
   try {
     JSON.parse(json);
   } catch (error) {
@@ -47,56 +47,59 @@ export function refuseBadJson(json: string): void {
  * @throws {InspectError} `ARGUMENT_INVALID`, `INPUT_REFUSED`, `UNKNOWN_DEMAND`, `NOTHING_ANSWERS`.
  */
 export async function sendItem(
-  places: readonly Place[],
+  endpoints: readonly SidecarEndpoint[],
   request: SendRequest,
-): Promise<SendAnswer> {
-  refuseBadJson(request.json);
-  const host = await findHost(places, request.demand);
+): Promise<SendResult> {
+  assertValidJson(request.json);
+  const host = await findHost(endpoints, request.demand);
   const wait = request.waitSeconds;
-  const answer = await host.ask({
+  const response = await host.request({
     method: "POST",
     path: `/v1/demands/${encodeURIComponent(request.demand)}/items`,
     headers: wait === undefined ? {} : { prefer: `wait=${wait}` },
     body: request.json,
-    timeoutMs: (wait ?? 0) * 1_000 + answerMs,
+    timeoutMs: (wait ?? 0) * 1_000 + responseMarginMs,
   });
-  return sendAnswer(answer, host);
+  return toSendResult(response, host);
 }
 
-async function findHost(places: readonly Place[], demand: string): Promise<Place> {
+async function findHost(
+  endpoints: readonly SidecarEndpoint[],
+  demand: string,
+): Promise<SidecarEndpoint> {
   const names = new Set<string>();
-  let silence: InspectError | undefined;
-  let answered = false;
-  for (const place of places.slice(0, maxAsked)) {
-    const held = await demandsOf(place);
-    if (!held.ok) {
-      const text = `the sidecar of ${place.name} does not answer: ${held.reason}`;
-      silence ??= new InspectError("NOTHING_ANSWERS", text, held.remedy ?? askStatus);
+  let unreachable: InspectError | undefined;
+  let anyResponded = false;
+  for (const endpoint of endpoints.slice(0, maxQueried)) {
+    const demands = await fetchDemands(endpoint);
+    if (!demands.ok) {
+      const text = `the sidecar of ${endpoint.name} does not answer: ${demands.reason}`;
+      unreachable ??= new InspectError("NOTHING_ANSWERS", text, demands.remedy ?? seeStatus);
       continue;
     }
-    answered = true;
-    for (const { name, droppedInSeconds } of held.entries) {
+    anyResponded = true;
+    for (const { name, droppedInSeconds } of demands.entries) {
       // A removed Demand accepts no items. Another sidecar may have it now.
       if (droppedInSeconds === undefined) names.add(name);
     }
-    if (names.has(demand)) return place;
+    if (names.has(demand)) return endpoint;
   }
-  if (!answered && silence !== undefined) throw silence;
+  if (!anyResponded && unreachable !== undefined) throw unreachable;
   const known = names.size === 0 ? "none" : [...names].sort().join(", ");
   const text = `no sidecar has a Demand "${demand}" (existing ones: ${known})`;
   const remedy = "Write the name of a Demand whose selector matches a program.";
   throw new InspectError("UNKNOWN_DEMAND", text, remedy);
 }
 
-function sendAnswer(answer: Answer, host: Place): SendAnswer {
-  if (!answer.ok) {
-    const text = `the sidecar of ${host.name} did not answer: ${answer.reason}`;
-    throw new InspectError("NOTHING_ANSWERS", text, answer.remedy ?? askStatus);
+function toSendResult(response: OpsResult, host: SidecarEndpoint): SendResult {
+  if (!response.ok) {
+    const text = `the sidecar of ${host.name} did not answer: ${response.reason}`;
+    throw new InspectError("NOTHING_ANSWERS", text, response.remedy ?? seeStatus);
   }
-  const { status, body } = answer;
-  refuseBadInput(body, "the request message");
-  const failed = typeof body === "object" && body !== null && "outcome" in body;
-  return { status, body, good: status < 300 && (!failed || isResult(body.outcome)) };
+  const { status, body } = response;
+  throwIfBadInput(body, "the request message");
+  const hasOutcome = typeof body === "object" && body !== null && "outcome" in body;
+  return { status, body, good: status < 300 && (!hasOutcome || isResult(body.outcome)) };
 }
 
 function isResult(outcome: unknown): boolean {

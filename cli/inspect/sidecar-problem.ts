@@ -1,7 +1,7 @@
 /** Parses the error responses of a sidecar. */
 import { z } from "zod";
 import { InspectError } from "./inspect-error.ts";
-import type { Answer } from "./place.ts";
+import type { OpsResult } from "./sidecar-endpoint.ts";
 
 const problem = z.object({
   code: z.string(),
@@ -22,28 +22,28 @@ const badInput: ReadonlySet<string> = new Set([
 ]);
 
 /** Returns undefined if the body is not a problem. */
-export function problemOf(body: unknown): SidecarProblem | undefined {
-  const told = problem.safeParse(body);
-  return told.success ? told.data : undefined;
+export function parseProblem(body: unknown): SidecarProblem | undefined {
+  const parsed = problem.safeParse(body);
+  return parsed.success ? parsed.data : undefined;
 }
 
 /** Describes an unexpected result, as a clause. */
-export function reasonOf(answer: Answer): string {
-  if (!answer.ok) return answer.reason;
-  const told = problemOf(answer.body);
-  return told === undefined
-    ? `it answered ${String(answer.status)}`
-    : `${told.code}: ${told.detail}`;
+export function describeFailure(response: OpsResult): string {
+  if (!response.ok) return response.reason;
+  const parsed = parseProblem(response.body);
+  return parsed === undefined
+    ? `it answered ${String(response.status)}`
+    : `${parsed.code}: ${parsed.detail}`;
 }
 
 /**
  * @param what The input as a noun phrase: `"abc"`, `the request message`.
  * @throws {InspectError} `INPUT_REFUSED` if the body says that the input is at fault.
  */
-export function refuseBadInput(body: unknown, what: string): void {
-  const told = problemOf(body);
-  if (told === undefined || !badInput.has(told.code)) return;
-  const { code, detail, bound, value } = told;
+export function throwIfBadInput(body: unknown, what: string): void {
+  const parsed = parseProblem(body);
+  if (parsed === undefined || !badInput.has(parsed.code)) return;
+  const { code, detail, bound, value } = parsed;
   const size = bound === undefined ? "" : `: ${value ?? "it"} is beyond the bound ${bound}`;
   throw new InspectError("INPUT_REFUSED", `${what} is refused as ${code}${size}`, detail);
 }

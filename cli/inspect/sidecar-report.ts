@@ -1,6 +1,6 @@
 /** Fetches one sidecar's report of its demands, capabilities, tiers and peers. */
 import { z } from "zod";
-import type { Answer, Place } from "./place.ts";
+import type { OpsResult, SidecarEndpoint } from "./sidecar-endpoint.ts";
 
 const count = z.number().default(0);
 
@@ -104,7 +104,7 @@ export type ReportedTier = z.output<typeof tier>;
 export type ReportedPeer = z.output<typeof peer>;
 
 /** A request that got no response. */
-export type Silence = Extract<Answer, { ok: false }>;
+export type NoResponse = Extract<OpsResult, { ok: false }>;
 
 /** The report of a sidecar that responded. */
 export interface GoodReport {
@@ -116,7 +116,7 @@ export interface GoodReport {
 }
 
 /** A sidecar's report, or why there is none. */
-export type SidecarReport = GoodReport | Silence;
+export type SidecarReport = GoodReport | NoResponse;
 
 const timeoutMs = 5_000;
 
@@ -127,12 +127,14 @@ const listTimeoutMs = 10_000;
 const maxPages = 100;
 
 /** Rejects only if `SidecarEndpoint.request` does. */
-export async function askSidecar(place: Pick<Place, "ask">): Promise<SidecarReport> {
+export async function fetchReport(
+  endpoint: Pick<SidecarEndpoint, "request">,
+): Promise<SidecarReport> {
   const [demands, capabilities, tiers, peers] = await Promise.all([
-    demandsOf(place),
-    readPages(place, "/v1/capabilities", pages.capabilities, (page) => page.capabilities),
-    tiersOf(place),
-    readPages(place, "/v1/peers", pages.peers, (page) => page.peers),
+    fetchDemands(endpoint),
+    readPages(endpoint, "/v1/capabilities", pages.capabilities, (page) => page.capabilities),
+    fetchTiers(endpoint),
+    readPages(endpoint, "/v1/peers", pages.peers, (page) => page.peers),
   ]);
   if (!demands.ok) return demands;
   if (!capabilities.ok) return capabilities;
@@ -148,42 +150,44 @@ export async function askSidecar(place: Pick<Place, "ask">): Promise<SidecarRepo
 }
 
 /** The demands whose queues a sidecar has. Rejects only if `SidecarEndpoint.request` does. */
-export function demandsOf(place: Pick<Place, "ask">): Promise<Entries<ReportedDemand>> {
-  return readPages(place, "/v1/demands", pages.demands, (page) => page.demands);
+export function fetchDemands(
+  endpoint: Pick<SidecarEndpoint, "request">,
+): Promise<Entries<ReportedDemand>> {
+  return readPages(endpoint, "/v1/demands", pages.demands, (page) => page.demands);
 }
 
 /** An older sidecar does not know this route, and has no tiers. */
-function tiersOf(place: Pick<Place, "ask">): Promise<Entries<ReportedTier>> {
-  const ask: Place["ask"] = async (call) => {
-    const answer = await place.ask(call);
-    return answer.ok && answer.status === 404 ? { ...answer, body: { tiers: [] } } : answer;
+function fetchTiers(endpoint: Pick<SidecarEndpoint, "request">): Promise<Entries<ReportedTier>> {
+  const request: SidecarEndpoint["request"] = async (call) => {
+    const response = await endpoint.request(call);
+    return response.ok && response.status === 404 ? { ...response, body: { tiers: [] } } : response;
   };
-  return readPages({ ask }, "/v1/tiers", pages.tiers, (page) => page.tiers);
+  return readPages({ request }, "/v1/tiers", pages.tiers, (page) => page.tiers);
 }
 
 /** All entries of a paged list, or why they could not be fetched. */
-type Entries<T> = { readonly ok: true; readonly entries: readonly T[] } | Silence;
+type Entries<T> = { readonly ok: true; readonly entries: readonly T[] } | NoResponse;
 
 async function readPages<P extends { next?: string | undefined }, T>(
-  place: Pick<Place, "ask">,
+  endpoint: Pick<SidecarEndpoint, "request">,
   path: string,
   schema: z.ZodType<P>,
   entriesOf: (page: P) => readonly T[],
 ): Promise<Entries<T>> {
   const entries: T[] = [];
   let query = "";
-  const untilMs = performance.now() + listTimeoutMs;
-  for (let asked = 0; asked < maxPages; asked++) {
-    const answer = await place.ask({ method: "GET", path: `${path}${query}`, timeoutMs });
-    if (!answer.ok) return answer;
-    const page = schema.safeParse(answer.body);
+  const deadlineMs = performance.now() + listTimeoutMs;
+  for (let pageCount = 0; pageCount < maxPages; pageCount++) {
+    const response = await endpoint.request({ method: "GET", path: `${path}${query}`, timeoutMs });
+    if (!response.ok) return response;
+    const page = schema.safeParse(response.body);
     if (!page.success) {
-      const reason = `GET ${path} answered ${answer.status}${detailOf(answer.body)}`;
+      const reason = `GET ${path} answered ${response.status}${detailOf(response.body)}`;
       return { ok: false, reason };
     }
     for (const entry of entriesOf(page.data)) entries.push(entry);
     if (page.data.next === undefined) break;
-    if (performance.now() > untilMs) {
+    if (performance.now() > deadlineMs) {
       return { ok: false, reason: `GET ${path} took more than ${listTimeoutMs / 1_000} s` };
     }
     query = `?cursor=${encodeURIComponent(page.data.next)}`;

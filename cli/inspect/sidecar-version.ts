@@ -1,8 +1,8 @@
 import { z } from "zod";
-import type { Place } from "./place.ts";
-import type { Silence } from "./sidecar-report.ts";
+import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
+import type { NoResponse } from "./sidecar-report.ts";
 
-const answered = z.object({ version: z.string().min(1).max(64) });
+const versionResponse = z.object({ version: z.string().min(1).max(64) });
 
 const timeoutMs = 5_000;
 
@@ -13,12 +13,14 @@ export type SidecarVersion =
       /** Undefined if the sidecar is too old to report its version. */
       readonly version: string | undefined;
     }
-  | Silence;
+  | NoResponse;
 
 /** Rejects only if `SidecarEndpoint.request` does. */
-export async function askVersion(place: Pick<Place, "ask">): Promise<SidecarVersion> {
-  const answer = await place.ask({ method: "GET", path: "/v1/version", timeoutMs });
-  if (!answer.ok) return answer;
-  const told = answered.safeParse(answer.body);
-  return { ok: true, version: told.success ? told.data.version : undefined };
+export async function fetchVersion(
+  endpoint: Pick<SidecarEndpoint, "request">,
+): Promise<SidecarVersion> {
+  const response = await endpoint.request({ method: "GET", path: "/v1/version", timeoutMs });
+  if (!response.ok) return response;
+  const parsed = versionResponse.safeParse(response.body);
+  return { ok: true, version: parsed.success ? parsed.data.version : undefined };
 }

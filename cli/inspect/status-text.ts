@@ -5,7 +5,7 @@ import type { CapabilityStatus, DemandStatus } from "./work-status.ts";
 
 export interface StatusSections {
   /** The programs of a folder, or the pods of a namespace. */
-  readonly places: {
+  readonly hosts: {
     readonly title: string;
     readonly rows: readonly (readonly string[])[];
   };
@@ -22,20 +22,20 @@ export interface StatusSections {
 }
 
 /** The result ends in a newline. */
-export function statusText({ places, ...work }: StatusSections): string {
+export function formatStatus({ hosts, ...work }: StatusSections): string {
   const demands = work.demands.map((demand) => {
     const { name, counts, progress } = demand;
     return [
       name,
       ...Object.entries(counts).map(([state, count]) => `${count} ${state}`),
-      providersText(demand),
-      ...(progress === undefined ? [] : [progressText(progress)]),
+      formatProviders(demand),
+      ...(progress === undefined ? [] : [formatProgress(progress)]),
     ];
   });
   const capabilities = work.capabilities.map(({ name, running, slots, ...joined }) => [
     name,
     `${running} of ${slots} slots in use`,
-    joinedText(joined),
+    formatConnections(joined),
   ]);
   const tiers = work.tiers.map(({ name, shared, entries, capacity, hits, misses, evictions }) => [
     name,
@@ -45,7 +45,7 @@ export function statusText({ places, ...work }: StatusSections): string {
     `${evictions} evicted`,
   ]);
   return [
-    ...section(places.title, places.rows),
+    ...section(hosts.title, hosts.rows),
     ...section("demands", demands),
     ...section("capabilities", capabilities),
     ...section("tiers", tiers),
@@ -59,19 +59,19 @@ export function statusText({ places, ...work }: StatusSections): string {
   ].join("\n");
 }
 
-function providersText({ connectedProviders, desiredProviders }: DemandStatus): string {
+function formatProviders({ connectedProviders, desiredProviders }: DemandStatus): string {
   return connectedProviders > desiredProviders
     ? `${connectedProviders} providers, ${desiredProviders} desired`
     : `${connectedProviders} of ${desiredProviders} providers`;
 }
 
-function progressText({ text, ageSeconds }: ReportedProgress): string {
+function formatProgress({ text, ageSeconds }: ReportedProgress): string {
   const minutes = Math.floor(ageSeconds / 60);
   const age = minutes === 0 ? `${Math.floor(ageSeconds)} s` : `${minutes} min`;
   return `progress ${age} ago: ${text}`;
 }
 
-function joinedText({
+function formatConnections({
   demands,
   connections = demands.length,
 }: {

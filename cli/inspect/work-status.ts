@@ -86,10 +86,10 @@ export function workStatus(observed: readonly ObservedSidecar[], target: string)
           it.demands.filter(({ name }) => name === demand.name),
         );
         return [
-          ...demandProblems(demand, queues, hasMisfit(demand.name, reports)),
-          ...keyProblems(demand.name, queues.filter(isInForce)),
+          ...demandProblems(demand, queues, hasContractMismatch(demand.name, reports)),
+          ...keyProblems(demand.name, queues.filter(isActive)),
           // The items of a removed demand cannot be redriven.
-          ...deadProblems(demand.name, queues.filter(isInForce), target),
+          ...deadProblems(demand.name, queues.filter(isActive), target),
         ];
       }),
       ...observed.flatMap(capabilityProblems),
@@ -160,12 +160,12 @@ function groupByName<T extends { readonly name: string }>(list: readonly T[]): [
   );
 }
 
-function isInForce({ droppedInSeconds }: ReportedDemand): boolean {
+function isActive({ droppedInSeconds }: ReportedDemand): boolean {
   return droppedInSeconds === undefined;
 }
 
 /** Whether a provider would work for the demand, but has an incompatible contract. */
-function hasMisfit(name: string, reports: readonly GoodReport[]): boolean {
+function hasContractMismatch(name: string, reports: readonly GoodReport[]): boolean {
   return reports
     .flatMap(({ capabilities }) => capabilities.flatMap(({ demands }) => demands))
     .some(({ demand, state }) => demand === name && state === "incompatible");
@@ -175,18 +175,18 @@ function hasMisfit(name: string, reports: readonly GoodReport[]): boolean {
 function demandProblems(
   demand: DemandStatus,
   queues: readonly ReportedDemand[],
-  isMisfitTold: boolean,
+  isMismatchReported: boolean,
 ): Problem[] {
   const { name, providers, desiredProviders, connectedProviders, counts } = demand;
   const which = queues.length === 1 ? `The Demand ${name}` : `A queue of the Demand ${name}`;
   const problems = removalProblems(name, queues);
   // A removed demand neither accepts nor grants items, so it needs no providers.
-  if (!queues.some(isInForce)) return problems;
+  if (!queues.some(isActive)) return problems;
   if (providers.length === 0) {
     const verb = counts.ready === 1 ? "waits" : "wait";
     const waiting = counts.ready === 0 ? "" : `, and ${counts.ready} of its items ${verb}`;
     const text = `The Demand ${name} has no provider${waiting}`;
-    if (!isMisfitTold) problems.push(problem("NO_PROVIDER", text));
+    if (!isMismatchReported) problems.push(problem("NO_PROVIDER", text));
   } else if (connectedProviders < desiredProviders) {
     const found = `${connectedProviders} of ${desiredProviders} desired providers`;
     problems.push(problem("PROVIDERS_MISSING", `${which} has ${found}`));
@@ -230,15 +230,15 @@ function removalProblems(name: string, queues: readonly ReportedDemand[]): Probl
 
 function capabilityProblems(one: ObservedSidecar): Problem[] {
   if (!one.report.ok) return [];
-  return one.report.capabilities.flatMap(({ name, demands, ...told }) => {
-    const { notDelivering, lostLeases, refusedResults } = told;
+  return one.report.capabilities.flatMap(({ name, demands, ...issues }) => {
+    const { notDelivering, lostLeases, refusedResults } = issues;
     const at = `The Capability ${name} of ${one.name}`;
     const incompatible = demands.filter(({ state }) => state === "incompatible");
-    const isToldBelow = incompatible.some(
+    const isReportedBelow = incompatible.some(
       ({ reason }) => reason !== undefined && notDelivering?.includes(reason) === true,
     );
     return [
-      ...(notDelivering === undefined || isToldBelow
+      ...(notDelivering === undefined || isReportedBelow
         ? []
         : [problem("NOT_DELIVERING", `${at} gets no work: ${notDelivering}`)]),
       ...(lostLeases === undefined
@@ -278,12 +278,14 @@ function tierProblems({ name: of, report }: ObservedSidecar): Problem[] {
 /** A missing connection is a problem only if a queue lacks providers and the peer could be one. */
 function peerProblems(one: ObservedSidecar, all: readonly ObservedSidecar[]): Problem[] {
   if (!one.report.ok) return [];
-  const wanting = one.report.demands.filter((it) => it.providers.length < it.desiredProviders);
+  const underProvided = one.report.demands.filter(
+    (it) => it.providers.length < it.desiredProviders,
+  );
   return one.report.peers.flatMap(({ id, connected, notConnected }) => {
     const other = all.find(({ nodeId }) => nodeId === id)?.report;
     const fits =
       other?.ok === true &&
-      wanting.some((demand) => other.capabilities.some((it) => isSameRoute(it, demand)));
+      underProvided.some((demand) => other.capabilities.some((it) => isSameRoute(it, demand)));
     return connected || notConnected === undefined || !fits
       ? []
       : [

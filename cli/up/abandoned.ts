@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import { projectHash } from "./folder-name.ts";
-import { bootId, endLeftovers, isAlive } from "./leftovers.ts";
+import { bootId, killLeftovers, isAlive } from "./leftovers.ts";
 import { readRunRecord, type RunRecord } from "./run-record.ts";
 import { removeStateFolder, stateFoldersIn } from "./state-folder.ts";
 
@@ -20,7 +20,7 @@ export async function removeAbandoned(parent: string): Promise<readonly string[]
   for (const path of stateFoldersIn(parent)) {
     const record = readRunRecord(path);
     if (record === undefined || !isAbandoned(path, record)) continue;
-    await endLeftovers(record);
+    await killLeftovers(record);
     try {
       removeStateFolder(path);
       removed.push(path);

@@ -26,13 +26,13 @@ export function readApps(file: string, documents: readonly LocatedDocument[]): L
     throw new LocalError("APPS_INVALID", problems);
   }
   const apps = checked.value.apps.map((app, index) => ({ app, document, path: ["apps", index] }));
-  const problems = doubles(apps);
+  const problems = duplicateProblems(apps);
   if (problems.length > 0) throw new LocalError("APPS_INVALID", problems);
   return apps;
 }
 
 /** Finds programs with the same name or the same port. */
-function doubles(apps: readonly LocatedApp[]): Problem[] {
+function duplicateProblems(apps: readonly LocatedApp[]): Problem[] {
   const names = new Set<string>();
   const ports = new Map<number, string>();
   const problems: Problem[] = [];

@@ -24,16 +24,16 @@ export async function makeClusterCredentials(
   { clusterId }: FolderName,
   nowMs: number,
 ): Promise<IssuedCertificate> {
-  const authority = await createCa({ clusterId, nowMs, validForMs });
-  writeSecret(join(stateFolder, "ca.pem"), authority.certificatePem);
+  const ca = await createCa({ clusterId, nowMs, validForMs });
+  writeSecret(join(stateFolder, "ca.pem"), ca.certificatePem);
   const key = randomBytes(clusterKeyBytes).toString("base64");
   writeSecret(join(stateFolder, "cluster-key"), `${key}\n`);
-  return authority;
+  return ca;
 }
 
 /** Issues a node's certificate and writes it to the node's paths. Takes 7 to 10 ms. */
 export async function makeNodeCredentials(
-  authority: IssuedCertificate,
+  ca: IssuedCertificate,
   node: {
     readonly folder: FolderName;
     readonly nodeId: string;
@@ -44,7 +44,7 @@ export async function makeNodeCredentials(
 ): Promise<void> {
   const { clusterId, namespace } = node.folder;
   const name = { clusterId, namespace, nodeId: node.nodeId };
-  const leaf = await issueLeaf(authority, { name, nowMs: node.nowMs, validForMs });
+  const leaf = await issueLeaf(ca, { name, nowMs: node.nowMs, validForMs });
   mkdirSync(dirname(node.paths.certificateFile), { recursive: true, mode: 0o700 });
   writeSecret(node.paths.certificateFile, leaf.certificatePem);
   writeSecret(node.paths.privateKeyFile, leaf.privateKeyPem);

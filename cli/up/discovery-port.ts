@@ -12,7 +12,7 @@ export interface DiscoveryPort {
 }
 
 /** The sidecars' default. */
-const usualPort = 7_077;
+const defaultPort = 7_077;
 const group = "239.255.77.77";
 const { first, count } = { first: 20_000, count: 10_000 };
 const tries = 20;
@@ -22,12 +22,12 @@ const tries = 20;
  * @param random Returns a number from 0 to 1.
  * @throws The system's error if no port is available.
  */
-export async function holdDiscoveryPort(random: () => number): Promise<DiscoveryPort> {
+export async function reserveDiscoveryPort(random: () => number): Promise<DiscoveryPort> {
   for (let left = tries; ; left -= 1) {
-    const ofRange = left === 0 ? 0 : first + Math.floor(random() * count);
+    const fallbackPort = left === 0 ? 0 : first + Math.floor(random() * count);
     const socket = createSocket({ type: "udp4", reuseAddr: true });
     try {
-      await bind(socket, left === tries ? usualPort : ofRange);
+      await bind(socket, left === tries ? defaultPort : fallbackPort);
       return { port: socket.address().port, close: () => socket.close() };
     } catch (error) {
       socket.close();

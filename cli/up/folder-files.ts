@@ -97,7 +97,7 @@ function entriesOf(path: string) {
 }
 
 /** A file that contains none of these words is not meant as a Spillway manifest. */
-const ownWords = new RegExp(`\\b(${[apiGroup, ...definedKinds].join("|")})\\b`);
+const spillwayWords = new RegExp(`\\b(${[apiGroup, ...definedKinds].join("|")})\\b`);
 
 /**
  * Reads the documents of one YAML file. Another tool's file may be a template or very large. If
@@ -119,7 +119,7 @@ export function readDocuments(
   const text = bytes.toString("utf8");
   const refused = (problem: Problem) => ({
     documents: [],
-    problems: name === appsFileName || ownWords.test(text) ? [problem] : [],
+    problems: name === appsFileName || spillwayWords.test(text) ? [problem] : [],
   });
   if (bytes.length > folderLimits.fileBytes) {
     const problem = `is too large (${bytes.length} bytes; allowed: ${folderLimits.fileBytes})`;

@@ -82,8 +82,8 @@ export function dnsLabel(text: string): string {
  * Where a replica stores the state that outlives a run.
  * @param name `PROGRAM-REPLICA`.
  */
-export function keptStateFolder(keptFolder: string, name: string): string {
-  return join(keptFolder, name, "state");
+export function persistentStateFolder(persistentFolder: string, name: string): string {
+  return join(persistentFolder, name, "state");
 }
 
 /**
@@ -92,14 +92,14 @@ export function keptStateFolder(keptFolder: string, name: string): string {
  */
 export function unusedStateWarning(
   { path, name }: Pick<FolderName, "path" | "name">,
-  keptFolder: string,
+  persistentFolder: string,
 ): string | undefined {
-  const earlier = join(dirname(keptFolder), projectHash({ path }));
+  const earlier = join(dirname(persistentFolder), projectHash({ path }));
   if (name === undefined || !existsSync(earlier)) return undefined;
   return (
     `"${earlier}" has the state from before this project was named ${name}. Its queues and ` +
     "sessions are not used. To finish its items, run spillway up without `name` in apps.yaml. " +
-    `To keep it instead of the present state, stop spillway up, delete "${keptFolder}" and move ` +
+    `To keep it instead of the present state, stop spillway up, delete "${persistentFolder}" and move ` +
     "it there. To give it up, delete it."
   );
 }

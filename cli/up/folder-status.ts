@@ -8,11 +8,11 @@ import {
   type SidecarReport,
   type StatusSections,
   type TierStatus,
-  type ToldProblems,
-  toldProblems,
+  type ProblemLists,
+  toProblemLists,
   workStatus,
 } from "../inspect/index.ts";
-import { type LostItems, lostItemsText } from "./lost-items.ts";
+import { type LostItems, formatLostItems } from "./lost-items.ts";
 import type { RecordedProgram, RunRecord } from "./run-record.ts";
 
 /** A program and its sidecar. */
@@ -38,7 +38,7 @@ export interface ProgramStatus {
 }
 
 /** The output of `spillway status --json`. Scripts rely on its shape. */
-export interface FolderStatus extends ToldProblems {
+export interface FolderStatus extends ProblemLists {
   readonly programs: readonly ProgramStatus[];
   readonly demands: readonly DemandStatus[];
   readonly capabilities: readonly CapabilityStatus[];
@@ -50,7 +50,7 @@ export interface ObservedProgram {
   readonly recorded: RecordedProgram;
   readonly programAlive: boolean;
   /** Whether it exited several times recently, even if it is running now. */
-  readonly endsRepeatedly: boolean;
+  readonly isCrashLooping: boolean;
   readonly sidecarAlive: boolean;
   /**
    * Items that were recently lost with its sidecar.
@@ -67,12 +67,12 @@ export function folderStatus(
   record: Pick<RunRecord, "folder" | "warnings" | "stranded" | "notInEffect">,
   observed: readonly ObservedProgram[],
 ): FolderStatus {
-  const { problems, ...work } = workStatus(withoutEnded(observed), record.folder);
+  const { problems, ...work } = workStatus(withoutExitedPrograms(observed), record.folder);
   const unshared = work.tiers.filter(({ shared, fronts }) => shared !== true && fronts > 1);
   return {
     programs: observed.map(programStatus),
     ...work,
-    ...toldProblems([
+    ...toProblemLists([
       ...observed.flatMap(programProblems),
       ...observed.flatMap(lossProblems),
       ...problems,
@@ -92,8 +92,8 @@ function notShared({ name }: TierStatus): Problem {
 }
 
 /** The sidecar of a program that has exited stays connected, but must not count as a provider. */
-function withoutEnded(observed: readonly ObservedProgram[]): ObservedSidecar[] {
-  const ended = new Set(
+function withoutExitedPrograms(observed: readonly ObservedProgram[]): ObservedSidecar[] {
+  const exited = new Set(
     observed.flatMap(({ programAlive, recorded }) => (programAlive ? [] : [recorded.nodeId])),
   );
   return observed.map((one) => {
@@ -103,11 +103,11 @@ function withoutEnded(observed: readonly ObservedProgram[]): ObservedSidecar[] {
     if (!report.ok) return { ...sidecar, report };
     const demands = report.demands.map((demand) => ({
       ...demand,
-      providers: demand.providers.filter(({ id }) => !ended.has(id)),
+      providers: demand.providers.filter(({ id }) => !exited.has(id)),
     }));
     // The problem of the program already explains why it gets no work.
     const capabilities = report.capabilities.map((capability) =>
-      ended.has(nodeId) ? { ...capability, notDelivering: undefined } : capability,
+      exited.has(nodeId) ? { ...capability, notDelivering: undefined } : capability,
     );
     return { ...sidecar, report: { ...report, demands, capabilities } };
   });
@@ -136,15 +136,15 @@ function programStatus({ recorded, programAlive, sidecarAlive }: ObservedProgram
 export function folderSections({ programs, ...work }: FolderStatus): StatusSections {
   const rows = programs.map(({ name, replica, pid, finished, port, sidecar }) => [
     `${name}-${replica}`,
-    sidecar.role === "relief" ? "keeps sessions" : processText(pid, finished),
+    sidecar.role === "relief" ? "keeps sessions" : formatProcess(pid, finished),
     port === undefined ? "-" : `http://127.0.0.1:${port}`,
     sidecar.pid === null ? "sidecar not running" : `sidecar ${sidecar.pid}`,
     sidecar.socketPath,
   ]);
-  return { places: { title: "programs", rows }, ...work };
+  return { hosts: { title: "programs", rows }, ...work };
 }
 
-function processText(pid: number | null, finished: string | undefined): string {
+function formatProcess(pid: number | null, finished: string | undefined): string {
   if (pid !== null) return `pid ${pid}`;
   return finished === undefined ? "not running" : "finished";
 }
@@ -155,7 +155,9 @@ function nameOf({ recorded }: ObservedProgram): string {
 }
 
 function lossProblems(one: ObservedProgram): Problem[] {
-  return (one.losses ?? []).map((loss) => problem("ITEMS_LOST", lostItemsText(nameOf(one), loss)));
+  return (one.losses ?? []).map((loss) =>
+    problem("ITEMS_LOST", formatLostItems(nameOf(one), loss)),
+  );
 }
 
 function programProblems(one: ObservedProgram): Problem[] {
@@ -167,7 +169,7 @@ function programProblems(one: ObservedProgram): Problem[] {
   const problems: Problem[] = [];
   if (recorded.role === "relief") {
     // A relief node has no program that could fail.
-  } else if (programAlive ? one.endsRepeatedly : !recorded.isFinished) {
+  } else if (programAlive ? one.isCrashLooping : !recorded.isFinished) {
     const what = programAlive ? "keeps ending" : "is not running";
     problems.push(problem("STARTS_AGAIN", `${name} ${what}${end}. spillway up starts it again`));
   } else if (!programAlive && lastEnd !== "exit code 0") {

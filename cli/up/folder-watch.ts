@@ -4,7 +4,7 @@ import { isManifestName } from "./folder-files.ts";
 import { appsFileName } from "./apps-file.ts";
 
 /** An editor causes several events for one change, and `git checkout` hundreds. */
-const settleMs = 150;
+const debounceMs = 150;
 
 export type FolderChange = "resources" | "apps";
 
@@ -44,6 +44,6 @@ export class FolderWatch {
       const changes = this.#changes;
       this.#changes = new Set();
       this.#onChange(changes);
-    }, settleMs);
+    }, debounceMs);
   }
 }

@@ -7,10 +7,10 @@ import { replaceFile } from "./state-folder.ts";
  * The random seed from which session keys are derived. It is stored in the persistent folder, so
  * that a later run finds the sessions of an earlier one.
  */
-export function keptSeed(keptFolder: string): string {
-  const file = join(keptFolder, "session-seed");
+export function persistentSeed(persistentFolder: string): string {
+  const file = join(persistentFolder, "session-seed");
   if (!existsSync(file)) {
-    mkdirSync(keptFolder, { recursive: true, mode: 0o700 });
+    mkdirSync(persistentFolder, { recursive: true, mode: 0o700 });
     replaceFile(file, randomUUID());
   }
   return readFileSync(file, "utf8");

@@ -34,14 +34,14 @@ export function isAlive({ pid, startTime }: ProcessIdentity): boolean {
 interface Leftover {
   readonly process: ProcessIdentity;
   /** A `NAME=value` that must be in its environment. */
-  readonly mark: string;
+  readonly marker: string;
 }
 
 /**
  * Waits for the processes of an earlier run to exit, and kills those that do not.
  * @returns The pids that were killed.
  */
-export async function endLeftovers(record: RunRecord): Promise<number[]> {
+export async function killLeftovers(record: RunRecord): Promise<number[]> {
   if (record.bootId !== bootId()) return [];
   const leftovers = record.programs.flatMap((program) => leftoversOf(record, program));
   const deadlineMs = performance.now() + graceMs;
@@ -60,22 +60,24 @@ function leftoversOf(record: RunRecord, program: RunRecord["programs"][number]):
   const { sidecar } = program;
   const own = program.process;
   return [
-    ...(own === undefined ? [] : [{ process: own, mark: `SPILLWAY_SOCKET=${sidecar.socketPath}` }]),
+    ...(own === undefined
+      ? []
+      : [{ process: own, marker: `SPILLWAY_SOCKET=${sidecar.socketPath}` }]),
     ...(sidecar.process === undefined
       ? []
-      : [{ process: sidecar.process, mark: `${runIdVariable}=${record.runId}` }]),
+      : [{ process: sidecar.process, marker: `${runIdVariable}=${record.runId}` }]),
   ];
 }
 
-function isOurs({ process, mark }: Leftover): boolean {
-  return isAlive(process) && carriesMark(process.pid, mark);
+function isOurs({ process, marker }: Leftover): boolean {
+  return isAlive(process) && hasMarker(process.pid, marker);
 }
 
 /** Outside Linux the environment cannot be read, so pid and start time must suffice. */
-function carriesMark(pid: number, mark: string): boolean {
+function hasMarker(pid: number, marker: string): boolean {
   if (process.platform !== "linux") return true;
   try {
-    return readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").includes(mark);
+    return readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").includes(marker);
   } catch {
     return false;
   }

@@ -47,7 +47,7 @@ export async function loadManifests(
   const files = listFolder(folder);
   const read = files.manifests.map((name) => readDocuments(folder, name));
   const manifests = readManifests(read.flatMap(({ documents }) => documents));
-  refuse([...read.flatMap(({ problems }) => problems), ...manifests.problems]);
+  throwIfAny([...read.flatMap(({ problems }) => problems), ...manifests.problems]);
   const messages = [...manifests.demands, ...manifests.capabilities].flatMap(({ resource }) => {
     if ("json" in resource.spec.contract) return [];
     const { request, response, schema } = resource.spec.contract;
@@ -61,7 +61,7 @@ export async function loadManifests(
   const { problems, ...resolved } = await resolveContracts(manifests, protos, (set, messages) =>
     pruneDescriptorSet(set, messages, { cwd: folder.path, environment }),
   );
-  refuse(problems);
+  throwIfAny(problems);
   const contractWarnings = uncheckedRuleWarnings([...resolved.demands, ...resolved.capabilities]);
   return { folder, ...resolved, tiers: manifests.tiers, notes: manifests.notes, contractWarnings };
 }
@@ -125,11 +125,11 @@ export function checkAgainstApps(
   manifests: LoadedManifests,
   apps: readonly LocatedApp[],
 ): readonly string[] {
-  refuse(manifests.capabilities.flatMap((it) => deliverProblems(it, apps)));
+  throwIfAny(manifests.capabilities.flatMap((it) => deliverProblems(it, apps)));
   return unselectedWarnings(manifests, apps);
 }
 
-function refuse(problems: readonly Problem[]): void {
+function throwIfAny(problems: readonly Problem[]): void {
   if (problems.length > 0) throw new LocalError("MANIFEST_INVALID", problems);
 }
 
@@ -140,7 +140,7 @@ function deliverProblems(it: Resolved<Capability>, apps: readonly LocatedApp[]):
   const selected = apps.filter(({ app }) => selects(selector, app.labels));
   return selected.flatMap(({ app, document, path }) => {
     if (app.port === deliver.port) return [];
-    const { line } = document.placeOf(path);
+    const { line } = document.positionOf(path);
     const own = app.port === undefined ? "no port" : `port ${app.port}`;
     const problem = `is ${deliver.port}, but ${app.name} (${document.file}:${line}) has ${own}`;
     const remedy = `Write the same port in both.`;
@@ -162,7 +162,7 @@ function unselectedWarnings(
   ];
   return all.flatMap(({ resource, document, spec, path }) => {
     if (apps.some(({ app }) => selects(spec.selector, app.labels))) return [];
-    const { line } = document.placeOf([...path, "selector"], "key");
+    const { line } = document.positionOf([...path, "selector"], "key");
     const name = `${resource.kind} ${resource.metadata.name}`;
     return [`${document.file}:${line}: the selector of ${name} matches no program of apps.yaml`];
   });

@@ -38,7 +38,7 @@ export interface Problem {
 }
 
 /** Further problems are only counted. */
-const maxToldProblems = 10;
+const maxListedProblems = 10;
 
 /** An expected failure of `up`. Its message has one line for each problem. */
 export class LocalError extends Error {
@@ -48,21 +48,21 @@ export class LocalError extends Error {
   readonly problems: readonly Problem[];
 
   constructor(code: LocalErrorCode, problems: readonly Problem[], options?: ErrorOptions) {
-    super(problemsText(problems), options);
+    super(formatProblems(problems), options);
     this.code = code;
     this.problems = problems;
   }
 }
 
 /** Formats a problem as `FILE:LINE:COLUMN: what is wrong. What to do.` */
-export function problemText({ file, line, column, text, remedy }: Problem): string {
-  const place = [file, line, column].filter((part) => part !== undefined).join(":");
-  return `${place === "" ? "" : `${place}: `}${text}. ${remedy}`;
+export function formatProblem({ file, line, column, text, remedy }: Problem): string {
+  const position = [file, line, column].filter((part) => part !== undefined).join(":");
+  return `${position === "" ? "" : `${position}: `}${text}. ${remedy}`;
 }
 
-function problemsText(problems: readonly Problem[]): string {
+function formatProblems(problems: readonly Problem[]): string {
   if (problems.length === 0) throw new Error("a LocalError without a problem");
-  const told = problems.slice(0, maxToldProblems).map(problemText);
-  const others = problems.length - told.length;
-  return [...told, ...(others === 0 ? [] : [`(${others} more after these)`])].join("\n");
+  const listed = problems.slice(0, maxListedProblems).map(formatProblem);
+  const others = problems.length - listed.length;
+  return [...listed, ...(others === 0 ? [] : [`(${others} more after these)`])].join("\n");
 }

@@ -3,14 +3,14 @@ import { type Document, isMap, isNode, isScalar, LineCounter, parseAllDocuments 
 import {
   type FieldPath,
   type FieldRefusal,
-  fieldText,
-  refusalText,
+  formatFieldPath,
+  formatRefusal,
 } from "../../resources/index.ts";
 import type { Problem } from "./local-error.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
 /** Both count from 1. */
-export interface Place {
+export interface Position {
   readonly line: number;
   readonly column: number;
 }
@@ -25,7 +25,7 @@ export interface LocatedDocument {
    * The position of a field, or of its nearest ancestor that exists.
    * @param at Whether to point at the value (the default) or at its key.
    */
-  readonly placeOf: (path: FieldPath, at?: "value" | "key") => Place;
+  readonly positionOf: (path: FieldPath, at?: "value" | "key") => Position;
 }
 
 /** The documents of a file, or its first syntax error. */
@@ -50,19 +50,23 @@ export function parseLocatedDocuments(file: string, text: string): ParsedFile {
   for (const document of documents) {
     const syntaxError = document.errors[0];
     if (syntaxError !== undefined) {
-      const place = placeAt(lines, syntaxError.pos[0]);
+      const position = positionAt(lines, syntaxError.pos[0]);
       const text = `is not valid YAML: ${syntaxError.message}`;
-      return { ok: false, problem: { file, ...place, text, remedy: "Correct the line." } };
+      return { ok: false, problem: { file, ...position, text, remedy: "Correct the line." } };
     }
     let value: unknown;
     try {
       value = document.toJS({ maxAliasCount });
     } catch (error) {
-      const place = placeAt(lines, document.range[0]);
+      const position = positionAt(lines, document.range[0]);
       const text = `cannot be read: ${errorMessage(error)}`;
-      return { ok: false, problem: { file, ...place, text, remedy: "Use fewer aliases." } };
+      return { ok: false, problem: { file, ...position, text, remedy: "Use fewer aliases." } };
     }
-    located.push({ file, value, placeOf: (path, at) => placeOf({ document, lines }, path, at) });
+    located.push({
+      file,
+      value,
+      positionOf: (path, at) => positionOf({ document, lines }, path, at),
+    });
   }
   return { ok: true, documents: located };
 }
@@ -70,9 +74,9 @@ export function parseLocatedDocuments(file: string, text: string): ParsedFile {
 /** Adds the source position to a schema's refusal. */
 export function problemOf(document: LocatedDocument, refusal: FieldRefusal): Problem {
   const at = refusal.at === "parent" ? refusal.path.slice(0, -1) : refusal.path;
-  const place = document.placeOf(at, refusal.at === "value" ? "value" : "key");
-  const text = refusalText(refusal);
-  return { file: document.file, ...place, text, remedy: refusal.remedy };
+  const position = document.positionOf(at, refusal.at === "value" ? "value" : "key");
+  const text = formatRefusal(refusal);
+  return { file: document.file, ...position, text, remedy: refusal.remedy };
 }
 
 /** A problem at a field, for checks that the schema cannot make. */
@@ -81,8 +85,8 @@ export function fieldProblem(
   path: FieldPath,
   { problem, remedy }: { readonly problem: string; readonly remedy: string },
 ): Problem {
-  const text = `${fieldText(path)} ${problem}`;
-  return { file: document.file, ...document.placeOf(path), text, remedy };
+  const text = `${formatFieldPath(path)} ${problem}`;
+  return { file: document.file, ...document.positionOf(path), text, remedy };
 }
 
 interface Source {
@@ -90,14 +94,14 @@ interface Source {
   readonly lines: LineCounter;
 }
 
-function placeOf(source: Source, path: FieldPath, at: "value" | "key" = "value"): Place {
+function positionOf(source: Source, path: FieldPath, at: "value" | "key" = "value"): Position {
   for (let length = path.length; length > 0; length--) {
     const part = path.slice(0, length);
     const offset = at === "key" ? keyOffset(source, part) : valueOffset(source, part);
-    if (offset !== undefined) return placeAt(source.lines, offset);
+    if (offset !== undefined) return positionAt(source.lines, offset);
   }
   const { contents, range } = source.document;
-  return placeAt(source.lines, isNode(contents) ? (contents.range?.[0] ?? range[0]) : range[0]);
+  return positionAt(source.lines, isNode(contents) ? (contents.range?.[0] ?? range[0]) : range[0]);
 }
 
 function valueOffset({ document }: Source, path: FieldPath): number | undefined {
@@ -118,7 +122,7 @@ function valueNode({ document }: Source, path: FieldPath): unknown {
   return document.getIn(path.slice(0, -1), true);
 }
 
-function placeAt(lines: LineCounter, offset: number): Place {
+function positionAt(lines: LineCounter, offset: number): Position {
   const { line, col } = lines.linePos(offset);
   return { line, column: col };
 }

@@ -1,7 +1,7 @@
 /** Finds the items that were lost when a sidecar exited, from its file of unsaved item counts. */
 import { readFileSync, rmSync } from "node:fs";
 import { z } from "zod";
-import { itemLossText } from "../../resources/index.ts";
+import { formatItemLoss } from "../../resources/index.ts";
 import type { RecordedProgram } from "./run-record.ts";
 
 /** The loss of one Demand's queue. */
@@ -24,6 +24,6 @@ export function takeLostItems(path: string, nowEpochMs: number): LostItems[] {
 }
 
 /** @param program The name of the replica, such as `web-0`. */
-export function lostItemsText(program: string, { demand, ...loss }: LostItems): string {
-  return itemLossText(demand, { ...loss, pod: program, cause: "SidecarRestarted" });
+export function formatLostItems(program: string, { demand, ...loss }: LostItems): string {
+  return formatItemLoss(demand, { ...loss, pod: program, cause: "SidecarRestarted" });
 }

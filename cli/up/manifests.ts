@@ -8,7 +8,7 @@ import {
   definedKinds,
   type Demand,
   nearestName,
-  notCarriedOut,
+  unsupportedFields,
   schemas,
   type SessionTier,
 } from "../../resources/index.ts";
@@ -42,13 +42,13 @@ interface Collected {
 /** For each kind: validates a document and collects the resource or its problems. */
 const readers: Readonly<Record<DefinedKind, (it: LocatedDocument, into: Collected) => void>> = {
   Demand: (it, { demands, problems }) => {
-    keep(it, check(schemas.Demand, it.value), { list: demands, problems });
+    collect(it, check(schemas.Demand, it.value), { list: demands, problems });
   },
   Capability: (it, { capabilities, problems }) => {
-    keep(it, check(schemas.Capability, it.value), { list: capabilities, problems });
+    collect(it, check(schemas.Capability, it.value), { list: capabilities, problems });
   },
   SessionTier: (it, { tiers, problems }) => {
-    keep(it, check(schemas.SessionTier, it.value), { list: tiers, problems });
+    collect(it, check(schemas.SessionTier, it.value), { list: tiers, problems });
   },
 };
 
@@ -63,21 +63,21 @@ export function readManifests(documents: readonly LocatedDocument[]): Manifests 
   };
   for (const document of documents) readManifest(document, collected);
   const { demands, capabilities, tiers, problems } = collected;
-  for (const list of [demands, capabilities, tiers]) refuseDoubles(list, problems);
+  for (const list of [demands, capabilities, tiers]) reportDuplicates(list, problems);
   return collected;
 }
 
 function readManifest(document: LocatedDocument, into: Collected): void {
   if (document.value === null || document.value === undefined) return;
-  const kind = textField(document.value, "kind");
-  const group = textField(document.value, "apiVersion")?.split("/")[0];
+  const kind = stringField(document.value, "kind");
+  const group = stringField(document.value, "apiVersion")?.split("/")[0];
   const known = definedKinds.find((it) => it === kind);
   if (known !== undefined) {
     readers[known](document, into);
   } else if (group === apiGroup || (kind === "List" && mentionsGroup(document))) {
-    into.problems.push(strangeKind(document, kind));
+    into.problems.push(unknownKindProblem(document, kind));
   } else {
-    const { line } = document.placeOf([]);
+    const { line } = document.positionOf([]);
     const what = kind ?? "document without a kind";
     into.notes.push(`${document.file}:${line}: spillway up ignores a ${what}`);
   }
@@ -87,7 +87,7 @@ function mentionsGroup({ value }: LocatedDocument): boolean {
   return JSON.stringify(value).includes(`"${apiGroup}/v`);
 }
 
-function strangeKind(document: LocatedDocument, kind: string | undefined): Problem {
+function unknownKindProblem(document: LocatedDocument, kind: string | undefined): Problem {
   if (kind === undefined) {
     const problem = "has no kind";
     return fieldProblem(document, [], {
@@ -109,7 +109,7 @@ function strangeKind(document: LocatedDocument, kind: string | undefined): Probl
   return fieldProblem(document, ["kind"], { problem, remedy });
 }
 
-function keep<T extends Resource>(
+function collect<T extends Resource>(
   document: LocatedDocument,
   checked: Checked<T>,
   { list, problems }: { readonly list: Located<T>[]; readonly problems: Problem[] },
@@ -118,7 +118,7 @@ function keep<T extends Resource>(
     problems.push(...checked.refusals.map((refusal) => problemOf(document, refusal)));
     return;
   }
-  const unsupported = notCarriedOut(checked.value).map(({ path, value }) =>
+  const unsupported = unsupportedFields(checked.value).map(({ path, value }) =>
     fieldProblem(document, path, {
       problem: `is not supported by this version of Spillway yet (it is ${value})`,
       remedy: "Remove it.",
@@ -128,7 +128,7 @@ function keep<T extends Resource>(
   if (unsupported.length === 0) list.push({ resource: checked.value, document });
 }
 
-function refuseDoubles(list: readonly Located<Resource>[], problems: Problem[]): void {
+function reportDuplicates(list: readonly Located<Resource>[], problems: Problem[]): void {
   const first = new Map<string, LocatedDocument>();
   for (const { resource, document } of list) {
     const { name } = resource.metadata;
@@ -137,14 +137,14 @@ function refuseDoubles(list: readonly Located<Resource>[], problems: Problem[]):
       first.set(name, document);
       continue;
     }
-    const { line } = other.placeOf(["metadata", "name"]);
+    const { line } = other.positionOf(["metadata", "name"]);
     const problem = `"${name}" is also the name of the ${resource.kind} at ${other.file}:${line}`;
     const remedy = "Rename one of them.";
     problems.push(fieldProblem(document, ["metadata", "name"], { problem, remedy }));
   }
 }
 
-function textField(value: unknown, name: string): string | undefined {
+function stringField(value: unknown, name: string): string | undefined {
   if (typeof value !== "object" || value === null) return undefined;
   const field: unknown = Object.getOwnPropertyDescriptor(value, name)?.value;
   return typeof field === "string" ? field : undefined;

@@ -23,7 +23,7 @@ import type { LoadedManifests } from "./load-folder.ts";
 import type { Located } from "./manifests.ts";
 
 /** The part of the configuration that differs between replicas. */
-export interface ReplicaPlace {
+export interface ReplicaSettings {
   /** `PROGRAM-REPLICA.HASH8`. */
   readonly nodeId: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -39,10 +39,10 @@ export interface ReplicaPlace {
 export type Roster = MessageInitShape<typeof QueueRosterSchema>;
 
 /** The part of the configuration that all replicas of a run share. */
-export interface RunPlaces {
+export interface RunSettings {
   /** The random seed from which session keys are derived. */
   readonly sessionSeed: string;
-  readonly places: readonly ReplicaPlace[];
+  readonly replicas: readonly ReplicaSettings[];
   /** The UDP port for multicast discovery. */
   readonly discoveryPort: number;
   /**
@@ -56,7 +56,7 @@ export interface ReplicaPaths {
   readonly configFile: string;
   readonly stateFolder: string;
   /** Replaces `stateFolder` for a sidecar with state that outlives a run. */
-  readonly keptFolder: string;
+  readonly persistentFolder: string;
   readonly certificateFile: string;
   readonly privateKeyFile: string;
   readonly caFile: string;
@@ -81,25 +81,25 @@ const loopback = "127.0.0.1";
 /** Builds one sidecar's configuration, with the resources whose selectors match its replica. */
 export function nodeConfigOf(
   manifests: LoadedManifests,
-  place: ReplicaPlace,
-  run: RunPlaces,
+  replica: ReplicaSettings,
+  run: RunSettings,
 ): NodeConfig {
   const { folder } = manifests;
-  const { paths, labels, isRelief } = place;
+  const { paths, labels, isRelief } = replica;
   const isSelectedBy = (selector: Selector): boolean => selects(selector, labels);
-  const ofWork = (it: Resolved<Demand | Capability>) => isSelectedBy(it.resource.spec.selector);
-  const demands = manifests.demands.filter(ofWork);
-  const capabilities = manifests.capabilities.filter(ofWork);
+  const isSelected = (it: Resolved<Demand | Capability>) => isSelectedBy(it.resource.spec.selector);
+  const demands = manifests.demands.filter(isSelected);
+  const capabilities = manifests.capabilities.filter(isSelected);
   const tiers = manifests.tiers.filter(({ resource: { spec } }) =>
     isRelief ? spec.relief !== undefined : isSelectedBy(spec.front.selector),
   );
   return create(NodeConfigSchema, {
     clusterId: folder.clusterId,
     namespace: folder.namespace,
-    nodeId: place.nodeId,
+    nodeId: replica.nodeId,
     stateFolder:
       demands.some(isOnDisk) || (isRelief && tiers.some(isAging))
-        ? paths.keptFolder
+        ? paths.persistentFolder
         : paths.stateFolder,
     identity: {
       certificateFile: paths.certificateFile,
@@ -125,7 +125,7 @@ export function nodeConfigOf(
       ...demands.map((it) =>
         workResource(it.resource, it, run.rosters?.get(it.resource.metadata.name)),
       ),
-      ...capabilities.map((it) => workResource(atPort(it.resource, place.port), it)),
+      ...capabilities.map((it) => workResource(atPort(it.resource, replica.port), it)),
       ...tiers.map(({ resource }) => {
         const { name } = resource.metadata;
         return sidecarResource(resource, { name, sharing: sharingOf(resource, run) });
@@ -140,11 +140,11 @@ export function nodeConfigOf(
 /** Undefined if the tier's sessions are not shared. */
 function sharingOf(
   { metadata, spec }: SessionTier,
-  { sessionSeed, places }: RunPlaces,
+  { sessionSeed, replicas }: RunSettings,
 ): MessageInitShape<typeof SharingSchema> | undefined {
   if (spec.relief === undefined) return undefined;
   const [reliefs, programs] = [true, false].map((it) =>
-    places.filter(({ isRelief }) => isRelief === it),
+    replicas.filter(({ isRelief }) => isRelief === it),
   );
   const random = createHash("sha256").update(`${sessionSeed} ${metadata.name}`).digest("hex");
   return {

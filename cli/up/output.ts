@@ -81,36 +81,36 @@ const levelColours = { info: "gray", warn: "yellow", error: "red" } as const;
 type Colour = (typeof colours)[number] | (typeof levelColours)[EventLevel] | "bold";
 
 function textOutput({ write, colour }: OutputOptions): Output {
-  const given = new Map<string, Colour>();
+  const assigned = new Map<string, Colour>();
   let width = ownName.length;
-  const paint = (with_: Colour, text: string): string =>
-    colour ? styleText(with_, text, { validateStream: false }) : text;
+  const paint = (style: Colour, text: string): string =>
+    colour ? styleText(style, text, { validateStream: false }) : text;
   const colourOf = (name: string): Colour => {
     // A sidecar has the colour of its program.
-    const program = name.replace(sidecarEnding, "");
-    const known = given.get(program) ?? colours[given.size % colours.length] ?? "cyan";
-    given.set(program, known);
+    const program = name.replace(sidecarSuffix, "");
+    const known = assigned.get(program) ?? colours[assigned.size % colours.length] ?? "cyan";
+    assigned.set(program, known);
     return known;
   };
-  const prefixed = (with_: Colour, name: string, text: string): void => {
-    write(`${paint(with_, `${name.padEnd(width)} │`)} ${text}\n`);
+  const prefixed = (style: Colour, name: string, text: string): void => {
+    write(`${paint(style, `${name.padEnd(width)} │`)} ${text}\n`);
   };
   return {
     names: (names) => {
       // Sidecars rarely print anything, so their longer names do not widen the column.
-      const usual = names.filter((name) => !sidecarEnding.test(name));
+      const usual = names.filter((name) => !sidecarSuffix.test(name));
       width = Math.max(width, ...usual.map((name) => name.length));
     },
     line: ({ name }, text) => {
-      if (!isSidecarNews(name, text)) prefixed(colourOf(name), name, shortRecord(text));
+      if (!isRoutineSidecarLog(name, text)) prefixed(colourOf(name), name, formatLogLine(text));
     },
     event: (level, message) =>
       prefixed(levelColours[level], ownName, level === "info" ? message : `${level}: ${message}`),
-    ready: (summary) => write(`\n${readyText(summary, (text) => paint("bold", text))}\n`),
+    ready: (summary) => write(`\n${formatReady(summary, (text) => paint("bold", text))}\n`),
   };
 }
 
-function readyText(summary: ReadySummary, strong: (text: string) => string): string {
+function formatReady(summary: ReadySummary, strong: (text: string) => string): string {
   const width = Math.max(...summary.programs.map(({ name }) => name.length), 0);
   const urlWidth = Math.max(...summary.programs.map(({ url }) => url?.length ?? 0), 1);
   const rows = summary.programs.map(({ name, url, socketPath, waitsFor }) => {
@@ -133,27 +133,27 @@ function readyText(summary: ReadySummary, strong: (text: string) => string): str
   ].join("\n");
 }
 
-const sidecarEnding = /\.sidecar$/;
+const sidecarSuffix = /\.sidecar$/;
 const belowWarning = ["trace", "debug", "info"];
 
-function isSidecarNews(name: string, text: string): boolean {
-  const record = sidecarEnding.test(name) ? jsonObject(text) : undefined;
+function isRoutineSidecarLog(name: string, text: string): boolean {
+  const record = sidecarSuffix.test(name) ? jsonObject(text) : undefined;
   return record !== undefined && belowWarning.includes(levelName(record["level"]));
 }
 
 /** Formats a pino log record for people. Any other line is returned unchanged. */
-function shortRecord(text: string): string {
+function formatLogLine(text: string): string {
   const record = jsonObject(text);
   if (record === undefined || typeof record["msg"] !== "string") return text;
-  const { level, time, msg, component, ...facts } = record;
-  const rest = Object.entries(facts)
+  const { level, time, msg, component, ...fields } = record;
+  const rest = Object.entries(fields)
     .filter(([key]) => key !== "pid" && key !== "hostname")
-    .map(([key, value]) => `${key}=${factText(value)}`);
-  const room = typeof component === "string" ? `${component}: ` : "";
-  return [`${levelName(level)} ${clockText(time)}${room}${msg}`, ...rest].join(" ");
+    .map(([key, value]) => `${key}=${formatField(value)}`);
+  const prefix = typeof component === "string" ? `${component}: ` : "";
+  return [`${levelName(level)} ${formatTime(time)}${prefix}${msg}`, ...rest].join(" ");
 }
 
-function factText(value: unknown): string {
+function formatField(value: unknown): string {
   return typeof value === "string" && /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value);
 }
 
@@ -174,7 +174,7 @@ function levelName(level: unknown): string {
 }
 
 /** Formats a record's timestamp as a time of day. */
-function clockText(time: unknown): string {
+function formatTime(time: unknown): string {
   if (typeof time !== "number" && typeof time !== "string") return "";
   const date = new Date(time);
   return Number.isNaN(date.getTime()) ? "" : `${date.toISOString().slice(11, 23)} `;

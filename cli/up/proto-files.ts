@@ -212,8 +212,8 @@ function compilerProblems(errors: string, shown: (path: string) => string): Prob
     const remedy = "Correct the file.";
     if (parsed === undefined) return { text: `the .proto files do not compile: ${line}`, remedy };
     const { path, start_line, start_column, message } = parsed;
-    const place = { file: shown(path), line: start_line, column: start_column };
-    return { ...place, text: `does not compile: ${message}${quote(path, start_line)}`, remedy };
+    const position = { file: shown(path), line: start_line, column: start_column };
+    return { ...position, text: `does not compile: ${message}${quote(path, start_line)}`, remedy };
   });
 }
 

@@ -10,7 +10,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { selects } from "../../resources/index.ts";
 import { readQueues } from "../../sidecar/store/write-ahead-log.ts";
-import { keptStateFolder } from "./folder-name.ts";
+import { persistentStateFolder } from "./folder-name.ts";
 import type { LoadedManifests } from "./load-folder.ts";
 import { isOnDisk, type Roster } from "./node-config.ts";
 import type { ReplicaPlan } from "./replica.ts";
@@ -38,14 +38,17 @@ export class QueueRosters {
 
   /** Reads the disks, so call it before any sidecar starts. */
   constructor(
-    { keptFolder, folder }: Pick<RunContext, "keptFolder" | "folder">,
+    { persistentFolder, folder }: Pick<RunContext, "persistentFolder" | "folder">,
     replicas: readonly Replica[],
     manifests: Manifests,
   ) {
     this.#replicas = replicas.filter(({ isRelief }) => !isRelief);
-    const names = keptFolder !== undefined && existsSync(keptFolder) ? readdirSync(keptFolder) : [];
+    const names =
+      persistentFolder !== undefined && existsSync(persistentFolder)
+        ? readdirSync(persistentFolder)
+        : [];
     this.#leftBehind = names.flatMap((replica) => {
-      const path = keptStateFolder(keptFolder ?? "", replica);
+      const path = persistentStateFolder(persistentFolder ?? "", replica);
       if (!existsSync(path)) return [];
       const queues = readQueues(path, (demand) => !this.#isRead({ replica, demand }, manifests));
       return [...queues].flatMap(([demand, items]) => {

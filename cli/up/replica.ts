@@ -10,12 +10,12 @@
 import { rmSync } from "node:fs";
 import type { Writable } from "node:stream";
 import { maxLosses } from "../../resources/index.ts";
-import { type LostItems, lostItemsText, takeLostItems } from "./lost-items.ts";
+import { type LostItems, formatLostItems, takeLostItems } from "./lost-items.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 import type { Output } from "./output.ts";
 import { awaitReadyFile, clearReadyFile, type ReadyAddresses } from "./ready-file.ts";
 import type { RecordedProgram } from "./run-record.ts";
-import { tellingLine } from "./telling-line.ts";
+import { informativeLine } from "./telling-line.ts";
 import { type ProcessPlan, SupervisedProcess } from "./supervised-process.ts";
 
 export interface ReplicaPlan {
@@ -41,7 +41,7 @@ export interface ReplicaComponents {
 }
 
 /** How many lines of a sidecar's output are retained, to explain a failed start. */
-const keptLines = 5;
+const retainedLines = 5;
 
 export class Replica {
   readonly plan: ReplicaPlan;
@@ -72,11 +72,11 @@ export class Replica {
    * Starts the sidecar and waits until it listens.
    * @returns Undefined on success. Otherwise how it exited, or that it timed out.
    */
-  async startSidecar(withinMs: number): Promise<string | undefined> {
+  async startSidecar(timeoutMs: number): Promise<string | undefined> {
     const failed = new Promise<string>((resolve) => {
       this.#failStart = resolve;
     });
-    const timer = setTimeout(() => this.#failStart?.(`took more than ${withinMs} ms`), withinMs);
+    const timer = setTimeout(() => this.#failStart?.(`took more than ${timeoutMs} ms`), timeoutMs);
     const ready = new Promise<undefined>((resolve) => {
       this.#onReady = () => resolve(undefined);
     });
@@ -166,13 +166,13 @@ export class Replica {
       },
       onStarted: (_process, pipe) => {
         this.#pipe = pipe;
-        this.#tellProgram();
+        this.#sendProgram();
         this.#awaitReady();
         onChanged();
       },
       onLine: (stream, line) => {
         this.#lastLines.push(line);
-        if (this.#lastLines.length > keptLines) this.#lastLines.shift();
+        if (this.#lastLines.length > retainedLines) this.#lastLines.shift();
         output.line({ name, stream }, line);
       },
       onEnded: (how, restartInMs) => {
@@ -180,9 +180,9 @@ export class Replica {
         this.#ready = undefined;
         this.#waiting.abort();
         this.#failStart?.(`ended with ${how}`);
-        this.#tellEnd(name, how, restartInMs);
+        this.#logRestart(name, how, restartInMs);
         // When `up` itself stops, the sidecar logs what is lost.
-        if (restartInMs !== undefined) this.#noteLosses();
+        if (restartInMs !== undefined) this.#recordLosses();
         onChanged();
       },
     });
@@ -193,62 +193,62 @@ export class Replica {
     const { name } = this.plan;
     return new SupervisedProcess(plan, {
       onStarted: () => {
-        this.#tellProgram();
+        this.#sendProgram();
         onChanged();
       },
       onLine: (stream, line) => {
         output.line({ name, stream }, line);
-        if (stream === "stderr") this.#keepErrorLine(line);
+        if (stream === "stderr") this.#recordErrorLine(line);
       },
       onEnded: (how, restartInMs) => {
-        this.#noteEnd();
-        this.#tellProgram();
-        this.#tellEnd(name, how, restartInMs);
+        this.#recordExit();
+        this.#sendProgram();
+        this.#logRestart(name, how, restartInMs);
         onChanged();
       },
       onFinished: (how) => {
         this.#isFinished = true;
-        this.#noteEnd();
-        this.#tellProgram();
+        this.#recordExit();
+        this.#sendProgram();
         output.event("info", `${name} ended (${how}) and is not started again`);
         onChanged();
       },
     });
   }
 
-  #noteLosses(): void {
+  #recordLosses(): void {
     const { name, paths } = this.plan;
     const lost = takeLostItems(paths.unsavedFile, Date.now());
-    for (const loss of lost) this.#components.output.event("warn", lostItemsText(name, loss));
+    for (const loss of lost) this.#components.output.event("warn", formatLostItems(name, loss));
     this.#losses = [...this.#losses, ...lost].slice(-maxLosses);
   }
 
-  #noteEnd(): void {
+  #recordExit(): void {
     this.#lastEndsMs = [...this.#lastEndsMs.slice(-1), Date.now()];
     this.#lastErrorLine = this.#errorLine;
     this.#errorLine = undefined;
   }
 
-  #keepErrorLine(line: string): void {
-    const telling = tellingLine(line);
-    if (telling === undefined) return;
+  #recordErrorLine(line: string): void {
+    const cause = informativeLine(line);
+    if (cause === undefined) return;
     if (this.#program?.process !== undefined) {
-      this.#errorLine = telling;
+      this.#errorLine = cause;
       return;
     }
     // Output that was still in the pipe arrives after the exit.
-    this.#lastErrorLine = telling;
+    this.#lastErrorLine = cause;
     this.#components.onChanged();
   }
 
-  #tellEnd(name: string, how: string, restartInMs: number | undefined): void {
+  #logRestart(name: string, how: string, restartInMs: number | undefined): void {
     if (restartInMs === undefined) return;
     const message = `${name} ended (${how}). It starts again in ${restartInMs} ms`;
     this.#components.output.event("warn", message);
   }
 
   /** Tells the sidecar which program process is running now, or null. */
-  #tellProgram(): void {
+  #sendProgram(): void {
     const program = this.#program?.process ?? null;
     this.#pipe?.write(`${JSON.stringify({ program })}\n`);
   }

@@ -6,7 +6,7 @@
 import type { Restart } from "../../resources/index.ts";
 
 /** @param exitCode Null if a signal killed the process or it could not start. */
-export function isStartedAgain(restart: Restart, exitCode: number | null): boolean {
+export function shouldRestart(restart: Restart, exitCode: number | null): boolean {
   return restart === "always" || (restart === "on-failure" && exitCode !== 0);
 }
 
@@ -14,19 +14,19 @@ export function isStartedAgain(restart: Restart, exitCode: number | null): boole
 const recentMs = 300_000;
 
 /** @param lastEndsMs The times of the last two exits. */
-export function endsRepeatedly(lastEndsMs: readonly number[], nowMs: number): boolean {
+export function isCrashLooping(lastEndsMs: readonly number[], nowMs: number): boolean {
   return lastEndsMs.filter((endedMs) => nowMs - endedMs < recentMs).length > 1;
 }
 
 export const firstRestartMs = 100;
 
-export const longestRestartMs = 5_000;
+export const maxRestartMs = 5_000;
 
 /** An uptime of this length resets the backoff. */
-export const provenLifeMs = 10_000;
+export const stableUptimeMs = 10_000;
 
 /** @param lastDelayMs The previous result, or undefined after the first exit. */
-export function restartDelayMs(lastDelayMs: number | undefined, livedMs: number): number {
-  if (lastDelayMs === undefined || livedMs >= provenLifeMs) return firstRestartMs;
-  return Math.min(lastDelayMs * 2, longestRestartMs);
+export function restartDelayMs(lastDelayMs: number | undefined, uptimeMs: number): number {
+  if (lastDelayMs === undefined || uptimeMs >= stableUptimeMs) return firstRestartMs;
+  return Math.min(lastDelayMs * 2, maxRestartMs);
 }

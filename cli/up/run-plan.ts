@@ -21,7 +21,7 @@ export interface RunContext {
   /** For session tables. */
   readonly memoryFolder: string;
   /** For state that outlives the run. */
-  readonly keptFolder?: string;
+  readonly persistentFolder?: string;
   readonly runId: string;
   /** The random seed from which session keys are derived. */
   readonly sessionSeed: string;
@@ -38,9 +38,9 @@ export interface RunContext {
 
 export function recordOf(
   { runId, folder, up }: RunContext,
-  told: Pick<RunRecord, "programs" | "warnings" | "stranded" | "notInEffect">,
+  state: Pick<RunRecord, "programs" | "warnings" | "stranded" | "notInEffect">,
 ): RunRecord {
-  return { runId, bootId: bootId(), folder: folder.path, name: folder.name, up, ...told };
+  return { runId, bootId: bootId(), folder: folder.path, name: folder.name, up, ...state };
 }
 
 /** The programs' PATH. It begins with the `node` that runs `up`, whatever else is installed. */
@@ -154,8 +154,8 @@ function locateCommand({ app, document, path }: LocatedApp, context: RunContext)
   const where = { folder: context.folder.path, searchPath: programPath(context) };
   const executable = findExecutable(command, where);
   if (executable !== undefined) return executable;
-  const place = command.includes("/") ? "is not an executable file" : "was not found on PATH";
-  const problem = `"${command}" ${place} (app ${app.name})`;
+  const reason = command.includes("/") ? "is not an executable file" : "was not found on PATH";
+  const problem = `"${command}" ${reason} (app ${app.name})`;
   const remedy = "Install it, or write the path of the program.";
   throw new LocalError("COMMAND_NOT_FOUND", [
     fieldProblem(document, [...path, "command", 0], { problem, remedy }),

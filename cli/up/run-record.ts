@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { whyNotOurs } from "./own-folder.ts";
+import { whyNotPrivate } from "./private-folder.ts";
 import { replaceFile } from "./state-folder.ts";
 
 const processSchema = z.object({
@@ -82,7 +82,7 @@ export function writeRunRecord(stateFolder: string, record: RunRecord): void {
  * matters because commands send payloads to the sockets that the record names.
  */
 export function readRunRecord(stateFolder: string): RunRecord | undefined {
-  if (whyNotOurs(stateFolder) !== undefined) return undefined;
+  if (whyNotPrivate(stateFolder) !== undefined) return undefined;
   try {
     const parsed: unknown = JSON.parse(readFileSync(join(stateFolder, fileName), "utf8"));
     const checked = recordSchema.safeParse(parsed);

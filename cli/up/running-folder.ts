@@ -29,17 +29,21 @@ export interface RunningFolderOptions {
 }
 
 /** The timeout of each step of the shutdown. */
-interface EndTimes {
+interface ShutdownTimeouts {
   readonly drainMs: number;
   readonly programMs: number;
   readonly sidecarMs: number;
 }
 
 /** The extra time for the drain covers the round trip to the sidecar. */
-const orderly: EndTimes = { drainMs: drainGraceMs + 500, programMs: 2_000, sidecarMs: 2_000 };
+const graceful: ShutdownTimeouts = {
+  drainMs: drainGraceMs + 500,
+  programMs: 2_000,
+  sidecarMs: 2_000,
+};
 
 /** After a failed start there is no work to drain. */
-const hasty: EndTimes = { drainMs: 0, programMs: 500, sidecarMs: 1_000 };
+const afterFailedStart: ShutdownTimeouts = { drainMs: 0, programMs: 500, sidecarMs: 1_000 };
 
 /**
  * A folder that is running. It maintains `run.json`, applies changed manifests, and shuts
@@ -60,14 +64,14 @@ export class RunningFolder {
   #rosters: QueueRosters | undefined;
   #watch: FolderWatch | undefined;
   #reloading: Promise<void> = Promise.resolve();
-  #ending: Promise<void> | undefined;
+  #shutdown: Promise<void> | undefined;
 
   constructor({ loaded, context, output }: RunningFolderOptions) {
     this.#loaded = loaded;
     this.#context = context;
     this.#output = output;
     this.#manifests = loaded;
-    this.#noteReliefs(loaded);
+    this.#recordReliefs(loaded);
     this.#warnings = loaded.warnings;
   }
 
@@ -85,14 +89,14 @@ export class RunningFolder {
   /** Rewrites `run.json`. Call it whenever its content has changed. */
   record(): void {
     // Once the shutdown has begun, the state folder may be removed at any moment.
-    if (this.#ending !== undefined) return;
-    const told = {
+    if (this.#shutdown !== undefined) return;
+    const state = {
       programs: this.#replicas.map((replica) => replica.recorded()),
       warnings: [...this.#warnings],
       stranded: this.#rosters?.warnings(this.#manifests),
       notInEffect: [...this.#notInEffect.values()].flat(),
     };
-    writeRunRecord(this.#context.stateFolder, recordOf(this.#context, told));
+    writeRunRecord(this.#context.stateFolder, recordOf(this.#context, state));
   }
 
   /** Starts applying changes of manifests and .proto files. */
@@ -105,8 +109,8 @@ export class RunningFolder {
    * @param ownCommand How the user invokes this command.
    */
   async summary(ownCommand: string): Promise<ReadySummary> {
-    const beside = this.#replicas.filter(({ plan }) => !plan.isRelief);
-    const programs = beside.map(async ({ plan }) => {
+    const fronts = this.#replicas.filter(({ plan }) => !plan.isRelief);
+    const programs = fronts.map(async ({ plan }) => {
       const late = plan.port !== undefined && (await isPortFree(plan.port));
       return {
         name: plan.name,
@@ -131,7 +135,7 @@ export class RunningFolder {
 
   /** Where state outlives the run. Nothing is shown for a project that has none and no name. */
   #storedState(): Pick<ReadySummary, "state"> {
-    const { folder, keptFolder: path } = this.#context;
+    const { folder, persistentFolder: path } = this.#context;
     const hasState = this.#manifests.demands.some(isOnDisk) || outlivesRun(this.#manifests);
     const isNamed = folder.name !== undefined;
     return path !== undefined && (hasState || isNamed) ? { state: { path, isNamed } } : {};
@@ -139,14 +143,14 @@ export class RunningFolder {
 
   /** Shuts down gracefully and cleans up. Further calls wait for the same shutdown. */
   async stop(): Promise<void> {
-    this.#ending ??= this.#end(orderly);
-    return this.#ending;
+    this.#shutdown ??= this.#shutDown(graceful);
+    return this.#shutdown;
   }
 
   /** Shuts down quickly after a failed start. */
   async abandon(): Promise<void> {
-    this.#ending ??= this.#end(hasty);
-    return this.#ending;
+    this.#shutdown ??= this.#shutDown(afterFailedStart);
+    return this.#shutdown;
   }
 
   /** Kills everything at once, for the second Ctrl-C. */
@@ -154,7 +158,7 @@ export class RunningFolder {
     for (const replica of this.#replicas) replica.kill();
   }
 
-  async #end({ drainMs, programMs, sidecarMs }: EndTimes): Promise<void> {
+  async #shutDown({ drainMs, programMs, sidecarMs }: ShutdownTimeouts): Promise<void> {
     this.#watch?.close();
     await this.#reloading;
     const each = (act: (replica: Replica) => Promise<void>): Promise<unknown> =>
@@ -190,7 +194,7 @@ export class RunningFolder {
       } else {
         const text =
           "apps.yaml has changed. Restart spillway up to use it. The old version still runs.";
-        this.#leaveOut("apps", "info", text);
+        this.#reportNotApplied("apps", "info", text);
       }
     } catch (error) {
       this.#refuse("apps", error);
@@ -199,11 +203,11 @@ export class RunningFolder {
 
   #refuse(change: FolderChange, error: unknown): void {
     const reason = error instanceof LocalError ? error.message : String(error);
-    this.#leaveOut(change, "error", `${reason} The old version still runs.`);
+    this.#reportNotApplied(change, "error", `${reason} The old version still runs.`);
   }
 
   /** Reports why a change is not applied, in the output and in `spillway status`. */
-  #leaveOut(change: FolderChange, level: "info" | "error", text: string): void {
+  #reportNotApplied(change: FolderChange, level: "info" | "error", text: string): void {
     const lines = text.split("\n");
     this.#notInEffect.set(change, lines);
     this.record();
@@ -211,14 +215,14 @@ export class RunningFolder {
   }
 
   async #reload(): Promise<void> {
-    if (this.#ending !== undefined) return;
+    if (this.#shutdown !== undefined) return;
     const { folder, environment } = this.#context;
     try {
       const manifests = await loadManifests(folder, environment);
       const relief = this.#changedRelief(manifests);
       if (relief !== undefined) {
         const text = `a SessionTier now has ${relief}. Restart spillway up to use it.`;
-        this.#leaveOut("resources", "info", `${text} The old version still runs.`);
+        this.#reportNotApplied("resources", "info", `${text} The old version still runs.`);
         return;
       }
       this.#warnings = checkAgainstApps(manifests, this.#loaded.apps);
@@ -227,7 +231,7 @@ export class RunningFolder {
           this.#output.event("warn", warning);
       }
       this.#manifests = manifests;
-      this.#noteReliefs(manifests);
+      this.#recordReliefs(manifests);
     } catch (error) {
       this.#refuse("resources", error);
       return;
@@ -239,7 +243,7 @@ export class RunningFolder {
     this.#output.event("info", `read the manifests again. This changes ${names}`);
   }
 
-  #noteReliefs({ tiers }: LoadedManifests): void {
+  #recordReliefs({ tiers }: LoadedManifests): void {
     for (const { resource } of tiers) {
       this.#reliefOf.set(resource.metadata.name, hasRelief(resource));
     }
@@ -259,11 +263,11 @@ export class RunningFolder {
   /** Returns the names of the replicas whose configuration has changed. */
   #writeConfigs(): string[] {
     const changed: string[] = [];
-    const places = this.#replicas.map(({ plan }) => plan);
+    const replicas = this.#replicas.map(({ plan }) => plan);
     const rosters = this.#rosters?.update(this.#manifests);
-    for (const plan of places) {
+    for (const plan of replicas) {
       const { sessionSeed, discovery } = this.#context;
-      const run = { sessionSeed, places, discoveryPort: discovery.port, rosters };
+      const run = { sessionSeed, replicas, discoveryPort: discovery.port, rosters };
       const text = nodeConfigYaml(nodeConfigOf(this.#manifests, plan, run));
       if (this.#configTexts.get(plan.name) === text) continue;
       this.#configTexts.set(plan.name, text);

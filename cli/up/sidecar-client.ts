@@ -2,7 +2,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Agent, request } from "undici";
 import { z } from "zod";
-import { type Answer, bodyOf, type Call, maxAnswerBytes, type Place } from "../inspect/index.ts";
+import {
+  type OpsResult,
+  parseBody,
+  type OpsRequest,
+  maxResponseBytes,
+  type SidecarEndpoint,
+} from "../inspect/index.ts";
 import type { RecordedProgram } from "./run-record.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
@@ -11,13 +17,18 @@ const reasonsTimeoutMs = 5_000;
 const readiness = z.object({ reasons: z.array(z.string()) });
 
 /** A sidecar of the run record as an endpoint for `cli/inspect`. */
-export function placeOf({ name, replica, nodeId, sidecar }: RecordedProgram): Place {
+export function localEndpoint({
+  name,
+  replica,
+  nodeId,
+  sidecar,
+}: RecordedProgram): SidecarEndpoint {
   const { opsSocketPath } = sidecar;
-  const notReady: Answer = { ok: false, reason: "it is not ready yet" };
+  const notReady: OpsResult = { ok: false, reason: "it is not ready yet" };
   return {
     name: `${name}-${replica}`,
     nodeId,
-    ask: async (call) =>
+    request: async (call) =>
       opsSocketPath === undefined ? notReady : await callOps(opsSocketPath, call),
   };
 }
@@ -26,16 +37,16 @@ export function placeOf({ name, replica, nodeId, sidecar }: RecordedProgram): Pl
  * Drains a sidecar. A timeout or a sidecar that has gone is not an error, because the caller stops
  * it next anyway.
  */
-export async function drainSidecar(opsSocketPath: string, withinMs: number): Promise<void> {
-  await callOps(opsSocketPath, { method: "POST", path: "/v1/drain", timeoutMs: withinMs });
+export async function drainSidecar(opsSocketPath: string, timeoutMs: number): Promise<void> {
+  await callOps(opsSocketPath, { method: "POST", path: "/v1/drain", timeoutMs });
 }
 
 /** Waits until a sidecar reports that it is ready, or until the timeout. */
 export async function awaitReadiness(
   { host, port }: { readonly host: string; readonly port: number },
-  withinMs: number,
+  timeoutMs: number,
 ): Promise<void> {
-  const signal = AbortSignal.timeout(withinMs);
+  const signal = AbortSignal.timeout(timeoutMs);
   const isReady = async (): Promise<boolean> => {
     try {
       return (await fetch(`http://${host}:${port}/readyz`, { signal })).ok;
@@ -52,14 +63,14 @@ export async function unreadyReasons({ sidecar }: RecordedProgram): Promise<read
   const { host, port } = sidecar.admin;
   try {
     const signal = AbortSignal.timeout(reasonsTimeoutMs);
-    const answer = await fetch(`http://${host}:${port}/readyz`, { signal });
-    return readiness.parse(await answer.json()).reasons;
+    const response = await fetch(`http://${host}:${port}/readyz`, { signal });
+    return readiness.parse(await response.json()).reasons;
   } catch {
     return [];
   }
 }
 
-async function callOps(socketPath: string, call: Call): Promise<Answer> {
+async function callOps(socketPath: string, call: OpsRequest): Promise<OpsResult> {
   const dispatcher = new Agent({ connect: { socketPath } });
   try {
     const { statusCode, body } = await request(`http://localhost${call.path}`, {
@@ -77,9 +88,9 @@ async function callOps(socketPath: string, call: Call): Promise<Answer> {
     let text = "";
     for await (const chunk of body.setEncoding("utf8")) {
       text += String(chunk);
-      if (text.length > maxAnswerBytes) throw new Error("its answer is too long");
+      if (text.length > maxResponseBytes) throw new Error("its answer is too long");
     }
-    return { ok: true, status: statusCode, body: bodyOf(text) };
+    return { ok: true, status: statusCode, body: parseBody(text) };
   } catch (error) {
     return { ok: false, reason: errorMessage(error) };
   } finally {

@@ -34,14 +34,14 @@ import { fileURLToPath } from "node:url";
 import { processStartTime } from "../../runtime/process-start-time.ts";
 import { removeAbandoned } from "./abandoned.ts";
 import { makeClusterCredentials, makeNodeCredentials } from "./credentials.ts";
-import { bootId, endLeftovers, isAlive } from "./leftovers.ts";
-import { holdDiscoveryPort } from "./discovery-port.ts";
+import { bootId, killLeftovers, isAlive } from "./leftovers.ts";
+import { reserveDiscoveryPort } from "./discovery-port.ts";
 import { unusedStateWarning } from "./folder-name.ts";
-import { keptSeed } from "./kept-seed.ts";
+import { persistentSeed } from "./kept-seed.ts";
 import { loadFolder, needsRelief, outlivesRun } from "./load-folder.ts";
 import { LocalError } from "./local-error.ts";
 import type { Output } from "./output.ts";
-import { makeOwnFolder } from "./own-folder.ts";
+import { makePrivateFolder } from "./private-folder.ts";
 import { isPortFree, planPorts } from "./port-plan.ts";
 import { Replica, type ReplicaPlan } from "./replica.ts";
 import { awaitReadiness } from "./sidecar-client.ts";
@@ -97,31 +97,31 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
   const loaded = await loadFolder(options.folder, options.environment);
   for (const warning of loaded.contractWarnings) options.output.event("warn", warning);
   const [stateFolder = ""] = stateFolderCandidates(loaded.folder, options.stateRoots);
-  const { keptFolder: keptRoot } = options.stateRoots;
+  const { persistentFolder: persistentRoot } = options.stateRoots;
   const { name, hash8 } = loaded.folder;
-  const keptFolder = keptRoot && join(keptRoot, "spillway", name ?? hash8);
-  const unused = keptFolder && unusedStateWarning(loaded.folder, keptFolder);
+  const persistentFolder = persistentRoot && join(persistentRoot, "spillway", name ?? hash8);
+  const unused = persistentFolder && unusedStateWarning(loaded.folder, persistentFolder);
   if (unused) options.output.event("warn", unused);
   const runId = randomUUID();
   const planned: RunContext = {
     folder: loaded.folder,
     stateFolder,
     memoryFolder: memoryFolderOf(loaded.folder, stateFolder, options.stateRoots),
-    keptFolder,
+    persistentFolder,
     runId,
-    sessionSeed: keptFolder && outlivesRun(loaded) ? keptSeed(keptFolder) : runId,
+    sessionSeed: persistentFolder && outlivesRun(loaded) ? persistentSeed(persistentFolder) : runId,
     environment: options.environment,
     nodePath: process.execPath,
     sidecarCommand: options.sidecarCommand ?? ownSidecarCommand(),
-    discovery: await holdDiscoveryPort(Math.random),
+    discovery: await reserveDiscoveryPort(Math.random),
     up: { pid: process.pid, startTime: processStartTime(process.pid) ?? "" },
   };
-  const context = { ...planned, memoryFolder: await takeFolders(planned, options.output) };
+  const context = { ...planned, memoryFolder: await claimFolders(planned, options.output) };
   const running = new RunningFolder({ loaded, context, output: options.output });
   try {
     // Watch first, so that changes during the start are not missed.
     running.watch();
-    stopIfAsked(options.signal);
+    throwIfStopped(options.signal);
     const ports = await planPorts(loaded.apps, isPortFree);
     const plans = [
       ...planReplicas(loaded.apps, ports, context),
@@ -143,16 +143,16 @@ function ownSidecarCommand(): readonly [string, ...string[]] {
   return [process.execPath, main];
 }
 
-function stopIfAsked(signal: AbortSignal): void {
+function throwIfStopped(signal: AbortSignal): void {
   if (!signal.aborted) return;
   throw new LocalError("STOPPED", [{ text: "stopped before everything had started", remedy: "" }]);
 }
 
 /** Returns the folder for session tables. */
-async function takeFolders(context: RunContext, output: Output): Promise<string> {
+async function claimFolders(context: RunContext, output: Output): Promise<string> {
   // The state folder comes first, because its record lists the processes of an earlier run.
-  await takeFolder(context.stateFolder, context, output);
-  const memoryFolder = await takeMemoryFolder(context, output);
+  await claimFolder(context.stateFolder, context, output);
+  const memoryFolder = await claimMemoryFolder(context, output);
   for (const parent of new Set([context.stateFolder, context.memoryFolder].map(dirname))) {
     for (const path of await removeAbandoned(parent)) {
       output.event("info", `removed ${path}, because its folder no longer exists`);
@@ -162,23 +162,23 @@ async function takeFolders(context: RunContext, output: Output): Promise<string>
 }
 
 /** Another user can occupy the name in /dev/shm permanently. That must not prevent the start. */
-async function takeMemoryFolder(context: RunContext, output: Output): Promise<string> {
+async function claimMemoryFolder(context: RunContext, output: Output): Promise<string> {
   try {
-    await takeFolder(context.memoryFolder, context, output);
+    await claimFolder(context.memoryFolder, context, output);
     return context.memoryFolder;
   } catch (error) {
     if (!(error instanceof LocalError) || error.code !== "STATE_FOLDER_UNSAFE") throw error;
-    const instead = memoryFolderWithin(context.stateFolder);
-    await takeFolder(instead, context, output);
+    const fallback = memoryFolderWithin(context.stateFolder);
+    await claimFolder(fallback, context, output);
     const why = error.problems.map(({ text }) => text).join("; ");
-    output.event("warn", `${why}, so session tables are kept in ${instead}`);
-    return instead;
+    output.event("warn", `${why}, so session tables are kept in ${fallback}`);
+    return fallback;
   }
 }
 
 /** Clears the folder of an earlier run, and throws if that run is still alive. */
-async function takeFolder(path: string, context: RunContext, output: Output): Promise<void> {
-  makeOwnFolder(path);
+async function claimFolder(path: string, context: RunContext, output: Output): Promise<void> {
+  makePrivateFolder(path);
   const earlier = readRunRecord(path);
   if (earlier !== undefined && earlier.bootId === bootId() && isAlive(earlier.up)) {
     const { shown, path: own, name } = context.folder;
@@ -189,13 +189,13 @@ async function takeFolder(path: string, context: RunContext, output: Output): Pr
     throw new LocalError("ALREADY_RUNNING", [{ text, remedy }]);
   }
   if (earlier !== undefined) {
-    const killed = await endLeftovers(earlier);
+    const killed = await killLeftovers(earlier);
     if (killed.length > 0) {
       output.event("warn", `stopped processes of an earlier run: ${killed.join(", ")}`);
     }
   }
   removeStateFolder(path);
-  makeOwnFolder(path);
+  makePrivateFolder(path);
   writeRunRecord(path, recordOf(context, { programs: [], warnings: [], notInEffect: [] }));
 }
 
@@ -205,10 +205,10 @@ async function makeReplicaFolders(
   plans: readonly ReplicaPlan[],
   nowMs: number,
 ): Promise<void> {
-  const authority = await makeClusterCredentials(stateFolder, folder, nowMs);
+  const ca = await makeClusterCredentials(stateFolder, folder, nowMs);
   for (const { nodeId, paths } of plans) {
     mkdirSync(paths.sharedMemoryFolder, { mode: 0o700 });
-    await makeNodeCredentials(authority, { folder, nodeId, paths, nowMs });
+    await makeNodeCredentials(ca, { folder, nodeId, paths, nowMs });
   }
 }
 
@@ -222,19 +222,19 @@ async function startAll(
     (plan) => new Replica(plan, { output, onChanged: () => running.record() }),
   );
   running.adopt(replicas);
-  const aborted = abortion(signal);
+  const aborted = whenAborted(signal);
   const failure = await Promise.race([firstFailure(replicas.map(startOne)), aborted]);
-  stopIfAsked(signal);
+  throwIfStopped(signal);
   if (failure !== undefined) throw failure;
-  await Promise.race([sessionsAreKept(replicas), aborted]);
-  stopIfAsked(signal);
+  await Promise.race([awaitReliefNodes(replicas), aborted]);
+  throwIfStopped(signal);
   for (const replica of replicas) replica.startProgram();
-  await Promise.race([programsListen(replicas), aborted]);
-  stopIfAsked(signal);
+  await Promise.race([awaitProgramPorts(replicas), aborted]);
+  throwIfStopped(signal);
   output.ready(await running.summary(options.ownCommand));
 }
 
-async function abortion(signal: AbortSignal): Promise<undefined> {
+async function whenAborted(signal: AbortSignal): Promise<undefined> {
   if (signal.aborted) return undefined;
   return new Promise((resolve) => {
     signal.addEventListener("abort", () => resolve(undefined), { once: true });
@@ -259,13 +259,13 @@ async function startOne(replica: Replica): Promise<LocalError | undefined> {
   const failure = await replica.startSidecar(sidecarReadyMs);
   if (failure === undefined) return undefined;
   const last = replica.lastSidecarLines.at(-1);
-  const said = last === undefined ? "" : `; its last line: ${last}`;
-  const text = `the sidecar of ${replica.plan.name} did not start: it ${failure}${said}`;
+  const lastLine = last === undefined ? "" : `; its last line: ${last}`;
+  const text = `the sidecar of ${replica.plan.name} did not start: it ${failure}${lastLine}`;
   return new LocalError("SIDECAR_FAILED", [{ text, remedy: "Read its log lines above." }]);
 }
 
 /** Relief nodes are ready only after they have synchronized with each other. */
-async function sessionsAreKept(replicas: readonly Replica[]): Promise<void> {
+async function awaitReliefNodes(replicas: readonly Replica[]): Promise<void> {
   const waits = replicas.map(async ({ plan, addresses }) => {
     if (plan.isRelief && addresses?.admin !== undefined) {
       await awaitReadiness(addresses.admin, reliefReadyMs);
@@ -275,7 +275,7 @@ async function sessionsAreKept(replicas: readonly Replica[]): Promise<void> {
 }
 
 /** Waits until every program with a port listens on it, or until the timeout. */
-async function programsListen(replicas: readonly Replica[]): Promise<void> {
+async function awaitProgramPorts(replicas: readonly Replica[]): Promise<void> {
   const deadlineMs = performance.now() + programReadyMs;
   for (const { plan } of replicas) {
     while (plan.port !== undefined && performance.now() < deadlineMs) {

@@ -20,7 +20,7 @@
  */
 import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type FolderName, keptStateFolder } from "./folder-name.ts";
+import { type FolderName, persistentStateFolder } from "./folder-name.ts";
 import { LocalError } from "./local-error.ts";
 import type { RunContext } from "./run-plan.ts";
 import type { ReplicaPaths } from "./node-config.ts";
@@ -40,7 +40,7 @@ export interface StateRoots {
    * Private to the user, for state that outlives a run and a reboot.
    * @default all state ends with the run
    */
-  readonly keptFolder?: string;
+  readonly persistentFolder?: string;
 }
 
 /** `sun_path` has 108 bytes on Linux and 104 on macOS, including the terminating zero. */
@@ -98,8 +98,8 @@ export function replicaPaths(
   {
     stateFolder,
     memoryFolder,
-    keptFolder = stateFolder,
-  }: Pick<RunContext, "stateFolder" | "memoryFolder" | "keptFolder">,
+    persistentFolder = stateFolder,
+  }: Pick<RunContext, "stateFolder" | "memoryFolder" | "persistentFolder">,
   name: string,
 ): ReplicaPaths {
   const own = join(stateFolder, name);
@@ -115,7 +115,7 @@ export function replicaPaths(
   return {
     configFile: join(own, "config.yaml"),
     stateFolder: join(own, "state"),
-    keptFolder: keptStateFolder(keptFolder, name),
+    persistentFolder: persistentStateFolder(persistentFolder, name),
     certificateFile: join(own, "certificate.pem"),
     privateKeyFile: join(own, "private-key.pem"),
     caFile: join(stateFolder, "ca.pem"),

@@ -1,14 +1,14 @@
 /** Finds the run of a folder and queries its sidecars. */
 import { dirname } from "node:path";
 import { isLossShown } from "../../resources/index.ts";
-import { askSidecar, type Place } from "../inspect/index.ts";
+import { fetchReport, type SidecarEndpoint } from "../inspect/index.ts";
 import { type FolderStatus, folderStatus } from "./folder-status.ts";
 import { nameFolder } from "./folder-name.ts";
 import { bootId, isAlive } from "./leftovers.ts";
-import { endsRepeatedly } from "./restart-policy.ts";
+import { isCrashLooping } from "./restart-policy.ts";
 import { readRunRecord, type RunRecord } from "./run-record.ts";
 import { LocalError } from "./local-error.ts";
-import { placeOf, unreadyReasons } from "./sidecar-client.ts";
+import { localEndpoint, unreadyReasons } from "./sidecar-client.ts";
 import { stateFolderCandidates, stateFoldersIn, type StateRoots } from "./state-folder.ts";
 
 /**
@@ -47,7 +47,7 @@ export async function statusOf(
   const observed = await Promise.all(
     record.programs.map(async (recorded) => {
       const [report, unready] = await Promise.all([
-        askSidecar(placeOf(recorded)),
+        fetchReport(localEndpoint(recorded)),
         // For other sidecars, the problems of their tiers and capabilities give the reasons.
         recorded.role === "relief" ? unreadyReasons(recorded) : [],
       ]);
@@ -55,7 +55,7 @@ export async function statusOf(
         recorded,
         programAlive: recorded.process !== undefined && isAlive(recorded.process),
         sidecarAlive: recorded.sidecar.process !== undefined && isAlive(recorded.sidecar.process),
-        endsRepeatedly: endsRepeatedly(recorded.lastEndsMs, Date.now()),
+        isCrashLooping: isCrashLooping(recorded.lastEndsMs, Date.now()),
         losses: recorded.losses?.filter((loss) => isLossShown(loss, Date.now())),
         report,
         unready,
@@ -70,12 +70,12 @@ export async function statusOf(
  * @param ownCommand How the user invokes this command.
  * @throws {LocalError} `NOT_RUNNING`, `FOLDER_UNREADABLE`.
  */
-export function placesOf(
+export function folderEndpoints(
   shownFolder: string,
   { stateRoots, ownCommand }: { readonly stateRoots: StateRoots; readonly ownCommand: string },
-): Place[] {
+): SidecarEndpoint[] {
   const record = findRun(shownFolder, stateRoots);
-  if (record !== undefined) return record.programs.map(placeOf);
+  if (record !== undefined) return record.programs.map(localEndpoint);
   throw new LocalError("NOT_RUNNING", [notRunning(shownFolder, ownCommand)]);
 }
 

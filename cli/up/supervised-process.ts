@@ -16,7 +16,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { processStartTime } from "../../runtime/process-start-time.ts";
 import { killGroup } from "./leftovers.ts";
 import { LineSplitter } from "./line-splitter.ts";
-import { isStartedAgain, restartDelayMs } from "./restart-policy.ts";
+import { shouldRestart, restartDelayMs } from "./restart-policy.ts";
 import type { Restart } from "../../resources/index.ts";
 import type { ProcessIdentity } from "./run-record.ts";
 
@@ -56,7 +56,7 @@ type State =
 const groupPollMs = 20;
 
 /** How long a killed process group may take to disappear. */
-const buryMs = 300;
+const reapTimeoutMs = 300;
 
 export class SupervisedProcess {
   readonly #plan: ProcessPlan;
@@ -66,7 +66,7 @@ export class SupervisedProcess {
   #lastDelayMs: number | undefined;
   #restarts = 0;
   #lastEnd: string | undefined;
-  #onceEnded: (() => void)[] = [];
+  #exitWaiters: (() => void)[] = [];
 
   constructor(plan: ProcessPlan, listener: ProcessListener) {
     this.#plan = plan;
@@ -106,12 +106,12 @@ export class SupervisedProcess {
       return;
     }
     const pid = state.child.pid;
-    const ended = new Promise<void>((resolve) => this.#onceEnded.push(resolve));
+    const ended = new Promise<void>((resolve) => this.#exitWaiters.push(resolve));
     if (pid === undefined) return ended;
     signalGroup(pid, "SIGTERM");
-    await groupGone(pid, graceMs);
+    await awaitGroupExit(pid, graceMs);
     killGroup(pid);
-    await groupGone(pid, buryMs);
+    await awaitGroupExit(pid, reapTimeoutMs);
     await ended;
   }
 
@@ -153,32 +153,32 @@ export class SupervisedProcess {
     child.once("error", (error) => {
       failure = error;
       // Without a pid no process was created, so there will be no `exit` event.
-      if (child.pid === undefined) this.#ended(child, error.message, null);
+      if (child.pid === undefined) this.#onExit(child, error.message, null);
     });
     child.once("exit", (code, signal) => {
-      this.#ended(child, failure?.message ?? signal ?? `exit code ${code ?? "unknown"}`, code);
+      this.#onExit(child, failure?.message ?? signal ?? `exit code ${code ?? "unknown"}`, code);
     });
   }
 
-  #ended(child: ChildProcess, how: string, exitCode: number | null): void {
+  #onExit(child: ChildProcess, how: string, exitCode: number | null): void {
     const state = this.#state;
     if (state.name !== "running" || state.child !== child) return;
     this.#lastEnd = how;
     if (this.#stopping) {
       this.#state = { name: "stopped" };
       this.#listener.onEnded(how, undefined);
-      for (const resolve of this.#onceEnded.splice(0)) resolve();
+      for (const resolve of this.#exitWaiters.splice(0)) resolve();
       return;
     }
     // Surviving children would hold on to the port, and run beside the restarted process.
     if (child.pid !== undefined) killGroup(child.pid);
-    if (!isStartedAgain(this.#plan.restart, exitCode)) {
+    if (!shouldRestart(this.#plan.restart, exitCode)) {
       this.#state = { name: "stopped" };
       this.#listener.onFinished?.(how);
       return;
     }
-    const livedMs = performance.now() - state.startedAtMs;
-    const delayMs = restartDelayMs(this.#lastDelayMs, livedMs);
+    const uptimeMs = performance.now() - state.startedAtMs;
+    const delayMs = restartDelayMs(this.#lastDelayMs, uptimeMs);
     this.#lastDelayMs = delayMs;
     const timer = setTimeout(() => {
       this.#restarts++;
@@ -199,7 +199,7 @@ function signalGroup(pid: number, signal: "SIGTERM" | 0): boolean {
 }
 
 /** Waits until a process group is empty, or until the timeout. */
-async function groupGone(pid: number, withinMs: number): Promise<void> {
-  const deadlineMs = performance.now() + withinMs;
+async function awaitGroupExit(pid: number, timeoutMs: number): Promise<void> {
+  const deadlineMs = performance.now() + timeoutMs;
   while (signalGroup(pid, 0) && performance.now() < deadlineMs) await delay(groupPollMs);
 }

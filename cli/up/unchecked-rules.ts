@@ -16,7 +16,7 @@ export function uncheckedRuleWarnings(all: readonly Resolved<Demand | Capability
     const roots = [request, response].flatMap((name) => registry.getMessage(name) ?? []);
     const first = [...reachableFrom(roots)].find(hasRules);
     if (first === undefined) return [];
-    const { line } = document.placeOf(["spec", "contract"], "key");
+    const { line } = document.positionOf(["spec", "contract"], "key");
     return (
       `${document.file}:${line}: the contract of ${resource.kind} ${resource.metadata.name} has ` +
       `buf.validate rules, for example in ${first.typeName}. Spillway does not check them. Check ` +

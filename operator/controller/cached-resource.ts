@@ -4,7 +4,7 @@
  * selectors need are stored beside it as plain values.
  */
 import { createHash } from "node:crypto";
-import type { SharedMemory } from "../injection/index.ts";
+import type { ReliefStorage } from "../injection/index.ts";
 import { routeOf } from "../reconcile/index.ts";
 import {
   type ApiObject,
@@ -84,7 +84,7 @@ export interface KeptSpec<Spec> {
 }
 
 /** The relief settings of a SessionTier. `hashSeed` is as its author wrote it. */
-interface ReliefFacts extends SharedMemory {
+interface ReliefFacts extends ReliefStorage {
   readonly hashSeed: string | undefined;
   readonly minReplicas: number;
   readonly maxReplicas: number;

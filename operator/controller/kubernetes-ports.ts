@@ -78,7 +78,7 @@ function textsOf(value: unknown): readonly string[] {
  * @param client a guarded client, because only the leader may write the Secret.
  */
 export function authoritySecret(client: ApiClient, namespace: string): SecretStore {
-  const place = { namespace, name: ownObjects.authority };
+  const place = { namespace, name: ownObjects.caSecret };
   return {
     async read() {
       try {

@@ -4,7 +4,7 @@
  * listed in pages, and no page is retained.
  */
 import type { Metrics } from "../../runtime/index.ts";
-import { lacksSidecar, optedIn, type SeenPod } from "../injection/index.ts";
+import { lacksSidecar, optedIn, type ObservedPod } from "../injection/index.ts";
 import { labels } from "../manifests/index.ts";
 import { MissingSidecars } from "../reconcile/index.ts";
 import {
@@ -38,7 +38,7 @@ export interface MissingSidecarsOptions {
   readonly injects: boolean;
 }
 
-type SomePod = ApiObject & SeenPod;
+type SomePod = ApiObject & ObservedPod;
 
 const core = { group: "", version: "v1" } as const;
 const pods: ResourceType<SomePod> = resourceType<SomePod>({

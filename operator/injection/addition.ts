@@ -16,7 +16,7 @@ export interface AddOperation {
   readonly value: Json;
 }
 
-export function operationOf({ at, value }: Addition): AddOperation {
+export function toPatchOperation({ at, value }: Addition): AddOperation {
   return { op: "add", path: pointer(at), value };
 }
 
@@ -25,7 +25,7 @@ export function operationOf({ at, value }: Addition): AddOperation {
  * @param own Objects that earlier additions have created. These are modified in place, not copied
  *   again.
  */
-export function added(
+export function applyAddition(
   json: Json | undefined,
   { at: path, value }: Addition,
   own = new WeakSet<object>(),
@@ -38,10 +38,10 @@ export function added(
     if (step === "-") return [...list, value];
     const index = Number(step);
     const after = rest.length === 0 ? list.slice(index) : list.slice(index + 1);
-    return [...list.slice(0, index), added(list[index], inner, own), ...after];
+    return [...list.slice(0, index), applyAddition(list[index], inner, own), ...after];
   }
   const fields = isObject(json) ? json : {};
-  const field = { [step]: added(fields[step], inner, own) };
+  const field = { [step]: applyAddition(fields[step], inner, own) };
   if (own.has(fields)) return Object.assign(fields, field);
   const copy = { ...fields, ...field };
   own.add(copy);

@@ -85,38 +85,40 @@ export function patchesInCel(template: Template): string {
 /** CEL: whether a pod already has everything that the template adds. */
 export function hasAllInCel(template: Template): string {
   const container = { ...eachContainer, object: "c" };
-  const inPod = template.pod.flatMap((edit) => additions(edit, pod));
-  const inContainer = template.container.flatMap((edit) => additions(edit, container));
+  const inPod = template.pod.flatMap((edit) => additionSteps(edit, pod));
+  const inContainer = template.container.flatMap((edit) => additionSteps(edit, container));
   const done = (steps: readonly Step[]): string => steps.map(({ isDone }) => isDone).join(" && ");
   return `${done(inPod)} && object.spec.containers.all(c, ${done(inContainer)})`;
 }
 
 function patchesOf(edit: Edit, root: Root): string[] {
-  return [...parents(edit, root), ...additions(edit, root)].map((step) => root.unlessDone(step));
+  return [...parentSteps(edit, root), ...additionSteps(edit, root)].map((step) =>
+    root.unlessDone(step),
+  );
 }
 
 /** The steps that create an edit's map or list and its missing parents, outermost first. */
-function parents(edit: Edit, root: Root): Step[] {
+function parentSteps(edit: Edit, root: Root): Step[] {
   const path = pathOf(edit);
   const outer = path.slice(1, -1).map((_, index) => {
     const parent = path.slice(0, index + 2);
     const value = `${[root.type, ...parent].join(".")}{}`;
-    return { isDone: isThere(root, parent), patch: patchInCel(root, parent, value) };
+    return { isDone: existsAt(root, parent), patch: patchInCel(root, parent, value) };
   });
   const empty = "map" in edit ? "{}" : "[]";
-  return [...outer, { isDone: isThere(root, path), patch: patchInCel(root, path, empty) }];
+  return [...outer, { isDone: existsAt(root, path), patch: patchInCel(root, path, empty) }];
 }
 
-function additions(edit: Edit, root: Root): Step[] {
+function additionSteps(edit: Edit, root: Root): Step[] {
   const path = pathOf(edit);
   const type = [root.type, ...path].join(".");
   if ("map" in edit) {
     const entries = Object.entries(edit.entries).map(([key, value]) => ({
-      isDone: `${literal(key)} in ${found(root, path)}.orValue({})`,
+      isDone: `${literal(key)} in ${optionalAt(root, path)}.orValue({})`,
       patch: patchInCel(root, [...path, key], valueInCel(value, type)),
     }));
     const merged = Object.entries(edit.merged ?? {}).map(([key, names]) => {
-      const given = `${found(root, path)}[?${literal(key)}].orValue('')`;
+      const given = `${optionalAt(root, path)}[?${literal(key)}].orValue('')`;
       const missing = `[${names.map(literal).join(", ")}].filter(n, !(n in ${given}.split(',')))`;
       const value = `([${given}].filter(v, v != '') + ${missing}).join(',')`;
       return {
@@ -127,7 +129,7 @@ function additions(edit: Edit, root: Root): Step[] {
     return [...entries, ...merged];
   }
   const { by, isPath, members, first } = edit;
-  const list = `${found(root, path)}.orValue([])`;
+  const list = `${optionalAt(root, path)}.orValue([])`;
   return members.map((member) => {
     const value = valueInCel(member, type);
     const isDone =
@@ -152,14 +154,14 @@ function isSame(field: string, value: string, isPath: boolean | undefined): stri
 }
 
 /** CEL: the optional value at a path. */
-function found({ object }: Root, [first = "", ...rest]: readonly string[]): string {
+function optionalAt({ object }: Root, [first = "", ...rest]: readonly string[]): string {
   // A pod always has its first step (`metadata`, `spec`). A container may lack it.
   const [head, tail] = rest.length === 0 ? [object, [first]] : [`${object}.${first}`, rest];
   return `${head}${tail.map((step) => `.?${step}`).join("")}`;
 }
 
-function isThere(root: Root, path: readonly string[]): string {
-  return `${found(root, path)}.hasValue()`;
+function existsAt(root: Root, path: readonly string[]): string {
+  return `${optionalAt(root, path)}.hasValue()`;
 }
 
 /** @param type The CEL type of the value if it is an object, such as `Object.spec.volumes`. */

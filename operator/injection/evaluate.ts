@@ -1,6 +1,6 @@
 /** Evaluates a template for one pod. Returns the additions and the resulting pod. */
 import { quantityBytes } from "../../resources/index.ts";
-import { added, type Addition } from "./addition.ts";
+import { applyAddition, type Addition } from "./addition.ts";
 import {
   type Condition,
   type Edit,
@@ -13,7 +13,7 @@ import {
   type Value,
   type When,
 } from "./template.ts";
-import { at, type Json, listAt, type Path, textsAt } from "./json.ts";
+import { at, type Json, listAt, type Path, stringsAt } from "./json.ts";
 import { type InjectionSettings, settingOf } from "./settings.ts";
 
 /** The inputs of a template or a rule. */
@@ -22,30 +22,30 @@ export interface Context {
   readonly settings: InjectionSettings;
 }
 
-export interface Evaluated {
+export interface Evaluation {
   /** In the order in which they apply. Empty if the pod already has everything. */
   readonly additions: readonly Addition[];
   readonly pod: Json;
 }
 
 /** Applies a template. Each edit sees what earlier edits have added. */
-export function evaluate(template: Template, context: Context): Evaluated {
+export function evaluate(template: Template, context: Context): Evaluation {
   const additions: Addition[] = [];
   const own = new WeakSet<object>();
   let { pod } = context;
   const add = (addition: Addition): void => {
     additions.push(addition);
-    pod = added(pod, addition, own);
+    pod = applyAddition(pod, addition, own);
   };
   const edit = (edits: readonly Edit[], root: Path): void => {
     for (const each of edits) {
       const path = [...root, ...("map" in each ? each.map : each.list)];
       for (const parent of path.keys()) {
-        const way = path.slice(0, parent);
-        if (at(pod, way) === undefined) add({ at: way, value: {} });
+        const parentPath = path.slice(0, parent);
+        if (at(pod, parentPath) === undefined) add({ at: parentPath, value: {} });
       }
       if (at(pod, path) === undefined) add({ at: path, value: "map" in each ? {} : [] });
-      for (const addition of missing(each, at(pod, path), context)) {
+      for (const addition of missingAdditions(each, at(pod, path), context)) {
         add({ ...addition, at: [...path, ...addition.at] });
       }
     }
@@ -58,13 +58,13 @@ export function evaluate(template: Template, context: Context): Evaluated {
 }
 
 /** The parts of an edit that its map or list lacks. Paths are relative to that map or list. */
-function missing(edit: Edit, there: Json | undefined, context: Context): Addition[] {
+function missingAdditions(edit: Edit, existing: Json | undefined, context: Context): Addition[] {
   if ("map" in edit) {
     const entries = Object.entries(edit.entries)
-      .filter(([key]) => at(there, [key]) === undefined)
-      .map(([key, value]) => ({ at: [key], value: jsonOf(value, context) }));
+      .filter(([key]) => at(existing, [key]) === undefined)
+      .map(([key, value]) => ({ at: [key], value: evaluateValue(value, context) }));
     const merged = Object.entries(edit.merged ?? {}).flatMap(([key, names]) => {
-      const given = at(there, [key]) ?? "";
+      const given = at(existing, [key]) ?? "";
       if (typeof given !== "string" || given.length > maxMergedLength) return [];
       const present = given === "" ? [] : given.split(",");
       const absent = names.filter((name) => !present.includes(name));
@@ -74,49 +74,56 @@ function missing(edit: Edit, there: Json | undefined, context: Context): Additio
   }
   const { by, isPath, members, first } = edit;
   // The lookbehind avoids backtracking: a long run of slashes inside a path would take hours.
-  const plain = (it: Json | undefined): Json | undefined =>
+  const normalize = (it: Json | undefined): Json | undefined =>
     isPath === true && typeof it === "string" ? it.replace(/(?<!\/)\/+$/, "") : it;
-  const list = listAt(there, []);
-  const known = new Set<unknown>(by === undefined ? list : list.map((it) => plain(at(it, [by]))));
+  const list = listAt(existing, []);
+  const known = new Set<unknown>(
+    by === undefined ? list : list.map((it) => normalize(at(it, [by]))),
+  );
   return members
     .filter((member) => !known.has(by === undefined ? member : keyOf(member, by)))
-    .map((member) => ({ at: [first === true ? 0 : "-"], value: jsonOf(member, context) }));
+    .map((member) => ({ at: [first === true ? 0 : "-"], value: evaluateValue(member, context) }));
 }
 
-export function jsonOf(value: Value, context: Context): Json {
+export function evaluateValue(value: Value, context: Context): Json {
   if (typeof value !== "object") return value;
-  if (isList(value)) return value.flatMap((member) => membersOf(member, context));
-  if (!isNode(value)) return fieldsOf(value, context);
-  return value.$ === "map" ? fieldsOf(value.entries, context) : expressionOf(value, context);
+  if (isList(value)) return value.flatMap((member) => evaluateMembers(member, context));
+  if (!isNode(value)) return evaluateFields(value, context);
+  return value.$ === "map"
+    ? evaluateFields(value.entries, context)
+    : evaluateExpression(value, context);
 }
 
-function fieldsOf(fields: Readonly<Record<string, Value>>, context: Context): Json {
+function evaluateFields(fields: Readonly<Record<string, Value>>, context: Context): Json {
   const entries = Object.entries(fields);
-  return Object.fromEntries(entries.map(([name, value]) => [name, jsonOf(value, context)]));
+  return Object.fromEntries(entries.map(([name, value]) => [name, evaluateValue(value, context)]));
 }
 
-function membersOf(member: Value | When, context: Context): readonly Json[] {
-  if (!isNode(member) || member.$ !== "when") return [jsonOf(member, context)];
+function evaluateMembers(member: Value | When, context: Context): readonly Json[] {
+  if (!isNode(member) || member.$ !== "when") return [evaluateValue(member, context)];
   if (!holds(member.condition, context)) return [];
-  return member.members.map((it) => jsonOf(it, context));
+  return member.members.map((it) => evaluateValue(it, context));
 }
 
-export function expressionOf(expression: Expression, context: Context): string | number {
-  const textOf = (part: string | Expression): string =>
-    typeof part === "string" ? part : String(expressionOf(part, context));
+export function evaluateExpression(expression: Expression, context: Context): string | number {
+  const evaluateString = (part: string | Expression): string =>
+    typeof part === "string" ? part : String(evaluateExpression(part, context));
   switch (expression.$) {
     case "setting":
       return settingOf(context.settings, expression.name);
     case "annotation": {
       const given = annotationsOf(context).get(expression.name);
-      return given ?? expressionOf(expression.otherwise, context);
+      return given ?? evaluateExpression(expression.otherwise, context);
     }
     case "text":
-      return expression.parts.map(textOf).join("");
+      return expression.parts.map(evaluateString).join("");
     case "number":
-      return Number(textOf(expression.of));
+      return Number(evaluateString(expression.of));
     case "sum": {
-      const bytes = expression.of.reduce((total, term) => total + quantityBytes(textOf(term)), 0);
+      const bytes = expression.of.reduce(
+        (total, term) => total + quantityBytes(evaluateString(term)),
+        0,
+      );
       return bytes % mebibyte === 0 ? `${String(bytes / mebibyte)}Mi` : String(bytes);
     }
     case "first-container": {
@@ -141,5 +148,5 @@ function holds(condition: Condition, context: Context): boolean {
 }
 
 function annotationsOf({ pod }: Context): ReadonlyMap<string, string> {
-  return textsAt(pod, ["metadata", "annotations"]);
+  return stringsAt(pod, ["metadata", "annotations"]);
 }

@@ -6,26 +6,26 @@
  * `operator/controller`, `cli` and main.
  */
 export type { AddOperation, Addition } from "./addition.ts";
-export type { Form } from "./form.ts";
+export type { Format } from "./format.ts";
 export { injectedPod, injectionAdditions, injectionPatch } from "./injected-pod.ts";
 export { installation, installedPolicies } from "./installation.ts";
-export { at, isObject, type Json, type JsonObject, listAt, textsAt } from "./json.ts";
+export { at, isObject, type Json, type JsonObject, listAt, stringsAt } from "./json.ts";
 export {
   hasSidecar,
-  isMarkedInjected,
+  hasInjectedLabel,
   lacksSidecar,
   optedIn,
-  type SeenPod,
+  type ObservedPod,
 } from "./lacks-sidecar.ts";
 export { misplacedIn } from "./misplaced.ts";
-export { sidecarArgument, sidecarName, trustBundleVariable } from "./sidecar-program.ts";
-export { type InjectionScope, leftAlone } from "./injection-scope.ts";
-export { type PodPlace, podPlaces } from "./pod-places.ts";
+export { sidecarArgument, sidecarName, trustBundleVariable } from "./sidecar-container.ts";
+export { type InjectionScope, excludedNamespaces } from "./injection-scope.ts";
+export { type PodLocation, podLocations } from "./pod-locations.ts";
 export { injectionPolicy, sidecarPolicy } from "./injection-policy.ts";
-export { markPolicies } from "./mark-policies.ts";
-export { madePodLabels, namespaceLabels, podAnnotations } from "./marks.ts";
-export { injectionParamKeeper, refusalParamKeeper } from "./param-keepers.ts";
-export { admissionOf } from "./policies.ts";
+export { metadataPolicies } from "./metadata-policies.ts";
+export { controlledPodLabels, namespaceLabels, podAnnotations } from "./metadata-keys.ts";
+export { mutatingParamKeeper, validatingParamKeeper } from "./param-keepers.ts";
+export { admissionManifests } from "./policies.ts";
 export { refusalsOf } from "./refusals.ts";
 export {
   operatorBudgetPolicy,
@@ -36,7 +36,7 @@ export {
   reliefObjects,
   reliefPodNames,
   reliefSetName,
-  type SharedMemory,
+  type ReliefStorage,
 } from "./relief-set.ts";
-export { installationForms, type InjectionSettings, settingForms } from "./settings.ts";
+export { installationFormats, type InjectionSettings, settingFormats } from "./settings.ts";
 export { mutatingWebhook, type WebhookOptions, webhookPath } from "./webhook.ts";

@@ -1,5 +1,5 @@
 /** Injection as the webhook and `spillway inject` perform it. */
-import { type AddOperation, type Addition, operationOf } from "./addition.ts";
+import { type AddOperation, type Addition, toPatchOperation } from "./addition.ts";
 import { evaluate } from "./evaluate.ts";
 import { injection } from "./injection.ts";
 import type { Json } from "./json.ts";
@@ -21,5 +21,5 @@ export function injectionAdditions(pod: Json, settings: InjectionSettings): read
 
 /** The additions as a JSON Patch (RFC 6902). */
 export function injectionPatch(pod: Json, settings: InjectionSettings): AddOperation[] {
-  return injectionAdditions(pod, settings).map(operationOf);
+  return injectionAdditions(pod, settings).map(toPatchOperation);
 }

@@ -11,27 +11,27 @@ import { type Manifest, ownObjects } from "../manifests/index.ts";
 import { apiGroup } from "../../resources/index.ts";
 import { eachVariable, patchesInCel, podVariables } from "./cel.ts";
 import { injection } from "./injection.ts";
-import { type InjectionScope, lookedAt } from "./injection-scope.ts";
+import { type InjectionScope, namespaceExpressions } from "./injection-scope.ts";
 import { lacksParts, noMirror, optInSelectors, withoutSidecar } from "./opt-in.ts";
 import { admissionApi, paramKind } from "./policy.ts";
 import { validationOf } from "./refusals.ts";
-import { formRules, isAnyBroken, ruleVariables } from "./rules.ts";
+import { formatRules, isAnyBroken, ruleVariables } from "./rules.ts";
 import { settingRules } from "./setting-rules.ts";
-import { shapeRules } from "./shape-rules.ts";
+import { podSpecRules } from "./pod-spec-rules.ts";
 
 const createdPods = [
   { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] },
 ];
 
 /** A pod that breaks one of these gets no sidecar. Unknown keys do not prevent injection. */
-const rules = [...formRules, ...shapeRules, ...settingRules];
+const rules = [...formatRules, ...podSpecRules, ...settingRules];
 
 /** The rules that other rules refer to, and that must therefore be variables. */
-const apart = rules.filter(({ name }) =>
+const referencedRules = rules.filter(({ name }) =>
   rules.some(({ cel }) => cel.includes(`variables.${name})`)),
 );
 
-const isRefused = isAnyBroken(rules, apart);
+const isRefused = isAnyBroken(rules, referencedRules);
 
 /** The MutatingAdmissionPolicy and its two bindings. */
 export function injectionPolicy(scope: InjectionScope): Manifest[] {
@@ -39,9 +39,9 @@ export function injectionPolicy(scope: InjectionScope): Manifest[] {
     failurePolicy: "Fail",
     reinvocationPolicy: "IfNeeded",
     paramKind,
-    matchConstraints: createdIn(scope),
+    matchConstraints: podCreationsIn(scope),
     matchConditions: [noMirror, lacksParts],
-    variables: [...podVariables("object"), ...ruleVariables(apart), eachVariable],
+    variables: [...podVariables("object"), ...ruleVariables(referencedRules), eachVariable],
     mutations: [
       {
         patchType: "JSONPatch",
@@ -65,14 +65,14 @@ export function sidecarPolicy(scope: InjectionScope): Manifest[] {
   const spec = {
     failurePolicy: "Fail",
     paramKind,
-    matchConstraints: createdIn(scope),
+    matchConstraints: podCreationsIn(scope),
     matchConditions: [noMirror, withoutSidecar],
     variables: [
       ...podVariables("object"),
       ...ruleVariables(rules),
       { name: "isRefused", expression: isAnyBroken(rules) },
     ],
-    validations: [...rules.map((rule) => validationOf(rule)), noReason],
+    validations: [...rules.map((rule) => validationOf(rule)), injectionDidNotRun],
   };
   const metadata = { name: `injection-settings.${apiGroup}` };
   return withBindings(
@@ -82,7 +82,7 @@ export function sidecarPolicy(scope: InjectionScope): Manifest[] {
 }
 
 /** Refuses a pod that breaks no rule and still has no sidecar: injection did not run. */
-const noReason = {
+const injectionDidNotRun = {
   expression: "variables.isRefused",
   message:
     "the pod should get a sidecar, but nothing added one: injection is not working, " +
@@ -91,17 +91,17 @@ const noReason = {
   reason: "Forbidden",
 } as const;
 
-function createdIn(scope: InjectionScope) {
+function podCreationsIn(scope: InjectionScope) {
   return {
     resourceRules: createdPods,
-    namespaceSelector: { matchExpressions: lookedAt(scope) },
+    namespaceSelector: { matchExpressions: namespaceExpressions(scope) },
   };
 }
 
 /** A policy with one binding for each way to opt in. */
 function withBindings(policy: Manifest, { operatorNamespace: namespace }: InjectionScope) {
   const { kind, metadata } = policy;
-  const refuses = kind === "ValidatingAdmissionPolicy";
+  const isValidating = kind === "ValidatingAdmissionPolicy";
   const bindings = optInSelectors.map(({ name, ...matchResources }): Manifest => {
     const paramRef = { name: ownObjects.injection, namespace, parameterNotFoundAction: "Deny" };
     return {
@@ -112,7 +112,7 @@ function withBindings(policy: Manifest, { operatorNamespace: namespace }: Inject
         policyName: metadata.name,
         paramRef,
         matchResources,
-        ...(refuses ? { validationActions: ["Deny"] } : {}),
+        ...(isValidating ? { validationActions: ["Deny"] } : {}),
       },
     };
   });

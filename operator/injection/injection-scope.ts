@@ -11,16 +11,16 @@ export interface InjectionScope {
 }
 
 /** The namespaces whose pods never get a sidecar. */
-export function leftAlone(operatorNamespace: string): readonly string[] {
+export function excludedNamespaces(operatorNamespace: string): readonly string[] {
   return ["kube-system", operatorNamespace];
 }
 
 /** The `matchExpressions` that select the namespaces in scope. */
-export function lookedAt({ operatorNamespace, watchNamespaces = [] }: InjectionScope) {
+export function namespaceExpressions({ operatorNamespace, watchNamespaces = [] }: InjectionScope) {
   const key = "kubernetes.io/metadata.name";
-  const isBound = watchNamespaces.length > 0;
+  const isRestricted = watchNamespaces.length > 0;
   return [
-    { key, operator: "NotIn", values: leftAlone(operatorNamespace) },
-    ...(isBound ? [{ key, operator: "In", values: watchNamespaces }] : []),
+    { key, operator: "NotIn", values: excludedNamespaces(operatorNamespace) },
+    ...(isRestricted ? [{ key, operator: "In", values: watchNamespaces }] : []),
   ];
 }

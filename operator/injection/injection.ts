@@ -29,10 +29,10 @@ import { annotation, map, setting, sum, text } from "./expression.ts";
 import {
   adminPort,
   sidecarMounts,
-  sidecarProgram,
+  sidecarContainer,
   sidecarUser,
   sidecarVolumes,
-} from "./sidecar-program.ts";
+} from "./sidecar-container.ts";
 import { type Fields, keyOf, type Template } from "./template.ts";
 
 /** The maximum number of application containers that share a sidecar. */
@@ -59,7 +59,7 @@ const sharedMounts = [{ name: "spillway-shm", mountPath: "/dev/shm" }, sidecarMo
 
 /** A native sidecar: it starts before the application and stops after it. */
 const sidecar: Fields = {
-  ...sidecarProgram,
+  ...sidecarContainer,
   restartPolicy: "Always",
   volumeMounts: [...sharedMounts, ...sidecarMounts.own, sidecarMounts.queues],
   // A rollout waits until the new pod has its configuration before it replaces a working pod.

@@ -4,7 +4,7 @@ import {
   type Manifest,
   operatorAccess,
   operatorConfigMapPolicy,
-  type OperatorDuties,
+  type AccessOptions,
   type OperatorIdentity,
   operatorPodPolicy,
   operatorScalePolicy,
@@ -34,6 +34,6 @@ export function installedPolicies(operator: OperatorIdentity): Manifest[] {
  * The manifests in the order in which they are applied.
  * @param operator Its namespace must already exist.
  */
-export function installation(operator: OperatorIdentity, duties?: OperatorDuties): Manifest[] {
-  return [...operatorAccess(operator, duties), ...installedPolicies(operator)];
+export function installation(operator: OperatorIdentity, options?: AccessOptions): Manifest[] {
+  return [...operatorAccess(operator, options), ...installedPolicies(operator)];
 }

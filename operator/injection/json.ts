@@ -30,19 +30,19 @@ export function listAt(value: Json | undefined, path: Path): readonly Json[] {
 }
 
 /** Caches `stringsAt`: every rule reads the same maps, and a map may have 100,000 entries. */
-const textsOf = new WeakMap<JsonObject, ReadonlyMap<string, string>>();
+const stringMapCache = new WeakMap<JsonObject, ReadonlyMap<string, string>>();
 
 /** The string entries of the map at a path, such as labels. Empty if there is no map. */
-export function textsAt(value: Json | undefined, path: Path): ReadonlyMap<string, string> {
+export function stringsAt(value: Json | undefined, path: Path): ReadonlyMap<string, string> {
   const found = at(value, path);
   if (!isObject(found)) return new Map();
-  const known = textsOf.get(found);
-  if (known !== undefined) return known;
-  const texts = new Map<string, string>();
+  const cached = stringMapCache.get(found);
+  if (cached !== undefined) return cached;
+  const strings = new Map<string, string>();
   for (const [key, text] of Object.entries(found))
-    if (typeof text === "string") texts.set(key, text);
-  textsOf.set(found, texts);
-  return texts;
+    if (typeof text === "string") strings.set(key, text);
+  stringMapCache.set(found, strings);
+  return strings;
 }
 
 /** Formats a path as a JSON Pointer (RFC 6901). */

@@ -6,10 +6,10 @@
 import { labels } from "../manifests/index.ts";
 import { hasAllInCel } from "./cel.ts";
 import { injection } from "./injection.ts";
-import { at, type Json, listAt, textsAt } from "./json.ts";
-import { mirrorAnnotation } from "./marks.ts";
-import { hasSidecar, isSidecar } from "./own-parts.ts";
-import { isShortInCel } from "./shape-rules.ts";
+import { at, type Json, listAt, stringsAt } from "./json.ts";
+import { mirrorAnnotation } from "./metadata-keys.ts";
+import { hasSidecarInCel, isSidecar } from "./injected-parts.ts";
+import { listsAreShortInCel } from "./pod-spec-rules.ts";
 
 /**
  * The two ways to opt in, as selectors of a binding or a webhook. No pod matches both. They must be
@@ -42,11 +42,11 @@ export const noMirror = {
  */
 export const lacksParts = {
   name: "lacks-parts",
-  expression: `${isShortInCel("object.spec")} && !(${hasAllInCel(injection)})`,
+  expression: `${listsAreShortInCel("object.spec")} && !(${hasAllInCel(injection)})`,
 } as const;
 
 /** Match condition: the pod has no sidecar. */
-export const withoutSidecar = { name: "no-sidecar", expression: `!${hasSidecar}` } as const;
+export const withoutSidecar = { name: "no-sidecar", expression: `!${hasSidecarInCel}` } as const;
 
 function notLabelled(value: string) {
   return { matchExpressions: [{ key: labels.inject, operator: "NotIn", values: [value] }] };
@@ -54,8 +54,8 @@ function notLabelled(value: string) {
 
 /** Whether a pod that was submitted for injection gets a sidecar, that is, has not opted out. */
 export function wantsSidecar(pod: Json): boolean {
-  const isOut = textsAt(pod, ["metadata", "labels"]).get(labels.inject) === "false";
-  return !isOut && !textsAt(pod, ["metadata", "annotations"]).has(mirrorAnnotation);
+  const hasOptedOut = stringsAt(pod, ["metadata", "labels"]).get(labels.inject) === "false";
+  return !hasOptedOut && !stringsAt(pod, ["metadata", "annotations"]).has(mirrorAnnotation);
 }
 
 /** Whether a pod has the sidecar container, regardless of its labels. */
@@ -70,5 +70,5 @@ export function isControlled(object: Json): boolean {
 }
 
 /** `isControlled` in CEL. */
-export const controlled =
+export const isControlledInCel =
   "object.metadata.?ownerReferences.orValue([]).exists(o, o.?controller.orValue(false))";

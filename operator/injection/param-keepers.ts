@@ -10,7 +10,7 @@
  *
  * Source: Kubernetes issue 130887.
  */
-import { type InjectionWay, type Manifest, ownObjects } from "../manifests/index.ts";
+import { type InjectionMode, type Manifest, ownObjects } from "../manifests/index.ts";
 import { apiGroup } from "../../resources/index.ts";
 import { admissionApi, paramKind } from "./policy.ts";
 
@@ -25,29 +25,29 @@ const metadata = { name: `parameters.${apiGroup}` };
 const shared = { failurePolicy: "Ignore", paramKind, matchConstraints } as const;
 
 /** For validating policies, which both the policy mode and the webhook mode use. */
-export function refusalParamKeeper(operatorNamespace: string): Manifest[] {
+export function validatingParamKeeper(operatorNamespace: string): Manifest[] {
   const spec = { ...shared, validations: [{ expression: "true" }] };
-  return bound("ValidatingAdmissionPolicy", spec, operatorNamespace);
+  return withBinding("ValidatingAdmissionPolicy", spec, operatorNamespace);
 }
 
 /** For the mutating policy. */
-export function injectionParamKeeper(operatorNamespace: string): Manifest[] {
+export function mutatingParamKeeper(operatorNamespace: string): Manifest[] {
   // The API server cannot infer the element type of a bare empty list.
   const expression = "false ? [JSONPatch{op: 'remove', path: '/none'}] : []";
   const mutations = [{ patchType: "JSONPatch", jsonPatch: { expression } }];
   const spec = { ...shared, reinvocationPolicy: "Never", mutations };
-  return bound("MutatingAdmissionPolicy", spec, operatorNamespace);
+  return withBinding("MutatingAdmissionPolicy", spec, operatorNamespace);
 }
 
 /** The keepers that an injection mode needs. */
-export function paramKeepers(way: InjectionWay, operatorNamespace: string): Manifest[] {
+export function paramKeepers(mode: InjectionMode, operatorNamespace: string): Manifest[] {
   return [
-    ...(way === "none" ? [] : refusalParamKeeper(operatorNamespace)),
-    ...(way === "policy" ? injectionParamKeeper(operatorNamespace) : []),
+    ...(mode === "none" ? [] : validatingParamKeeper(operatorNamespace)),
+    ...(mode === "policy" ? mutatingParamKeeper(operatorNamespace) : []),
   ];
 }
 
-function bound(kind: string, spec: object, namespace: string): Manifest[] {
+function withBinding(kind: string, spec: object, namespace: string): Manifest[] {
   const paramRef = { name: ownObjects.injection, namespace, parameterNotFoundAction: "Allow" };
   const actions = kind === "ValidatingAdmissionPolicy" ? { validationActions: ["Audit"] } : {};
   return [

@@ -1,6 +1,6 @@
-import type { InjectionWay, Manifest } from "../manifests/index.ts";
+import type { InjectionMode, Manifest } from "../manifests/index.ts";
 import { injectionPolicy, sidecarPolicy } from "./injection-policy.ts";
-import { markPolicies } from "./mark-policies.ts";
+import { metadataPolicies } from "./metadata-policies.ts";
 import type { InjectionScope } from "./injection-scope.ts";
 import { paramKeepers } from "./param-keepers.ts";
 import { mutatingWebhook } from "./webhook.ts";
@@ -9,12 +9,12 @@ import { mutatingWebhook } from "./webhook.ts";
  * The admission objects for an injection mode. In the mode `none`, only `spillway inject` adds
  * sidecars. A pod without one is then not refused, even if it has the opt-in label.
  */
-export function admissionOf(way: InjectionWay, scope: InjectionScope): Manifest[] {
+export function admissionManifests(mode: InjectionMode, scope: InjectionScope): Manifest[] {
   return [
-    ...markPolicies(scope),
-    ...(way === "none" ? [] : sidecarPolicy(scope)),
-    ...(way === "policy" ? injectionPolicy(scope) : []),
-    ...(way === "webhook" ? [mutatingWebhook(scope)] : []),
-    ...paramKeepers(way, scope.operatorNamespace),
+    ...metadataPolicies(scope),
+    ...(mode === "none" ? [] : sidecarPolicy(scope)),
+    ...(mode === "policy" ? injectionPolicy(scope) : []),
+    ...(mode === "webhook" ? [mutatingWebhook(scope)] : []),
+    ...paramKeepers(mode, scope.operatorNamespace),
   ];
 }

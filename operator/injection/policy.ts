@@ -7,7 +7,7 @@ export const admissionApi = "admissionregistration.k8s.io/v1";
 export const paramKind = { apiVersion: "v1", kind: "ConfigMap" } as const;
 
 /** The variable parts of a ValidatingAdmissionPolicy. */
-export interface Refusing {
+export interface ValidatingPolicy {
   readonly name: string;
   readonly matchConstraints: object;
   readonly matchConditions?: readonly object[];
@@ -19,7 +19,10 @@ export interface Refusing {
 export type Actions = readonly ["Deny"] | readonly ["Warn", "Audit"];
 
 /** A policy without parameters, and its binding. */
-export function inForce({ name, ...spec }: Refusing, validationActions: Actions): Manifest[] {
+export function policyWithBinding(
+  { name, ...spec }: ValidatingPolicy,
+  validationActions: Actions,
+): Manifest[] {
   return [
     {
       apiVersion: admissionApi,

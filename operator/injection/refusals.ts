@@ -4,13 +4,13 @@ import { literal } from "./cel.ts";
 import type { Context } from "./evaluate.ts";
 import type { Json } from "./json.ts";
 import { isControlled, isInjected, wantsSidecar } from "./opt-in.ts";
-import { formRules, type Rule, strangerRules } from "./rules.ts";
+import { formatRules, type Rule, unknownKeyRules } from "./rules.ts";
 import { settingRules } from "./setting-rules.ts";
-import { shapeRules } from "./shape-rules.ts";
+import { podSpecRules } from "./pod-spec-rules.ts";
 import type { InjectionSettings } from "./settings.ts";
 
 /** The maximum number of characters of an offending value in a message. */
-const maxTold = 60;
+const maxShownLength = 60;
 
 /**
  * Returns one message for each rule that a pod breaks. For an unknown key, it suggests the nearest
@@ -18,29 +18,29 @@ const maxTold = 60;
  * see the message, and existing workloads must still get their pods after a rollback of Spillway.
  */
 export function refusalsOf(pod: Json, settings: InjectionSettings): string[] {
-  const gets = wantsSidecar(pod);
-  const isWritten = !isControlled(pod);
+  const getsSidecar = wantsSidecar(pod);
+  const isUserWritten = !isControlled(pod);
   const rules = [
-    ...(isWritten ? strangerRules : []),
-    ...(isWritten || gets ? formRules : []),
-    ...(gets ? shapeRules : []),
-    ...(gets && !isInjected(pod) ? settingRules : []),
+    ...(isUserWritten ? unknownKeyRules : []),
+    ...(isUserWritten || getsSidecar ? formatRules : []),
+    ...(getsSidecar ? podSpecRules : []),
+    ...(getsSidecar && !isInjected(pod) ? settingRules : []),
   ];
-  return sentencesOf(rules, { pod, settings });
+  return violationMessages(rules, { pod, settings });
 }
 
 /** One message for each broken rule. */
-export function sentencesOf(rules: readonly Rule[], context: Context): string[] {
+export function violationMessages(rules: readonly Rule[], context: Context): string[] {
   return rules.flatMap((rule) => {
-    const [wrong] = rule.wrong(context);
-    return wrong === undefined ? [] : [sentence(rule, wrong)];
+    const [offending] = rule.violations(context);
+    return offending === undefined ? [] : [formatViolation(rule, offending)];
   });
 }
 
-function sentence({ words, known = [] }: Rule, wrong: string): string {
-  const near = nearestName(wrong, known);
-  const remedy = near === undefined ? words.remedy : `Write ${near}.`;
-  return around({ ...words, remedy }).join(told(wrong));
+function formatViolation({ message, known = [] }: Rule, offending: string): string {
+  const near = nearestName(offending, known);
+  const remedy = near === undefined ? message.remedy : `Write ${near}.`;
+  return messageParts({ ...message, remedy }).join(truncate(offending));
 }
 
 /**
@@ -48,35 +48,37 @@ function sentence({ words, known = [] }: Rule, wrong: string): string {
  * @param unless CEL for when the rule is skipped. By default it never is.
  */
 export function validationOf(rule: Rule, unless = "false") {
-  const [before, after] = around(rule.words);
-  const wrong = toldInCel(`variables.${rule.name}[0]`);
-  const isFine = `size(variables.${rule.name}) == 0`;
+  const [before, after] = messageParts(rule.message);
+  const offending = truncateInCel(`variables.${rule.name}[0]`);
+  const isValid = `size(variables.${rule.name}) == 0`;
   return {
-    expression: unless === "false" ? isFine : `${unless} || ${isFine}`,
+    expression: unless === "false" ? isValid : `${unless} || ${isValid}`,
     // The fallback if `messageExpression` fails, for example if its result has several lines.
     message: `${before}…${after}`,
-    messageExpression: [literal(before), wrong, literal(after)].join(" + "),
+    messageExpression: [literal(before), offending, literal(after)].join(" + "),
     reason: "Forbidden",
   } as const;
 }
 
 /** The parts of the message before and after the offending value. */
-function around({ problem, bound, remedy }: Rule["words"]): readonly [string, string] {
-  const isTold = bound === undefined || remedy.includes(bound);
-  const text = `${problem}${isTold ? "" : ` (allowed: ${bound})`}. ${remedy}`;
+function messageParts({ problem, bound, remedy }: Rule["message"]): readonly [string, string] {
+  const omitsBound = bound === undefined || remedy.includes(bound);
+  const text = `${problem}${omitsBound ? "" : ` (allowed: ${bound})`}. ${remedy}`;
   const [before = "", after = ""] = text.split("{}");
   return [before, after];
 }
 
-function told(text: string): string {
+function truncate(text: string): string {
   // Slice first: an array of millions of characters takes 100 MB. A character is 1 or 2 units.
-  const line = text.slice(0, 2 * maxTold + 1).replaceAll("\n", " ");
+  const line = text.slice(0, 2 * maxShownLength + 1).replaceAll("\n", " ");
   const characters = [...line];
-  return characters.length <= maxTold ? line : `${characters.slice(0, maxTold).join("")}…`;
+  return characters.length <= maxShownLength
+    ? line
+    : `${characters.slice(0, maxShownLength).join("")}…`;
 }
 
 /** CEL has no local variables, so this maps over a list of one element. */
-function toldInCel(text: string): string {
-  const cut = `t.size() <= ${maxTold} ? t : t.substring(0, ${maxTold}) + '…'`;
+function truncateInCel(text: string): string {
+  const cut = `t.size() <= ${maxShownLength} ? t : t.substring(0, ${maxShownLength}) + '…'`;
   return `[${text}.replace('\\n', ' ')].map(t, ${cut})[0]`;
 }

@@ -5,7 +5,7 @@
  */
 import { apiGroup, systemPriorityPrefix } from "../../resources/index.ts";
 import {
-  inForce,
+  enforcedPolicy,
   isOperator,
   labels,
   type Manifest,
@@ -14,17 +14,17 @@ import {
 import { literal } from "./cel.ts";
 import { at, isObject, type Json, type JsonObject, listAt } from "./json.ts";
 import { reliefObjects } from "./relief-set.ts";
-import { sidecarMounts } from "./sidecar-program.ts";
+import { sidecarMounts } from "./sidecar-container.ts";
 
 const operations = ["CREATE", "UPDATE"] as const;
 
-const mark = (object: string): string =>
+const hasReliefLabel = (object: string): string =>
   `'${labels.relief}' in ${object}.metadata.?labels.orValue({})`;
 
 /** The object belongs to a SessionTier. An update may not take over a user's object. */
 const ownObject = {
   expression:
-    `${mark("object")} && (oldObject == null || ${mark("oldObject")}) && ` +
+    `${hasReliefLabel("object")} && (oldObject == null || ${hasReliefLabel("oldObject")}) && ` +
     `object.metadata.?ownerReferences.orValue([]).exists(o, o.kind == 'SessionTier' && o.apiVersion.startsWith('${apiGroup}/'))`,
   message: `the operator may write only objects that belong to a SessionTier and have the label ${labels.relief}`,
   reason: "Forbidden",
@@ -87,23 +87,23 @@ const defaults = {
  * @param target CEL for the value.
  * @param old CEL for the value before an update. Fields that users have added to it may stay.
  */
-function isLike(place: string, all: readonly Json[], old?: string): string {
-  if (all.every(isObject)) return hasFieldsLike(place, all, old);
+function matchesSamples(target: string, all: readonly Json[], old?: string): string {
+  if (all.every(isObject)) return fieldsMatchSamples(target, all, old);
   const choices = all.map((sample) => {
-    if (typeof sample !== "object") return `${place} == ${filled(sample)}`;
+    if (typeof sample !== "object") return `${target} == ${fillPlaceholders(sample)}`;
     const { length } = listAt(sample, []);
     const lists = all.filter((it) => listAt(it, []).length === length);
     const members = Array.from({ length }, (_, index) =>
-      isLike(`${place}[${index}]`, partsAt(lists, index)),
+      matchesSamples(`${target}[${index}]`, partsAt(lists, index)),
     );
-    return [`size(${place}) == ${length}`, ...members].join(" && ");
+    return [`size(${target}) == ${length}`, ...members].join(" && ");
   });
   return `(${[...new Set(choices)].join(" || ")})`;
 }
 
-function hasFieldsLike(place: string, all: readonly JsonObject[], old?: string): string {
+function fieldsMatchSamples(target: string, all: readonly JsonObject[], old?: string): string {
   const names = [...new Set(all.flatMap((it) => Object.keys(it)))];
-  const isMap = /(labels|annotations)'\]$/i.test(place);
+  const isMap = /(labels|annotations)'\]$/i.test(target);
   const allowed = [
     `k in [${names.map(literal).join(", ")}]`,
     ...(isMap ? [] : ["k in variables.free", `o[?k] == variables.defaults[?k]`]),
@@ -113,11 +113,11 @@ function hasFieldsLike(place: string, all: readonly JsonObject[], old?: string):
     .filter((name) => !freeFields.includes(name))
     .map((name) => {
       const [key, parts] = [literal(name), partsAt(all, name)];
-      const like = isLike(`o[${key}]`, parts, old && `${old}[?${key}]`);
+      const like = matchesSamples(`o[${key}]`, parts, old && `${old}[?${key}]`);
       return `(${key} in o ? ${like} : ${parts.length < all.length})`;
     });
   // `all` on a list of one gives the value a short name.
-  return `[${place}].all(o, ${[`o.all(k, ${allowed.join(" || ")})`, ...fields].join(" && ")})`;
+  return `[${target}].all(o, ${[`o.all(k, ${allowed.join(" || ")})`, ...fields].join(" && ")})`;
 }
 
 function partsAt(all: readonly Json[], key: string | number): Json[] {
@@ -125,7 +125,7 @@ function partsAt(all: readonly Json[], key: string | number): Json[] {
 }
 
 /** CEL for a value of a sample, with its placeholders replaced. */
-function filled(value: string | number | boolean): string {
+function fillPlaceholders(value: string | number | boolean): string {
   if (typeof value !== "string") {
     const port = placeholders.get(String(value));
     return port === undefined ? literal(value) : `int(${port})`;
@@ -138,7 +138,7 @@ function filled(value: string | number | boolean): string {
 }
 
 /** `matchesSamples` allows a mix of different samples, so the Secret's mount path needs a rule. */
-const secretInItsPlace = `object.spec.template.spec.volumes.all(v, !has(v.secret) || object.spec.template.spec.containers[0].volumeMounts.all(m, m.name != v.name || m.mountPath == '${sidecarMounts.secrets.mountPath}'))`;
+const secretMountIsExpected = `object.spec.template.spec.volumes.all(v, !has(v.secret) || object.spec.template.spec.containers[0].volumeMounts.all(m, m.name != v.name || m.mountPath == '${sidecarMounts.secrets.mountPath}'))`;
 
 /** CEL: a field of the pod is absent or unchanged, or its value `v` meets a condition. */
 function podField(name: string, condition: string): string {
@@ -149,7 +149,7 @@ function podField(name: string, condition: string): string {
 }
 
 /** The limits of the SessionTier schema, repeated for an attacker with the operator's token. */
-const schedulingIsModest = [
+const schedulingIsAllowed = [
   podField("priorityClassName", `!v.startsWith('${systemPriorityPrefix}')`),
   podField("tolerations", "v.all(t, 'key' in t && t['key'] != '')"),
 ].join(" && ");
@@ -160,9 +160,9 @@ export function operatorReliefPolicy(operator: OperatorIdentity): Manifest[] {
   const added = Object.entries(defaults).map(
     ([name, it]) => `'${name}': dyn(${JSON.stringify(it)})`,
   );
-  return inForce({
+  return enforcedPolicy({
     name: `operator-relief.${apiGroup}`,
-    settingsIn: operator.namespace,
+    settingsNamespace: operator.namespace,
     resourceRules: [{ apiGroups: ["apps"], apiVersions: ["v1"], operations, resources }],
     matchConditions: [isOperator(operator)],
     variables: [
@@ -173,7 +173,7 @@ export function operatorReliefPolicy(operator: OperatorIdentity): Manifest[] {
     validations: [
       ownObject,
       {
-        expression: `${isLike("dyn(object.spec)", samples(), "variables.old")} && ${secretInItsPlace} && ${schedulingIsModest}`,
+        expression: `${matchesSamples("dyn(object.spec)", samples(), "variables.old")} && ${secretMountIsExpected} && ${schedulingIsAllowed}`,
         message:
           "a StatefulSet of the operator may run only the sidecar with the settings of the chart. " +
           `If a webhook or policy changes StatefulSets, exclude those with the label ${labels.relief}`,
@@ -186,7 +186,7 @@ export function operatorReliefPolicy(operator: OperatorIdentity): Manifest[] {
 /** The operator may write only the PodDisruptionBudgets of relief pods. */
 export function operatorBudgetPolicy(operator: OperatorIdentity): Manifest[] {
   const resources = ["poddisruptionbudgets"];
-  return inForce({
+  return enforcedPolicy({
     name: `operator-budgets.${apiGroup}`,
     resourceRules: [{ apiGroups: ["policy"], apiVersions: ["v1"], operations, resources }],
     matchConditions: [isOperator(operator)],
@@ -204,7 +204,7 @@ export function operatorBudgetPolicy(operator: OperatorIdentity): Manifest[] {
 
 /** The operator may delete only relief pods that are terminating and have no volume claim. */
 export function operatorDeletionPolicy(operator: OperatorIdentity): Manifest[] {
-  return inForce({
+  return enforcedPolicy({
     name: `operator-deletions.${apiGroup}`,
     resourceRules: [
       { apiGroups: [""], apiVersions: ["v1"], operations: ["DELETE"], resources: ["pods"] },
@@ -213,7 +213,7 @@ export function operatorDeletionPolicy(operator: OperatorIdentity): Manifest[] {
     validations: [
       {
         expression: [
-          mark("oldObject"),
+          hasReliefLabel("oldObject"),
           "has(oldObject.metadata.deletionTimestamp)",
           "oldObject.spec.?volumes.orValue([]).all(v, !has(v.persistentVolumeClaim))",
         ].join(" && "),

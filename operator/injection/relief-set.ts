@@ -10,7 +10,7 @@ import {
   reliefCpuRequest,
   type ReliefPodOptions,
 } from "../../resources/index.ts";
-import { expressionOf, jsonOf } from "./evaluate.ts";
+import { evaluateExpression, evaluateValue } from "./evaluate.ts";
 import { map, setting, sum, text } from "./expression.ts";
 import { emptyDirNames, safeToEvict } from "./injection.ts";
 import { isObject, type Json, type JsonObject } from "./json.ts";
@@ -18,17 +18,17 @@ import type { InjectionSettings } from "./settings.ts";
 import {
   adminPort,
   sidecarMounts,
-  sidecarProgram,
+  sidecarContainer,
   sidecarUser,
   sidecarVolumes,
-} from "./sidecar-program.ts";
+} from "./sidecar-container.ts";
 import type { Expression, Fields } from "./template.ts";
 
 /**
  * The memory limit of a pod, not counting its sessions. Under a limit of 512 MiB, Node lets its
  * heap grow to 259 MiB even if little of it is live.
  */
-const ownMemory = text("352Mi");
+const processMemory = text("352Mi");
 
 /** The fields of a tier from which object names are derived. */
 export interface NamedTier {
@@ -37,13 +37,13 @@ export interface NamedTier {
 }
 
 /** The longest name of a StatefulSet. Its pods carry the name plus a hash in a label. */
-const maxSetName = 52;
+const maxSetNameLength = 52;
 
 export function reliefSetName({ name, uid }: NamedTier): string {
-  const whole = `${name}-relief`;
-  if (whole.length <= maxSetName) return whole;
+  const fullName = `${name}-relief`;
+  if (fullName.length <= maxSetNameLength) return fullName;
   const end = `-${uid.slice(0, 8)}-relief`;
-  return `${name.slice(0, maxSetName - end.length)}${end}`;
+  return `${name.slice(0, maxSetNameLength - end.length)}${end}`;
 }
 
 /** The names of the first `length` pods of a tier's StatefulSet. */
@@ -59,8 +59,8 @@ function secretName(tier: string): string {
 /**
  * The volume for the sessions, or for the Valkey credentials. A disk comes from a claim instead.
  */
-function volumesOfSessions({ memory, storage, isElsewhere }: SharedMemory, tier: string): Fields[] {
-  const { name } = sidecarMounts.kept;
+function sessionVolumes({ memory, storage, isElsewhere }: ReliefStorage, tier: string): Fields[] {
+  const { name } = sidecarMounts.sessions;
   if (isElsewhere) return [{ name, secret: { secretName: secretName(tier), optional: true } }];
   return storage === undefined ? [{ name, emptyDir: { medium: "Memory", sizeLimit: memory } }] : [];
 }
@@ -70,15 +70,15 @@ function resourcesOf(tier: SharedTier, settings: InjectionSettings): Fields {
   const { requests = {}, limits = {} } = tier.podOptions?.resources ?? {};
   const sessions = text(tier.isElsewhere ? "0" : tier.memory);
   const withSessions = (own: Expression): string =>
-    String(expressionOf(sum(own, sessions), { pod: {}, settings }));
+    String(evaluateExpression(sum(own, sessions), { pod: {}, settings }));
   const atMost = (amount: string, limit: string | undefined, read: (it: string) => number) =>
     limit !== undefined && read(limit) < read(amount) ? limit : amount;
   const cpu = requests.cpu ?? atMost(reliefCpuRequest, limits.cpu, millicores);
   const memory =
     requests.memory ?? atMost(withSessions(setting("memoryRequest")), limits.memory, quantityBytes);
-  const usualLimit = withSessions(ownMemory);
+  const defaultLimit = withSessions(processMemory);
   const memoryLimit =
-    limits.memory ?? (quantityBytes(memory) > quantityBytes(usualLimit) ? memory : usualLimit);
+    limits.memory ?? (quantityBytes(memory) > quantityBytes(defaultLimit) ? memory : defaultLimit);
   return {
     requests: map({ cpu, memory }),
     limits: map({ ...(limits.cpu !== undefined && { cpu: limits.cpu }), memory: memoryLimit }),
@@ -122,17 +122,17 @@ function antiAffinity(labelSelector: Json): Json {
 }
 
 function podTemplate(tier: SharedTier, settings: InjectionSettings): Json {
-  const marks = { [labels.relief]: tier.name };
-  const volumes = [...volumesOfSessions(tier, tier.name), ...sidecarVolumes];
+  const reliefLabels = { [labels.relief]: tier.name };
+  const volumes = [...sessionVolumes(tier, tier.name), ...sidecarVolumes];
   const pod: Fields = {
     automountServiceAccountToken: false,
     containers: [
       {
-        ...sidecarProgram,
+        ...sidecarContainer,
         volumeMounts: [
           sidecarMounts.run,
           ...sidecarMounts.own,
-          tier.isElsewhere ? sidecarMounts.secrets : sidecarMounts.kept,
+          tier.isElsewhere ? sidecarMounts.secrets : sidecarMounts.sessions,
         ],
         // A pod is ready once it has all its replicas, so a rollout replaces one pod at a time.
         readinessProbe: { httpGet: { path: "/readyz", port: adminPort }, periodSeconds: 2 },
@@ -144,23 +144,23 @@ function podTemplate(tier: SharedTier, settings: InjectionSettings): Json {
     securityContext: { fsGroup: sidecarUser, fsGroupChangePolicy: "OnRootMismatch" },
   };
   // No multicast: the operator tells relief pods all their peers.
-  const spec = jsonOf(pod, { pod: {}, settings: { ...settings, multicast: "false" } });
+  const spec = evaluateValue(pod, { pod: {}, settings: { ...settings, multicast: "false" } });
   return {
     metadata: {
-      labels: { ...marks, [labels.injected]: "true", [labels.inject]: "false" },
+      labels: { ...reliefLabels, [labels.injected]: "true", [labels.inject]: "false" },
       // Includes the session volume: the budget blocks eviction until all other pods are in sync.
       annotations: { [safeToEvict]: emptyDirNames(volumes).join(",") },
     },
     spec: {
       ...(isObject(spec) ? spec : {}),
       ...schedulingOf(tier.podOptions),
-      affinity: antiAffinity({ matchLabels: marks }),
+      affinity: antiAffinity({ matchLabels: reliefLabels }),
     },
   };
 }
 
 /** Where a relief pod stores sessions. Sizes are byte quantities. */
-export interface SharedMemory {
+export interface ReliefStorage {
   readonly memory: string;
   /** The size of the disk. Undefined if sessions are only in memory. */
   readonly storage: string | undefined;
@@ -175,7 +175,7 @@ export interface ReliefPods {
 }
 
 /** A tier with relief pods. */
-export interface SharedTier extends NamedTier, SharedMemory, ReliefPods {
+export interface SharedTier extends NamedTier, ReliefStorage, ReliefPods {
   readonly namespace: string;
   /** `spec.relief.pods` of the tier. */
   readonly podOptions?: ReliefPodOptions | undefined;
@@ -187,11 +187,11 @@ export function reliefObjects(
   settings: InjectionSettings,
 ): readonly [set: Manifest & { readonly spec: Json }, budget: Manifest] {
   const { namespace, name: tier, uid, storage, pods, ring } = shared;
-  const marks = { [labels.relief]: tier };
-  const selector = { matchLabels: marks };
+  const reliefLabels = { [labels.relief]: tier };
+  const selector = { matchLabels: reliefLabels };
   const owner = { apiVersion, kind: "SessionTier", name: tier, uid, controller: true };
   const metadata = {
-    ...{ namespace, name: reliefSetName(shared), labels: marks },
+    ...{ namespace, name: reliefSetName(shared), labels: reliefLabels },
     ownerReferences: [{ ...owner, blockOwnerDeletion: false }],
   };
   const template = podTemplate(shared, settings);
@@ -203,7 +203,7 @@ export function reliefObjects(
       spec: {
         ...{ replicas: pods, serviceName: metadata.name, selector, template },
         podManagementPolicy: "Parallel",
-        ...(storage === undefined ? {} : claimed(storage)),
+        ...(storage === undefined ? {} : volumeClaims(storage)),
       },
     },
     {
@@ -214,10 +214,10 @@ export function reliefObjects(
 }
 
 /** A disk for each pod. It survives the pod's replacement, and is deleted with the tier. */
-function claimed(storage: string) {
+function volumeClaims(storage: string) {
   const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage } } };
   return {
-    volumeClaimTemplates: [{ metadata: { name: sidecarMounts.kept.name }, spec }],
+    volumeClaimTemplates: [{ metadata: { name: sidecarMounts.sessions.name }, spec }],
     persistentVolumeClaimRetentionPolicy: { whenDeleted: "Delete", whenScaled: "Delete" },
   };
 }

@@ -3,13 +3,13 @@
  * server, and one in TypeScript for the webhook and `spillway inject`. This file has the rules for
  * labels and annotations.
  */
-import type { RuleWords } from "../../resources/index.ts";
+import type { RuleMessage } from "../../resources/index.ts";
 import { literal } from "./cel.ts";
 import type { Context } from "./evaluate.ts";
-import type { Form } from "./form.ts";
-import { textsAt } from "./json.ts";
-import { type Marks, marksInCel, marksOf } from "./found-marks.ts";
-import { madePodLabels, markPrefix, podAnnotations, podLabels } from "./marks.ts";
+import type { Format } from "./format.ts";
+import { stringsAt } from "./json.ts";
+import { type MetadataField, spillwayKeysInCel, spillwayKeys } from "./found-marks.ts";
+import { controlledPodLabels, keyPrefix, podAnnotations, podLabels } from "./metadata-keys.ts";
 
 export interface Rule {
   /** The name of the CEL variable. */
@@ -19,22 +19,22 @@ export interface Rule {
    */
   readonly cel: string;
   /** The same check in TypeScript. `context.pod` is the object that the rule applies to. */
-  readonly wrong: (context: Context) => readonly string[];
+  readonly violations: (context: Context) => readonly string[];
   /** `{}` in `problem` is replaced by the first offending value. */
-  readonly words: RuleWords;
+  readonly message: RuleMessage;
   /** Candidates for a "did you mean" suggestion. */
   readonly known?: readonly string[];
 }
 
 /** Refuses keys with Spillway's prefix that are not in `known`. */
-export function noStrangers(kind: Marks, known: readonly string[]): Rule {
+export function noUnknownKeys(kind: MetadataField, known: readonly string[]): Rule {
   const singular = kind.slice(0, -1);
   const list = known.map(literal).join(", ");
   return {
     name: `unknown${kind === "labels" ? "Labels" : "Annotations"}`,
-    cel: marksInCel(`variables.${kind}`, `!(k in [${list}])`),
-    wrong: ({ pod }) => marksOf(pod, kind).filter((name) => !known.includes(name)),
-    words: {
+    cel: spillwayKeysInCel(`variables.${kind}`, `!(k in [${list}])`),
+    violations: ({ pod }) => spillwayKeys(pod, kind).filter((name) => !known.includes(name)),
+    message: {
       problem: `${singular} {} is not known`,
       ...(known.length === 0 ? {} : { bound: known.join(", ") }),
       remedy: known.length === 0 ? "Remove it." : `Remove it, or write one of the known ${kind}.`,
@@ -44,20 +44,20 @@ export function noStrangers(kind: Marks, known: readonly string[]): Rule {
 }
 
 /** Refuses a value that does not have the format. */
-export function wellFormed(kind: Marks, name: string, form: Form): Rule {
+export function wellFormed(kind: MetadataField, name: string, format: Format): Rule {
   const found = `variables.${kind}[?${literal(name)}]`;
   const value = `${found}.orValue('')`;
   return {
-    name: variableName(name.slice(markPrefix.length)),
-    cel: `${found}.hasValue() && !(${form.cel(value)}) ? [${value}] : []`,
-    wrong: ({ pod }) => {
-      const text = textsAt(pod, ["metadata", kind]).get(name);
-      return text === undefined || form.fits(text) ? [] : [text];
+    name: variableName(name.slice(keyPrefix.length)),
+    cel: `${found}.hasValue() && !(${format.cel(value)}) ? [${value}] : []`,
+    violations: ({ pod }) => {
+      const text = stringsAt(pod, ["metadata", kind]).get(name);
+      return text === undefined || format.matches(text) ? [] : [text];
     },
-    words: {
+    message: {
       problem: `${kind.slice(0, -1)} ${name} is malformed: "{}"`,
-      bound: form.words,
-      remedy: `Write ${form.words}.`,
+      bound: format.description,
+      remedy: `Write ${format.description}.`,
     },
   };
 }
@@ -67,24 +67,26 @@ function variableName(name: string): string {
   return `bad-${name}`.replaceAll(/-./g, ([, letter = ""]) => letter.toUpperCase());
 }
 
-export const strangerRules: readonly Rule[] = [
-  noStrangers("labels", Object.keys(podLabels)),
-  noStrangers("annotations", Object.keys(podAnnotations)),
+export const unknownKeyRules: readonly Rule[] = [
+  noUnknownKeys("labels", Object.keys(podLabels)),
+  noUnknownKeys("annotations", Object.keys(podAnnotations)),
 ];
 
-export const formRules: readonly Rule[] = [
-  ...Object.entries(podLabels).map(([name, form]) => wellFormed("labels", name, form)),
-  ...Object.entries(podAnnotations).map(([name, form]) => wellFormed("annotations", name, form)),
+export const formatRules: readonly Rule[] = [
+  ...Object.entries(podLabels).map(([name, format]) => wellFormed("labels", name, format)),
+  ...Object.entries(podAnnotations).map(([name, format]) =>
+    wellFormed("annotations", name, format),
+  ),
 ];
 
 /** The rules for pods that a person writes. */
-export const markRules: readonly Rule[] = [...strangerRules, ...formRules];
+export const metadataRules: readonly Rule[] = [...unknownKeyRules, ...formatRules];
 
 /** The rules for pods that a controller creates. */
-export const madeMarkRules: readonly Rule[] = [
-  noStrangers("labels", Object.keys(madePodLabels)),
-  noStrangers("annotations", Object.keys(podAnnotations)),
-  ...formRules,
+export const controlledMetadataRules: readonly Rule[] = [
+  noUnknownKeys("labels", Object.keys(controlledPodLabels)),
+  noUnknownKeys("annotations", Object.keys(podAnnotations)),
+  ...formatRules,
 ];
 
 /** One policy variable for each rule, with its offending values. */

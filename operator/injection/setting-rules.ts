@@ -2,12 +2,12 @@
 import { annotations, ownObjects } from "../manifests/index.ts";
 import { quantityBytes } from "../../resources/index.ts";
 import { expressionInCel, literal } from "./cel.ts";
-import { expressionOf } from "./evaluate.ts";
+import { evaluateExpression } from "./evaluate.ts";
 import { sidecarMemory } from "./injection.ts";
-import { textsAt } from "./json.ts";
+import { stringsAt } from "./json.ts";
 import type { Rule } from "./rules.ts";
-import { listensInCel, portsOf } from "./shape-rules.ts";
-import { type InjectionSettings, settingForms, type SettingName, settingOf } from "./settings.ts";
+import { listensInCel, portsOf } from "./pod-spec-rules.ts";
+import { type InjectionSettings, settingFormats, type SettingName, settingOf } from "./settings.ts";
 
 /** CEL for a setting, or for an empty string if it is missing. */
 const settingInCel = (name: string): string => `params.?data[?${literal(name)}].orValue('')`;
@@ -16,11 +16,11 @@ const configMap = `ConfigMap ${ownObjects.injection}`;
 
 const badSettings: Rule = {
   name: "badSettings",
-  cel: Object.entries(settingForms)
-    .map(([name, form]) => `(${form.cel(settingInCel(name))} ? [] : [${literal(name)}])`)
+  cel: Object.entries(settingFormats)
+    .map(([name, format]) => `(${format.cel(settingInCel(name))} ? [] : [${literal(name)}])`)
     .join("\n+ "),
-  wrong: ({ settings }) => unusable(settings),
-  words: {
+  violations: ({ settings }) => invalidSettings(settings),
+  message: {
     problem: `${configMap} in the operator's namespace has no valid {}`,
     remedy: "Install the chart again with `helm upgrade`.",
   },
@@ -29,8 +29,8 @@ const badSettings: Rule = {
 const noTrustBundle: Rule = {
   name: "noTrustBundle",
   cel: `${settingInCel("trustBundle")} == '' ? ['trustBundle'] : []`,
-  wrong: ({ settings }) => (settingOf(settings, "trustBundle") === "" ? ["trustBundle"] : []),
-  words: {
+  violations: ({ settings }) => (settingOf(settings, "trustBundle") === "" ? ["trustBundle"] : []),
+  message: {
     problem: `${configMap} in the operator's namespace has no {} yet, so a sidecar could not connect to the operator`,
     remedy: "The operator writes it soon after its start. Create the pod again then.",
   },
@@ -42,14 +42,14 @@ const limit = expressionInCel(sidecarMemory.limit);
 const tooLittleMemory: Rule = {
   name: "tooLittleMemory",
   cel: `size(variables.badSettings) == 0 && quantity(${limit}).compareTo(quantity(${request})) < 0 ? [${limit}] : []`,
-  wrong: (context) => {
-    if (unusable(context.settings).length > 0) return [];
-    const [least, most] = [sidecarMemory.request, sidecarMemory.limit].map((it) =>
-      String(expressionOf(it, context)),
+  violations: (context) => {
+    if (invalidSettings(context.settings).length > 0) return [];
+    const [requested, allowed] = [sidecarMemory.request, sidecarMemory.limit].map((it) =>
+      String(evaluateExpression(it, context)),
     );
-    return quantityBytes(most ?? "") < quantityBytes(least ?? "") ? [most ?? ""] : [];
+    return quantityBytes(allowed ?? "") < quantityBytes(requested ?? "") ? [allowed ?? ""] : [];
   },
-  words: {
+  message: {
     problem: `the sidecar's memory limit is too low for its shared memory and its program: {}`,
     remedy: `Raise the annotation ${annotations.memoryLimit}, or lower ${annotations.shmSize}.`,
   },
@@ -60,11 +60,11 @@ const ownPorts: readonly SettingName[] = ["peerPort", "adminPort", "opsPort"];
 const portTaken: Rule = {
   name: "portTaken",
   cel: `[${ownPorts.map(settingInCel).join(", ")}].filter(p, p != '' && variables.annotations[?${literal(annotations.httpPort)}].orValue('') == p)`,
-  wrong: ({ pod, settings }) => {
-    const asked = textsAt(pod, ["metadata", "annotations"]).get(annotations.httpPort);
-    return ownPorts.map((name) => settingOf(settings, name)).filter((port) => port === asked);
+  violations: ({ pod, settings }) => {
+    const httpPort = stringsAt(pod, ["metadata", "annotations"]).get(annotations.httpPort);
+    return ownPorts.map((name) => settingOf(settings, name)).filter((port) => port === httpPort);
   },
-  words: {
+  message: {
     problem: `annotation ${annotations.httpPort} is a port that the sidecar uses: {}`,
     remedy: "Write another port.",
   },
@@ -73,11 +73,11 @@ const portTaken: Rule = {
 const applicationPortTaken: Rule = {
   name: "applicationPortTaken",
   cel: `[${ownPorts.map(settingInCel).join(", ")}].filter(o, ${listensInCel("o")})`,
-  wrong: ({ pod, settings }) => {
+  violations: ({ pod, settings }) => {
     const taken = portsOf(pod);
     return ownPorts.map((name) => settingOf(settings, name)).filter((it) => taken.has(Number(it)));
   },
-  words: {
+  message: {
     problem: "a container of the pod has a port that the sidecar uses: {}",
     remedy:
       "Change the port of the application, or those of all sidecars with the chart's value sidecar.ports.",
@@ -94,8 +94,8 @@ export const settingRules: readonly Rule[] = [
 ];
 
 /** The names of the settings that are missing or malformed. */
-function unusable(settings: InjectionSettings): string[] {
-  return Object.entries(settingForms)
-    .filter(([name, form]) => !form.fits(settingOf(settings, name)))
+function invalidSettings(settings: InjectionSettings): string[] {
+  return Object.entries(settingFormats)
+    .filter(([name, format]) => !format.matches(settingOf(settings, name)))
     .map(([name]) => name);
 }

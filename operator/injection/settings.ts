@@ -1,12 +1,12 @@
 /** The settings for all sidecars of an installation: the ConfigMap that injection reads. */
-import { injectionWays } from "../manifests/index.ts";
-import { bytes, cpu, type Form, level, matching, oneOf, port } from "./form.ts";
+import { injectionModes } from "../manifests/index.ts";
+import { bytes, cpu, type Format, level, matching, oneOf, port } from "./format.ts";
 
 /** The format of a sidecar's memory sizes, including its shared-memory volume. */
-export const memory: Form = bytes("1Mi", "64Gi");
+export const memory: Format = bytes("1Mi", "64Gi");
 
 /** The keys that the chart writes into the ConfigMap, and their formats. */
-export const settingForms = {
+export const settingFormats = {
   image: matching(/^[^ ]+$/, "an image"),
   imagePullPolicy: oneOf("Always", "IfNotPresent", "Never"),
   /** The size of the shared-memory volume. */
@@ -29,20 +29,20 @@ export const settingForms = {
   multicast: oneOf("true", "false"),
   /** The port of the discovery agent on the Kubernetes node. Empty if there is no agent. */
   discoveryAgentPort: matching(/^[0-9]{0,5}$/, "a port, or nothing"),
-} as const satisfies Readonly<Record<string, Form>>;
+} as const satisfies Readonly<Record<string, Format>>;
 
 /** Further keys of the ConfigMap, which describe the installation for `spillway check`. */
-export const installationForms = {
+export const installationFormats = {
   /** How pods get a sidecar. */
-  injection: oneOf(...injectionWays),
+  injection: oneOf(...injectionModes),
   /** The namespaces that the operator watches, comma-separated. Empty means all. */
   watchNamespaces: matching(/^([a-z0-9-]+(,[a-z0-9-]+)*)?$/, "names of namespaces, or nothing"),
-} as const satisfies Readonly<Record<string, Form>>;
+} as const satisfies Readonly<Record<string, Format>>;
 
 /**
  * `trustBundle` is written by the leading operator. It holds the CAs that sidecars trust, as PEM.
  */
-export type SettingName = keyof typeof settingForms | "trustBundle";
+export type SettingName = keyof typeof settingFormats | "trustBundle";
 
 /** The ConfigMap's data, not validated: keys may be missing or unknown. */
 export type InjectionSettings = Readonly<Record<string, string>>;

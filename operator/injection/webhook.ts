@@ -1,7 +1,7 @@
 /** The webhook configuration, for API servers without MutatingAdmissionPolicy (before 1.36). */
 import type { Manifest } from "../manifests/index.ts";
 import { apiGroup } from "../../resources/index.ts";
-import { type InjectionScope, lookedAt } from "./injection-scope.ts";
+import { type InjectionScope, namespaceExpressions } from "./injection-scope.ts";
 import { lacksParts, noMirror, optInSelectors } from "./opt-in.ts";
 
 export interface WebhookOptions extends InjectionScope {
@@ -46,15 +46,15 @@ export function mutatingWebhook(options: WebhookOptions): Manifest {
     apiVersion: "admissionregistration.k8s.io/v1",
     kind: "MutatingWebhookConfiguration",
     metadata: { name },
-    webhooks: optInSelectors.map(({ name: way, namespaceSelector, ...selectors }) => ({
+    webhooks: optInSelectors.map(({ name: optIn, namespaceSelector, ...selectors }) => ({
       ...shared,
-      name: `${way}.${name}`,
+      name: `${optIn}.${name}`,
       ...selectors,
       namespaceSelector: {
         ...namespaceSelector,
         matchExpressions: [
           ...("matchExpressions" in namespaceSelector ? namespaceSelector.matchExpressions : []),
-          ...lookedAt(options),
+          ...namespaceExpressions(options),
         ],
       },
     })),

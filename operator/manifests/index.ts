@@ -20,11 +20,11 @@ export {
   operatorScalePolicy,
   operatorSecretPolicy,
   unscaledNamespaces,
-} from "./operator-bounds.ts";
-export { inForce, isOperator } from "./policy-in-force.ts";
+} from "./operator-restrictions.ts";
+export { enforcedPolicy, isOperator } from "./validating-policy.ts";
 export { deputyPolicy, operatorPodPolicy } from "./policies.ts";
-export { type InjectionWay, injectionWays, ownObjects } from "./own-objects.ts";
-export { operatorAccess, type OperatorDuties } from "./roles.ts";
+export { type InjectionMode, injectionModes, ownObjects } from "./own-objects.ts";
+export { operatorAccess, type AccessOptions } from "./roles.ts";
 export { restartCommand } from "./restart-command.ts";
 export {
   discoveryAgentRules,

@@ -8,7 +8,7 @@ export const ownObjects = {
   /** The Lease for leader election. */
   lease: "spillway-operator",
   /** The Secret with the CA's key. */
-  authority: "spillway-authority",
+  caSecret: "spillway-authority",
   /** The ConfigMap that injection reads, with the key `trustBundle`. */
   injection: "spillway-injection",
   /** The Service through which the API server reaches the injection webhook. */
@@ -22,6 +22,6 @@ export const ownObjects = {
 } as const;
 
 /** How pods get a sidecar. `spillway inject` works in every mode. */
-export const injectionWays = ["policy", "webhook", "none"] as const;
+export const injectionModes = ["policy", "webhook", "none"] as const;
 
-export type InjectionWay = (typeof injectionWays)[number];
+export type InjectionMode = (typeof injectionModes)[number];

@@ -8,7 +8,7 @@
 import { apiGroup } from "../../resources/index.ts";
 import { podDeletionCost, removedFirst } from "./labels.ts";
 import type { Manifest, OperatorIdentity } from "./manifest.ts";
-import { inForce, isOperator, sameOptional } from "./policy-in-force.ts";
+import { enforcedPolicy, isOperator, sameOptional } from "./validating-policy.ts";
 
 const target = "object.spec.scale.targetRef";
 const targetResource = `${target}.kind == 'StatefulSet' ? 'statefulsets' : 'deployments'`;
@@ -18,7 +18,7 @@ const targetResource = `${target}.kind == 'StatefulSet' ? 'statefulsets' : 'depl
  * the operator would lend its own permissions to that user (a confused deputy).
  */
 export function deputyPolicy(): Manifest[] {
-  return inForce({
+  return enforcedPolicy({
     name: `capability-scale.${apiGroup}`,
     resourceRules: [
       {
@@ -53,7 +53,7 @@ const ownKey = `'${podDeletionCost}'`;
  * RBAC cannot name fields.
  */
 export function operatorPodPolicy(operator: OperatorIdentity): Manifest[] {
-  return inForce({
+  return enforcedPolicy({
     name: `operator-pods.${apiGroup}`,
     resourceRules: [
       {
@@ -109,6 +109,6 @@ export function operatorPodPolicy(operator: OperatorIdentity): Manifest[] {
 }
 
 function mapVariable(name: string, object: string, field: string) {
-  const place = `${object}.metadata.${field}`;
-  return { name, expression: `has(${place}) ? ${place} : {}` };
+  const path = `${object}.metadata.${field}`;
+  return { name, expression: `has(${path}) ? ${path} : {}` };
 }

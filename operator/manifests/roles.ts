@@ -1,5 +1,5 @@
 import type { Manifest, OperatorIdentity } from "./manifest.ts";
-import type { InjectionWay } from "./own-objects.ts";
+import type { InjectionMode } from "./own-objects.ts";
 import { discoveryAgentRules, discoveryAgentWatchRules, webhookRules } from "./optional-rules.ts";
 import {
   clusterRules,
@@ -11,9 +11,9 @@ import {
 } from "./rules.ts";
 
 /** The options of an installation that determine the operator's permissions. */
-export interface OperatorDuties {
+export interface AccessOptions {
   /** @default "policy" */
-  readonly injection?: InjectionWay;
+  readonly injection?: InjectionMode;
   /**
    * The namespaces that the operator watches. An empty list means all.
    * @default []
@@ -29,37 +29,38 @@ export interface OperatorDuties {
 /** The operator's ServiceAccount, roles and bindings. */
 export function operatorAccess(
   operator: OperatorIdentity,
-  duties: OperatorDuties = {},
+  options: AccessOptions = {},
 ): Manifest[] {
   const { namespace, serviceAccount: name } = operator;
-  const { injection, watchNamespaces = [], discoveryAgentNamespace } = duties;
-  const isEverywhere = watchNamespaces.length === 0;
+  const { injection, watchNamespaces = [], discoveryAgentNamespace } = options;
+  const watchesAll = watchNamespaces.length === 0;
   const hasWebhook = injection === "webhook";
   return [
     { apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace } },
-    ...granted(operator, { name }, [
+    ...roleWithBinding(operator, { name }, [
       ...clusterRules,
       ...(hasWebhook ? webhookRules : []),
-      ...(isEverywhere ? [...watchedRules, ...everyNamespaceRules] : []),
+      ...(watchesAll ? [...watchedRules, ...everyNamespaceRules] : []),
     ]),
-    ...granted(operator, { name, namespace }, ownRules),
+    ...roleWithBinding(operator, { name, namespace }, ownRules),
     ...watchNamespaces.flatMap((watched) =>
-      granted(operator, { name: `${name}-watched`, namespace: watched }, [
+      roleWithBinding(operator, { name: `${name}-watched`, namespace: watched }, [
         ...watchedRules,
         ...oneNamespaceRules,
       ]),
     ),
     ...(discoveryAgentNamespace === undefined
       ? []
-      : granted(operator, { name: `${name}-discovery`, namespace: discoveryAgentNamespace }, [
-          ...discoveryAgentRules,
-          ...(isEverywhere ? [] : discoveryAgentWatchRules),
-        ])),
+      : roleWithBinding(
+          operator,
+          { name: `${name}-discovery`, namespace: discoveryAgentNamespace },
+          [...discoveryAgentRules, ...(watchesAll ? [] : discoveryAgentWatchRules)],
+        )),
   ];
 }
 
 /** A role and its binding. They are cluster-scoped if `metadata` has no namespace. */
-function granted(
+function roleWithBinding(
   { namespace, serviceAccount }: OperatorIdentity,
   metadata: Manifest["metadata"],
   rules: readonly PolicyRule[],

@@ -71,7 +71,7 @@ export const ownRules: readonly PolicyRule[] = [
   {
     apiGroups: [""],
     resources: ["secrets"],
-    resourceNames: [ownObjects.authority],
+    resourceNames: [ownObjects.caSecret],
     verbs: ["get", "update"],
   },
   {

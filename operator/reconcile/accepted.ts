@@ -1,7 +1,7 @@
 /** The condition `Accepted`: whether a resource has a valid spec and a resolved contract. */
 import {
   type Condition,
-  notCarriedOut,
+  unsupportedFields,
   type ReadStored,
   type StoredCapability,
   type StoredDemand,
@@ -35,7 +35,7 @@ export function acceptance(
     );
     return refused("SpecInvalid", listed(fields));
   }
-  const undone = notCarriedOut(read.resource);
+  const undone = unsupportedFields(read.resource);
   if (undone.length > 0) {
     const fields = undone.map(({ path, value }) => `${path.join(".")} (${value})`);
     return refused(

@@ -31,10 +31,10 @@ import {
   type DemandStatus,
   isLossShown,
   type ItemLoss,
-  itemLossText,
+  formatItemLoss,
   lossShownMs,
   maxLosses,
-  sessionLossText,
+  formatSessionLoss,
   type SessionTierStatus,
 } from "../../resources/index.ts";
 import { timeText } from "./conditions.ts";
@@ -94,7 +94,7 @@ export function withItemLosses(
     .filter(({ start, cause }) => known.get(start)?.cause !== cause)
     .map((loss): ReconcileEvent => {
       const reason = loss.cause === "PodUnreachable" ? "ItemsUnreachable" : "ItemsLost";
-      return { type: "Warning", reason, note: itemLossText(name, loss) };
+      return { type: "Warning", reason, note: formatItemLoss(name, loss) };
     });
   const { losses: _before, ...status } = outcome.status;
   return {
@@ -193,7 +193,7 @@ export function withSessionLoss(
   const events: ReconcileEvent[] =
     fresh === undefined
       ? []
-      : [{ type: "Warning", reason: "SessionsLost", note: sessionLossText(name, fresh) }];
+      : [{ type: "Warning", reason: "SessionsLost", note: formatSessionLoss(name, fresh) }];
   return {
     ...outcome,
     status: { ...status, ...(lastInSync && { lastInSync }), ...(loss && { loss }) },

@@ -14,5 +14,5 @@ export {
   type SessionTierSettings,
 } from "./gen/settings.ts";
 export { quantityBytes } from "./quantity-bytes.ts";
-export { readSettings, writtenSettings } from "./read-settings.ts";
+export { readSettings, pickSettings } from "./read-settings.ts";
 export type { ReadSettings, SettingsForm } from "./read-settings.ts";

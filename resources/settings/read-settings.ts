@@ -20,7 +20,7 @@ export type ReadSettings<T> =
   /** `problem` is one clause that names the field, the value and the limit. */
   | { readonly ok: false; readonly problem: string };
 
-interface Reading {
+interface ParseState {
   readonly form: SettingsForm;
   readonly ignored: string[];
   readonly problems: string[];
@@ -29,14 +29,14 @@ interface Reading {
 /** Validates the input and fills in defaults. */
 export function readSettings<T>(
   { fields }: Settings<T>,
-  written: unknown,
+  input: unknown,
   form: SettingsForm,
 ): ReadSettings<T> {
-  const reading: Reading = { form, ignored: [], problems: [] };
-  const value = groupOf(fields, written, "", reading);
-  const [problem] = reading.problems;
+  const state: ParseState = { form, ignored: [], problems: [] };
+  const value = parseGroup(fields, input, "", state);
+  const [problem] = state.problems;
   return problem === undefined
-    ? { ok: true, value: value as T, ignored: reading.ignored }
+    ? { ok: true, value: value as T, ignored: state.ignored }
     : { ok: false, problem };
 }
 
@@ -52,77 +52,77 @@ function keyOf(field: Field): string {
 }
 
 /** The field's name in the input. */
-function nameOf(field: Field, { form }: Reading): string {
+function nameOf(field: Field, { form }: ParseState): string {
   return form === "manifest" ? field.name : keyOf(field);
 }
 
-function groupOf(
+function parseGroup(
   fields: readonly Field[],
-  written: unknown,
+  input: unknown,
   path: string,
-  reading: Reading,
+  state: ParseState,
 ): Group | undefined {
-  if (!isGroup(written)) {
+  if (!isGroup(input)) {
     const what = path === "" ? "what is written" : path.slice(0, -1);
-    reading.problems.push(`${what} is not a record`);
+    state.problems.push(`${what} is not a record`);
     return undefined;
   }
-  const known = new Set(fields.map((field) => nameOf(field, reading)));
+  const known = new Set(fields.map((field) => nameOf(field, state)));
   const group: Record<string, unknown> = {};
-  for (const name of Object.keys(written)) {
-    if (!known.has(name)) reading.ignored.push(`${path}${name}`);
+  for (const name of Object.keys(input)) {
+    if (!known.has(name)) state.ignored.push(`${path}${name}`);
   }
   for (const field of fields) {
-    const name = nameOf(field, reading);
-    const value = valueOf(field, written[name] ?? undefined, `${path}${name}`, reading);
+    const name = nameOf(field, state);
+    const value = parseValue(field, input[name] ?? undefined, `${path}${name}`, state);
     if (value !== undefined) group[keyOf(field)] = value;
   }
-  for (const field of fields) keepOrder(field, { fields, written, group, path, reading });
+  for (const field of fields) enforceNotBelow(field, { fields, input, group, path, state });
   return group;
 }
 
-function valueOf(field: Field, written: unknown, path: string, reading: Reading): unknown {
+function parseValue(field: Field, input: unknown, path: string, state: ParseState): unknown {
   if (field.is === "group") {
-    return written === undefined && field.isOptional === true
+    return input === undefined && field.isOptional === true
       ? undefined
-      : groupOf(field.fields, written ?? {}, `${path}.`, reading);
+      : parseGroup(field.fields, input ?? {}, `${path}.`, state);
   }
-  if (written === undefined) {
-    if (field.isRequired === true) reading.problems.push(`${path} is missing`);
+  if (input === undefined) {
+    if (field.isRequired === true) state.problems.push(`${path} is missing`);
     return field.otherwise;
   }
-  const value = reading.form === "manifest" ? ofManifest(field, written) : written;
-  const expected = expectedOf(field, value, reading.form);
+  const value = state.form === "manifest" ? fromManifest(field, input) : input;
+  const expected = describeExpected(field, value, state.form);
   if (expected === undefined) return value;
-  reading.problems.push(`${path} is ${shown(written)}; it must be ${expected}`);
+  state.problems.push(`${path} is ${formatValue(input)}; it must be ${expected}`);
   return undefined;
 }
 
 /** Formats a value for an error message. */
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   const text = typeof value === "string" ? JSON.stringify(value) : String(value);
   return text.length > 100 ? `${text.slice(0, 100)}…` : text;
 }
 
-function ofManifest(field: Field, written: unknown): unknown {
+function fromManifest(field: Field, input: unknown): unknown {
   // A bare number is not a duration, because it has no unit.
-  if (typeof written !== "string") return field.is === "duration" ? Number.NaN : written;
+  if (typeof input !== "string") return field.is === "duration" ? Number.NaN : input;
   switch (field.is) {
     case "duration":
-      return parseDurationMs(written);
+      return parseDurationMs(input);
     case "bytes":
-      return quantityBytes(written);
+      return quantityBytes(input);
     case "choice":
-      return `${written.slice(0, 1).toLowerCase()}${written.slice(1)}`;
+      return `${input.slice(0, 1).toLowerCase()}${input.slice(1)}`;
     default:
-      return written;
+      return input;
   }
 }
 
 const unitOf = { number: "", duration: " ms", bytes: " bytes" } as const;
 
 /** Describes what the value must be. Returns undefined if it is valid. */
-function expectedOf(
+function describeExpected(
   field: Exclude<Field, { is: "group" }>,
   value: unknown,
   form: SettingsForm,
@@ -134,9 +134,9 @@ function expectedOf(
       return typeof value === "boolean" ? undefined : "true or false";
     case "text": {
       const { pattern, maxLength } = field;
-      const isRight =
+      const isValid =
         typeof value === "string" && value.length <= maxLength && new RegExp(pattern).test(value);
-      return isRight ? undefined : `a text of ${pattern}, at most ${String(maxLength)} characters`;
+      return isValid ? undefined : `a text of ${pattern}, at most ${String(maxLength)} characters`;
     }
     default: {
       const { min, max } = field;
@@ -153,48 +153,50 @@ function expectedOf(
 }
 
 /** Enforces `notBelow`: raises a default that is too low, and refuses an explicit value. */
-function keepOrder(
+function enforceNotBelow(
   field: Field,
   {
     fields,
-    written,
+    input,
     group,
     path,
-    reading,
+    state,
   }: {
     readonly fields: readonly Field[];
-    readonly written: Group;
+    readonly input: Group;
     readonly group: Record<string, unknown>;
     readonly path: string;
-    readonly reading: Reading;
+    readonly state: ParseState;
   },
 ): void {
   if (!("notBelow" in field)) return;
   const low = fields.find(({ name }) => name === field.notBelow);
   if (low === undefined) return;
-  const [least, value] = [group[keyOf(low)], group[keyOf(field)]];
-  if (typeof least !== "number" || typeof value !== "number" || least <= value) return;
-  const name = nameOf(field, reading);
-  if ((written[name] ?? undefined) === undefined) {
-    group[keyOf(field)] = least;
+  const [lowValue, value] = [group[keyOf(low)], group[keyOf(field)]];
+  if (typeof lowValue !== "number" || typeof value !== "number" || lowValue <= value) return;
+  const name = nameOf(field, state);
+  if ((input[name] ?? undefined) === undefined) {
+    group[keyOf(field)] = lowValue;
     return;
   }
-  const bound = `${path}${nameOf(low, reading)}, ${String(least)}${unitOf[field.is]}`;
-  reading.problems.push(`${path}${name} is ${shown(written[name])}; it must be at least ${bound}`);
+  const bound = `${path}${nameOf(low, state)}, ${String(lowValue)}${unitOf[field.is]}`;
+  state.problems.push(
+    `${path}${name} is ${formatValue(input[name])}; it must be at least ${bound}`,
+  );
 }
 
 /** Picks the fields of a spec that are settings, without parsing them. */
-export function writtenSettings(
+export function pickSettings(
   { fields }: Pick<Settings<unknown>, "fields">,
   spec: object,
 ): Readonly<Record<string, unknown>> {
-  const written: Group = { ...spec };
+  const input: Group = { ...spec };
   return Object.fromEntries(
     fields.flatMap((field) => {
-      const value = written[field.name];
+      const value = input[field.name];
       if (value === undefined) return [];
       const isInner = field.is === "group" && typeof value === "object" && value !== null;
-      return [[field.name, isInner ? writtenSettings(field, value) : value] as const];
+      return [[field.name, isInner ? pickSettings(field, value) : value] as const];
     }),
   );
 }

@@ -6,7 +6,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { mutatingWebhook } from "../../operator/injection/index.ts";
-import type { OperatorDuties } from "../../operator/manifests/index.ts";
+import type { AccessOptions } from "../../operator/manifests/index.ts";
 import { dueAuthority } from "../support/due-authority.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings } from "../support/injection-settings.ts";
@@ -47,7 +47,7 @@ const routes = [
 /** What an operator is told, and what its roles are made from. */
 interface Mode {
   readonly name: string;
-  readonly duties: OperatorDuties;
+  readonly duties: AccessOptions;
   readonly args: readonly string[];
 }
 

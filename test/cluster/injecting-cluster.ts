@@ -1,6 +1,6 @@
 /** A cluster whose API server injects, and pods as it would have them. */
 import type { Json } from "../../operator/injection/index.ts";
-import { admissionOf } from "../../operator/injection/index.ts";
+import { admissionManifests } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { markRefusals, settingRefusals, shapeRefusals } from "../support/injection-refusals.ts";
 import { injectionSettings, plainPod } from "../support/injection-settings.ts";
@@ -66,7 +66,7 @@ export class InjectingCluster {
     prepared ??= prepare();
     const injecting = new InjectingCluster(await prepared);
     await injecting.setSettings(injectionSettings);
-    const items = admissionOf("policy", { operatorNamespace });
+    const items = admissionManifests("policy", { operatorNamespace });
     const list = { apiVersion: "v1", kind: "List", items };
     await injecting.cluster.admin.kubectl(["apply", "--server-side", "-f", "-"], list);
     // A policy takes a moment until it is in force.

@@ -3,7 +3,7 @@
  * stands where nobody reads it, and that neither stops what controllers make.
  */
 import { beforeAll, describe, expect, test } from "vitest";
-import { admissionOf, type Json, mutatingWebhook } from "../../operator/injection/index.ts";
+import { admissionManifests, type Json, mutatingWebhook } from "../../operator/injection/index.ts";
 import { checkWebhook } from "../../cli/cluster/injection-checks.ts";
 import type { InstalledWebhook } from "../../cli/cluster/resources.ts";
 import { eventually } from "../support/eventually.ts";
@@ -146,13 +146,16 @@ test("a refusal is Forbidden, as the webhook's is", async () => {
 test("outside of the watched namespaces nothing is injected and nothing refused", async () => {
   const { admin } = injecting.cluster;
   const apply = ["apply", "--server-side", "-f", "-"];
-  const bound = admissionOf("policy", { operatorNamespace, watchNamespaces: ["restricted"] });
+  const bound = admissionManifests("policy", {
+    operatorNamespace,
+    watchNamespaces: ["restricted"],
+  });
   await admin.kubectl(apply, { apiVersion: "v1", kind: "List", items: bound });
   await eventually(async () => {
     const pod = await injecting.tryPod("labelled", plainPod({}, newerMark));
     return !isInjected(pod) && pod.spec.initContainers === undefined;
   }, inForce);
-  const items = admissionOf("policy", { operatorNamespace });
+  const items = admissionManifests("policy", { operatorNamespace });
   await admin.kubectl(apply, { apiVersion: "v1", kind: "List", items });
   await eventually(async () => isInjected(await injecting.tryPod("labelled", plainPod())), inForce);
 });

@@ -1,6 +1,6 @@
 /** Which pods injection refuses, in which words, and which pods depend on nothing of it. */
 import { beforeAll, describe, expect, test } from "vitest";
-import { admissionOf } from "../../operator/injection/index.ts";
+import { admissionManifests } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";
 import {
   badSettings,
@@ -134,7 +134,7 @@ describe("without usable settings", () => {
 
 test("the policies fit the types of the API server", async () => {
   const path = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
-  const all = admissionOf("policy", { operatorNamespace: operatorIdentity.namespace });
+  const all = admissionManifests("policy", { operatorNamespace: operatorIdentity.namespace });
   const refusing = all.filter(({ kind }) => kind === "ValidatingAdmissionPolicy");
   await eventually(
     async () => {

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { installation } from "../../operator/injection/index.ts";
-import type { OperatorDuties, OperatorIdentity } from "../../operator/manifests/index.ts";
+import type { AccessOptions, OperatorIdentity } from "../../operator/manifests/index.ts";
 import type { Cluster } from "./cluster.ts";
 import { apiAudience, createPod, type Pod, podToken } from "./pods.ts";
 import type { User } from "./user.ts";
@@ -17,7 +17,7 @@ export const operatorIdentity: OperatorIdentity = {
 export const operatorUser = `system:serviceaccount:${operatorIdentity.namespace}:${operatorIdentity.serviceAccount}`;
 
 /** Applies what stands in a cluster before the operator starts; namespaces to watch exist. */
-export async function installOperator(cluster: Cluster, duties?: OperatorDuties): Promise<void> {
+export async function installOperator(cluster: Cluster, duties?: AccessOptions): Promise<void> {
   await cluster.addNamespace(operatorIdentity.namespace);
   const items = installation(operatorIdentity, duties);
   const list = { apiVersion: "v1", kind: "List", items };

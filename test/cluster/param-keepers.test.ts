@@ -1,7 +1,7 @@
 /** An installation after an uninstallation injects by its own settings, on the same API server. */
 import { setTimeout as delay } from "node:timers/promises";
 import { beforeAll, expect, test } from "vitest";
-import { admissionOf, sidecarName } from "../../operator/injection/index.ts";
+import { admissionManifests, sidecarName } from "../../operator/injection/index.ts";
 import { paramKeepers } from "../../operator/injection/param-keepers.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings, plainPod } from "../support/injection-settings.ts";
@@ -23,7 +23,7 @@ const list = (): object => {
   const kept = new Set(
     paramKeepers("policy", operatorNamespace).map(({ metadata }) => metadata.name),
   );
-  const all = admissionOf("policy", { operatorNamespace });
+  const all = admissionManifests("policy", { operatorNamespace });
   const items = all.filter(({ metadata }) => !kept.has(metadata.name));
   return { apiVersion: "v1", kind: "List", items };
 };

@@ -5,7 +5,7 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { settingForms } from "../../operator/injection/index.ts";
+import { settingFormats } from "../../operator/injection/index.ts";
 import { resourcePlurals } from "../../resources/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings } from "../support/injection-settings.ts";
@@ -52,7 +52,7 @@ beforeAll(async () => {
   cluster = await startCluster({ controllers: true });
   await cluster.startScheduler();
   await installOperator(cluster);
-  const data = Object.entries(injectionSettings).filter(([key]) => key in settingForms);
+  const data = Object.entries(injectionSettings).filter(([key]) => key in settingFormats);
   await cluster.admin.api.create(`/api/v1/namespaces/${operatorIdentity.namespace}/configmaps`, {
     apiVersion: "v1",
     kind: "ConfigMap",

@@ -5,8 +5,8 @@ import { realClock, realTimers, createMetrics, silentLogger } from "../../runtim
 import { issueServer } from "../../runtime/certificate-for-request.ts";
 import { createCa, type IssuedCertificate } from "../../runtime/certificate.ts";
 import {
-  type AskedPod,
-  type Verdict,
+  type PodRequest,
+  type AdmissionDecision,
   WebhookServer,
 } from "../../operator/injection/webhook/index.ts";
 
@@ -50,14 +50,14 @@ export async function webhookRig() {
   const authority = await createCa({ clusterId: "test", ...validity });
   const certificate = (): Promise<IssuedCertificate> =>
     issueServer(authority, { dnsNames: [webhookName], ...validity });
-  const judgement: { of: (asked: AskedPod) => Verdict } = {
+  const judgement: { of: (asked: PodRequest) => AdmissionDecision } = {
     of: () => ({ type: "allowed", patch: [] }),
   };
   const metrics = createMetrics();
   const dialled = new Set<TLSSocket>();
   const server = new WebhookServer(
     {
-      judge: (asked) => judgement.of(asked),
+      decide: (asked) => judgement.of(asked),
       clock: realClock,
       timers: realTimers,
       log: silentLogger,

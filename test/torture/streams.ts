@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { stringify } from "yaml";
-import { provenLifeMs } from "../../cli/up/restart-policy.ts";
+import { stableUptimeMs } from "../../cli/up/restart-policy.ts";
 import {
   type ProcessIdentity,
   type RecordedProgram,
@@ -228,7 +228,7 @@ class Campaign {
     const isShort = victim !== "producer program" && this.#random.next() < 0.4;
     return isShort
       ? 1_000 + 6_000 * this.#random.next()
-      : provenLifeMs + 1_000 * this.#random.next();
+      : stableUptimeMs + 1_000 * this.#random.next();
   }
 
   #replicas(): readonly RecordedProgram[] {

@@ -15,13 +15,13 @@ import {
   FileDescriptorSetSchema,
 } from "@bufbuild/protobuf/wkt";
 import {
-  injectionParamKeeper,
+  mutatingParamKeeper,
   injectionPolicy,
   type InjectionScope,
   installedPolicies,
-  markPolicies,
+  metadataPolicies,
   mutatingWebhook,
-  refusalParamKeeper,
+  validatingParamKeeper,
   sidecarPolicy,
 } from "../../operator/injection/index.ts";
 import {
@@ -29,7 +29,7 @@ import {
   discoveryAgentRules,
   discoveryAgentWatchRules,
   everyNamespaceRules,
-  type InjectionWay,
+  type InjectionMode,
   type Manifest,
   oneNamespaceRules,
   ownRules,
@@ -129,10 +129,10 @@ function admissionTemplates(): Record<string, string> {
     operatorNamespace: namespace,
     watchNamespaces: [watchedNamespaces.placeholder],
   };
-  const isMode = (mode: InjectionWay): string =>
+  const isMode = (mode: InjectionMode): string =>
     `eq (include "spillway.injectionMode" .) "${mode}"`;
   const isAny = `ne (include "spillway.injectionMode" .) "none"`;
-  const always = [...installedPolicies(operator), ...markPolicies(scope)];
+  const always = [...installedPolicies(operator), ...metadataPolicies(scope)];
   const made = (objects: readonly Manifest[]): string => manifestTemplate(objects, slots);
   return {
     [`${generated}/policies.yaml`]: madeTemplate + made(always),
@@ -140,8 +140,8 @@ function admissionTemplates(): Record<string, string> {
       madeTemplate + onlyWhere(isAny, made(sidecarPolicy(scope))),
     [`${generated}/param-keepers.yaml`]:
       madeTemplate +
-      onlyWhere(isAny, made(refusalParamKeeper(namespace).map(kept))) +
-      onlyWhere(isMode("policy"), made(injectionParamKeeper(namespace).map(kept))),
+      onlyWhere(isAny, made(validatingParamKeeper(namespace).map(kept))) +
+      onlyWhere(isMode("policy"), made(mutatingParamKeeper(namespace).map(kept))),
     [`${generated}/injection-policy.yaml`]:
       madeTemplate + onlyWhere(isMode("policy"), made(injectionPolicy(scope))),
     [`${generated}/injection-webhook.yaml`]:

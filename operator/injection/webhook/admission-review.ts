@@ -7,31 +7,31 @@ import { isObject, type Json, type JsonObject } from "../index.ts";
 import { webhookLimits } from "./webhook-limits.ts";
 
 /** A pod that is about to be created. */
-export interface AskedPod {
+export interface PodRequest {
   /** The namespace of the request. The pod's own metadata may lack it. */
   readonly namespace: string;
   readonly pod: JsonObject;
 }
 
-export type ReadReview =
-  | { readonly type: "pod"; readonly uid: string; readonly asked: AskedPod }
+export type ParsedReview =
+  | { readonly type: "pod"; readonly uid: string; readonly podRequest: PodRequest }
   /** A request that does not create a pod. It is admitted unchanged. */
   | { readonly type: "other"; readonly uid: string }
-  | { readonly type: "malformed"; readonly sentence: string };
+  | { readonly type: "malformed"; readonly message: string };
 
-export type Verdict =
+export type AdmissionDecision =
   /** JSON Patch operations. An empty list changes nothing. */
   | { readonly type: "allowed"; readonly patch: readonly object[] }
-  | { readonly type: "refused"; readonly sentence: string };
+  | { readonly type: "refused"; readonly message: string };
 
 const apiVersion = "admission.k8s.io/v1";
 const kind = "AdmissionReview";
 
 /** @param body Untrusted input. */
-export function readReview(body: Uint8Array): ReadReview {
+export function parseReview(body: Uint8Array): ParsedReview {
   const excess = jsonExcess(body, webhookLimits);
   if (excess !== undefined) return malformed(`it ${excess}`);
-  const review = parsed(body);
+  const review = parseJson(body);
   if (!isObject(review)) return malformed("it is not a JSON object");
   if (review["apiVersion"] !== apiVersion || review["kind"] !== kind) {
     return malformed(`it is not an ${kind} of ${apiVersion}`);
@@ -42,28 +42,28 @@ export function readReview(body: Uint8Array): ReadReview {
     return malformed("it has no request.uid of 1 to 128 characters");
   }
   const { object: pod, namespace } = request;
-  if (!isObject(pod) || typeof namespace !== "string" || !asksForPod(request)) {
+  if (!isObject(pod) || typeof namespace !== "string" || !isPodCreation(request)) {
     return { type: "other", uid };
   }
-  return { type: "pod", uid, asked: { namespace, pod } };
+  return { type: "pod", uid, podRequest: { namespace, pod } };
 }
 
 /** @returns The response as JSON. */
-export function reviewAnswer(uid: string, verdict: Verdict): string {
-  return JSON.stringify({ apiVersion, kind, response: { uid, ...responseOf(verdict) } });
+export function encodeReviewResponse(uid: string, decision: AdmissionDecision): string {
+  return JSON.stringify({ apiVersion, kind, response: { uid, ...responseOf(decision) } });
 }
 
-function responseOf(verdict: Verdict): object {
-  if (verdict.type === "refused") {
-    const message = verdict.sentence.slice(0, webhookLimits.maxMessageCharacters);
+function responseOf(decision: AdmissionDecision): object {
+  if (decision.type === "refused") {
+    const message = decision.message.slice(0, webhookLimits.maxMessageCharacters);
     return { allowed: false, status: { code: 403, reason: "Forbidden", message } };
   }
-  if (verdict.patch.length === 0) return { allowed: true };
-  const patch = Buffer.from(JSON.stringify(verdict.patch)).toString("base64");
+  if (decision.patch.length === 0) return { allowed: true };
+  const patch = Buffer.from(JSON.stringify(decision.patch)).toString("base64");
   return { allowed: true, patchType: "JSONPatch", patch };
 }
 
-function asksForPod({ kind: asked, operation, subResource }: JsonObject): boolean {
+function isPodCreation({ kind: asked, operation, subResource }: JsonObject): boolean {
   return (
     operation === "CREATE" &&
     (subResource ?? "") === "" &&
@@ -74,11 +74,11 @@ function asksForPod({ kind: asked, operation, subResource }: JsonObject): boolea
   );
 }
 
-function malformed(sentence: string): ReadReview {
-  return { type: "malformed", sentence };
+function malformed(message: string): ParsedReview {
+  return { type: "malformed", message };
 }
 
-function parsed(body: Uint8Array): Json | undefined {
+function parseJson(body: Uint8Array): Json | undefined {
   try {
     const value: unknown = JSON.parse(Buffer.from(body).toString("utf8"));
     return isJson(value) ? value : undefined;

@@ -12,10 +12,10 @@ import { ByteBuffer } from "../../../runtime/pure/byte-buffer.ts";
 import { FairQueue } from "../../../runtime/pure/fair-queue.ts";
 
 /** A review that takes longer is followed by a pause. An ordinary pod takes less. */
-const longMs = 2;
+const slowReviewMs = 2;
 
 /** The number of bodies is limited by the listener's connection limit. */
-export interface BodyBounds {
+export interface BodyLimits {
   /** The limit for one body. */
   readonly maxBodyBytes: number;
   /** The limit for all buffered bodies together. */
@@ -24,37 +24,37 @@ export interface BodyBounds {
   readonly bodyTimeoutMs: number;
 }
 
-export type ReadBody =
+export type BodyResult =
   | { readonly type: "whole"; readonly bytes: Uint8Array }
-  | { readonly type: "tooLong" | "late" | "busy"; readonly sentence: string }
+  | { readonly type: "tooLong" | "late" | "busy"; readonly message: string }
   /** The connection closed first, so nobody waits for a response. */
   | { readonly type: "broken" };
 
 /** A body that is being received, or that waits to be dispatched. */
-interface Arriving {
+interface PendingBody {
   readonly bytes: ByteBuffer;
   readonly network: string;
   /** Only the first call has an effect. */
-  readonly end: (read: ReadBody) => void;
+  readonly end: (read: BodyResult) => void;
 }
 
 /** A queue entry. It is cleared when its body ends, so that it does not retain the request. */
-interface Place {
-  body?: Arriving;
+interface QueueEntry {
+  body?: PendingBody;
 }
 
 export class BodyReader {
-  readonly #bounds: BodyBounds;
+  readonly #limits: BodyLimits;
   readonly #timers: Timers;
   /** In eviction order: by start time, or by completion time for complete bodies. */
-  readonly #arriving = new Set<Arriving>();
-  #heldBytes = 0;
+  readonly #pending = new Set<PendingBody>();
+  #bufferedBytes = 0;
   /** Complete bodies that wait to be dispatched. */
-  readonly #whole = new FairQueue<Place>();
-  #isHandingOut = false;
+  readonly #complete = new FairQueue<QueueEntry>();
+  #isDispatching = false;
 
-  constructor(bounds: BodyBounds, timers: Timers) {
-    this.#bounds = bounds;
+  constructor(limits: BodyLimits, timers: Timers) {
+    this.#limits = limits;
     this.#timers = timers;
   }
 
@@ -65,48 +65,48 @@ export class BodyReader {
    * in each tick of the event loop, round-robin by network, and other work continues in between.
    * @param address The client's IP address.
    */
-  async read(request: IncomingMessage, address = ""): Promise<ReadBody> {
+  async read(request: IncomingMessage, address = ""): Promise<BodyResult> {
     return await new Promise((resolve) => {
       // Cleared after use: it retains the body, and Node keeps an idle connection's last request.
       let settle: typeof resolve | undefined = resolve;
-      const place: Place = {};
+      const entry: QueueEntry = {};
       const { socket } = request;
-      const take = (chunk: Uint8Array): void => {
-        this.#take(body, chunk);
+      const onData = (chunk: Uint8Array): void => {
+        this.#append(body, chunk);
       };
-      const body: Arriving = {
+      const body: PendingBody = {
         bytes: new ByteBuffer(),
         network: networkOf(address),
         end: (read) => {
-          if (!this.#arriving.delete(body)) return;
-          place.body = undefined;
+          if (!this.#pending.delete(body)) return;
+          entry.body = undefined;
           socket.off("close", broken);
-          this.#heldBytes -= body.bytes.length;
+          this.#bufferedBytes -= body.bytes.length;
           // Otherwise a listener for the connection's end would retain the bytes until then.
           body.bytes.clear();
           cancel();
           // Discard the rest. Left unread, it could take a hundred times its size in memory.
-          request.off("data", take).resume();
+          request.off("data", onData).resume();
           settle?.(read);
           settle = undefined;
         },
       };
-      this.#arriving.add(body);
-      const cancel = this.#limitTime(body);
+      this.#pending.add(body);
+      const cancel = this.#startTimeout(body);
       const broken = (): void => {
         body.end({ type: "broken" });
       };
       // No encoding is set, so the chunks are bytes.
-      request.on("data", take);
+      request.on("data", onData);
       request.once("end", () => {
-        if (!this.#arriving.delete(body)) return;
+        if (!this.#pending.delete(body)) return;
         // Move it to the end, so that incomplete bodies are evicted first.
-        this.#arriving.add(body);
+        this.#pending.add(body);
         cancel();
         request.off("close", broken);
-        place.body = body;
-        this.#whole.add(body.network, place);
-        if (!this.#isHandingOut) void this.#handOut();
+        entry.body = body;
+        this.#complete.add(body.network, entry);
+        if (!this.#isDispatching) void this.#dispatch();
       });
       // Without a listener, a later connection error would crash the process.
       request.on("error", broken).on("close", broken);
@@ -115,59 +115,59 @@ export class BodyReader {
     });
   }
 
-  async #handOut(): Promise<void> {
-    this.#isHandingOut = true;
-    while (!this.#whole.isEmpty) {
+  async #dispatch(): Promise<void> {
+    this.#isDispatching = true;
+    while (!this.#complete.isEmpty) {
       await nextTurn();
-      const beganMs = performance.now();
-      this.#handOutNext();
+      const startMs = performance.now();
+      this.#dispatchNext();
       // The review has run by then. Node accepts one connection per tick, so keep ticks short.
       await new Promise((resolve) => process.nextTick(resolve));
-      const tookMs = performance.now() - beganMs;
-      if (tookMs > longMs) await rest(tookMs);
+      const elapsedMs = performance.now() - startMs;
+      if (elapsedMs > slowReviewMs) await rest(elapsedMs);
     }
-    this.#isHandingOut = false;
+    this.#isDispatching = false;
   }
 
-  #handOutNext(): void {
-    let body: Arriving | undefined;
-    while (body === undefined && !this.#whole.isEmpty) body = this.#whole.next()?.body;
+  #dispatchNext(): void {
+    let body: PendingBody | undefined;
+    while (body === undefined && !this.#complete.isEmpty) body = this.#complete.next()?.body;
     body?.end({ type: "whole", bytes: body.bytes.bytes });
   }
 
-  #take(body: Arriving, chunk: Uint8Array): void {
-    const { maxBodyBytes, maxBytesAtOnce } = this.#bounds;
+  #append(body: PendingBody, chunk: Uint8Array): void {
+    const { maxBodyBytes, maxBytesAtOnce } = this.#limits;
     body.bytes.append(chunk);
-    this.#heldBytes += chunk.length;
+    this.#bufferedBytes += chunk.length;
     if (body.bytes.length > maxBodyBytes) {
-      body.end({ type: "tooLong", sentence: `the review is over ${maxBodyBytes} bytes` });
+      body.end({ type: "tooLong", message: `the review is over ${maxBodyBytes} bytes` });
     }
-    while (this.#heldBytes > maxBytesAtOnce) {
-      const oldest = this.#firstToGo() ?? body;
+    while (this.#bufferedBytes > maxBytesAtOnce) {
+      const oldest = this.#nextToEvict() ?? body;
       const what = `${maxBytesAtOnce} bytes of reviews are on their way, this one for the longest time`;
-      oldest.end({ type: "busy", sentence: `${what}; ask again in a second` });
+      oldest.end({ type: "busy", message: `${what}; ask again in a second` });
     }
   }
 
-  #firstToGo(): Arriving | undefined {
-    const held = new Map<string, number>();
-    for (const { network, bytes } of this.#arriving) {
-      held.set(network, (held.get(network) ?? 0) + bytes.length);
+  #nextToEvict(): PendingBody | undefined {
+    const bytesByNetwork = new Map<string, number>();
+    for (const { network, bytes } of this.#pending) {
+      bytesByNetwork.set(network, (bytesByNetwork.get(network) ?? 0) + bytes.length);
     }
-    const most = Math.max(...held.values());
-    return [...this.#arriving].find(({ network }) => held.get(network) === most);
+    const maxBytes = Math.max(...bytesByNetwork.values());
+    return [...this.#pending].find(({ network }) => bytesByNetwork.get(network) === maxBytes);
   }
 
   /**
    * The timeout runs in two halves. If the process was paused, data that arrived meanwhile is read
    * before the second half expires.
    */
-  #limitTime(body: Arriving): () => void {
-    const { bodyTimeoutMs } = this.#bounds;
+  #startTimeout(body: PendingBody): () => void {
+    const { bodyTimeoutMs } = this.#limits;
     const halfMs = bodyTimeoutMs / 2;
     let cancel = this.#timers.after(halfMs, () => {
       cancel = this.#timers.after(halfMs, () => {
-        body.end({ type: "late", sentence: `the review took over ${bodyTimeoutMs} ms to come` });
+        body.end({ type: "late", message: `the review took over ${bodyTimeoutMs} ms to come` });
       });
     });
     return () => {

@@ -4,10 +4,10 @@
  *
  * Invariant: no request can crash the process, and this module never writes to the cluster.
  */
-export type { AskedPod, Verdict } from "./admission-review.ts";
+export type { PodRequest, AdmissionDecision } from "./admission-review.ts";
 export { webhookMetrics } from "./metrics.ts";
-export { verdictOn } from "./verdict.ts";
+export { decideAdmission } from "./verdict.ts";
 export { WebhookError } from "./webhook-error.ts";
 export type { WebhookErrorCode } from "./webhook-error.ts";
 export { WebhookServer } from "./webhook-server.ts";
-export type { WebhookListen, WebhookServerComponents } from "./webhook-server.ts";
+export type { WebhookAddress, WebhookServerComponents } from "./webhook-server.ts";

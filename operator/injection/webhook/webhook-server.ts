@@ -6,7 +6,12 @@ import type { IssuedCertificate } from "../../../runtime/certificate.ts";
 import type { Logger, Metrics, Timers } from "../../../runtime/index.ts";
 import { type ConnectionAdmission, guardListener } from "../../../runtime/listener/index.ts";
 import { webhookPath } from "../index.ts";
-import { type AskedPod, readReview, reviewAnswer, type Verdict } from "./admission-review.ts";
+import {
+  type PodRequest,
+  parseReview,
+  encodeReviewResponse,
+  type AdmissionDecision,
+} from "./admission-review.ts";
 import { BodyReader } from "./body-reader.ts";
 import { type RejectedReason, type WebhookHandles, webhookMetrics } from "./metrics.ts";
 import { WebhookError } from "./webhook-error.ts";
@@ -18,7 +23,7 @@ export interface WebhookServerComponents {
    * Decides about a pod. An exception is logged and results in status 500. The webhook's
    * `failurePolicy` then determines what happens to the pod.
    */
-  readonly judge: (asked: AskedPod) => Verdict;
+  readonly decide: (podRequest: PodRequest) => AdmissionDecision;
   /** Monotonic. */
   readonly clock: Clock;
   readonly timers: Timers;
@@ -27,7 +32,7 @@ export interface WebhookServerComponents {
   readonly metrics: Metrics;
 }
 
-export interface WebhookListen {
+export interface WebhookAddress {
   /** An IP address. */
   readonly host: string;
   /** 0 picks a free port. */
@@ -35,7 +40,7 @@ export interface WebhookListen {
 }
 
 /** How long `close` waits for active connections. */
-const closeMs = 1_000;
+const closeTimeoutMs = 1_000;
 
 /**
  * The webhook's HTTPS server, for HTTP/1.1 as the API server speaks it. Every replica of the
@@ -49,7 +54,7 @@ export class WebhookServer {
   readonly #handles: WebhookHandles;
   readonly #bodies: BodyReader;
   readonly #connections: ConnectionAdmission;
-  #isEnding = false;
+  #isDraining = false;
 
   /** @param dnsNames At least one. */
   constructor(components: WebhookServerComponents, dnsNames: readonly string[]) {
@@ -71,7 +76,7 @@ export class WebhookServer {
         connectionsCheckingInterval: 1_000,
       },
       (request, response) => {
-        void this.#answer(request, response);
+        void this.#handle(request, response);
       },
     );
     this.#connections = guardListener(this.#server, {
@@ -83,7 +88,7 @@ export class WebhookServer {
         this.#handles.rejected.inc({ reason: "connections" });
       },
     });
-    this.#watch();
+    this.#handleErrors();
   }
 
   /**
@@ -91,7 +96,7 @@ export class WebhookServer {
    * @returns The port.
    * @throws {WebhookError} `LISTEN_FAILED`.
    */
-  async listen({ host, port }: WebhookListen): Promise<number> {
+  async listen({ host, port }: WebhookAddress): Promise<number> {
     try {
       this.#server.listen(port, host);
       await once(this.#server, "listening");
@@ -119,8 +124,8 @@ export class WebhookServer {
    * for now, because closing one races with a request in flight.
    * @returns After `lingerMs`, when `close` no longer interrupts a request.
    */
-  async leave(lingerMs: number): Promise<void> {
-    this.#isEnding = true;
+  async drain(lingerMs: number): Promise<void> {
+    this.#isDraining = true;
     await new Promise<void>((resolve) => {
       this.#components.timers.after(lingerMs, resolve);
     });
@@ -128,12 +133,12 @@ export class WebhookServer {
 
   /** Stops listening. Requests in flight have one second to finish. */
   async close(): Promise<void> {
-    this.#isEnding = true;
+    this.#isDraining = true;
     if (!this.#server.listening) return;
     const closed = once(this.#server, "close");
     // This also closes idle connections.
     this.#server.close();
-    const cancel = this.#components.timers.after(closeMs, () => {
+    const cancel = this.#components.timers.after(closeTimeoutMs, () => {
       this.#server.closeAllConnections();
     });
     await closed;
@@ -141,8 +146,8 @@ export class WebhookServer {
   }
 
   /** Never rejects. */
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    if (this.#isEnding) response.setHeader("connection", "close");
+  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (this.#isDraining) response.setHeader("connection", "close");
     try {
       // The API server appends its timeout as a query parameter.
       const [path] = (request.url ?? "").split("?", 1);
@@ -152,7 +157,7 @@ export class WebhookServer {
       }
       const body = await this.#bodies.read(request, request.socket.remoteAddress);
       if (body.type === "broken") return;
-      if (body.type !== "whole") return this.#reject(response, body.type, body.sentence);
+      if (body.type !== "whole") return this.#reject(response, body.type, body.message);
       this.#connections.markUsed(request.socket);
       this.#review(body.bytes, response);
     } catch (err) {
@@ -162,41 +167,50 @@ export class WebhookServer {
   }
 
   #review(bytes: Uint8Array, response: ServerResponse): void {
-    const { clock, judge } = this.#components;
-    const beganMs = clock.nowMs();
-    const review = readReview(bytes);
+    const { clock, decide } = this.#components;
+    const startMs = clock.nowMs();
+    const review = parseReview(bytes);
     if (review.type === "malformed") {
-      this.#reject(response, "malformed", review.sentence);
+      this.#reject(response, "malformed", review.message);
       return;
     }
-    const verdict: Verdict =
-      review.type === "pod" ? this.#judged(judge, review.asked) : { type: "allowed", patch: [] };
+    const decision: AdmissionDecision =
+      review.type === "pod"
+        ? this.#decide(decide, review.podRequest)
+        : { type: "allowed", patch: [] };
     const result =
-      verdict.type === "refused" ? "refused" : verdict.patch.length > 0 ? "injected" : "unchanged";
+      decision.type === "refused"
+        ? "refused"
+        : decision.patch.length > 0
+          ? "injected"
+          : "unchanged";
     this.#handles.reviews.inc({ result });
-    send(response, 200, reviewAnswer(review.uid, verdict), "application/json");
-    this.#handles.seconds.observe({}, (clock.nowMs() - beganMs) / 1_000);
+    send(response, 200, encodeReviewResponse(review.uid, decision), "application/json");
+    this.#handles.seconds.observe({}, (clock.nowMs() - startMs) / 1_000);
   }
 
-  #judged(judge: (asked: AskedPod) => Verdict, asked: AskedPod): Verdict {
+  #decide(
+    decide: (podRequest: PodRequest) => AdmissionDecision,
+    podRequest: PodRequest,
+  ): AdmissionDecision {
     try {
-      return judge(asked);
+      return decide(podRequest);
     } catch (error) {
       this.#handles.reviews.inc({ result: "failed" });
       throw error;
     }
   }
 
-  #reject(response: ServerResponse, reason: keyof typeof statusOf, sentence: string): void {
+  #reject(response: ServerResponse, reason: keyof typeof statusOf, message: string): void {
     this.#handles.rejected.inc({ reason });
     // The rest of the body is not read.
     response.setHeader("connection", "close");
     if (reason === "busy") response.setHeader("retry-after", "1");
-    send(response, statusOf[reason], `${sentence}\n`);
+    send(response, statusOf[reason], `${message}\n`);
   }
 
   /** Handles all connection errors, so that no client can crash the process. */
-  #watch(): void {
+  #handleErrors(): void {
     const { log } = this.#components;
     this.#server.on("tlsClientError", (err) => {
       log.debug({ err }, "webhook connection refused");

@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse, stringify } from "yaml";
 import {
-  admissionOf,
+  admissionManifests,
   injectedPod,
   installation as installationOf,
-  installationForms,
-  settingForms,
+  installationFormats,
+  settingFormats,
 } from "../../../operator/injection/index.ts";
 import { readConfig } from "../../../operator/config.ts";
-import type { OperatorDuties } from "../../../operator/manifests/index.ts";
+import type { AccessOptions } from "../../../operator/manifests/index.ts";
 import { customResourceDefinition, definedKinds } from "../../../resources/index.ts";
 import { packageVersion } from "../../../runtime/package-version.ts";
 import { resolveContract } from "../../../sidecar/contract/contract.ts";
@@ -78,7 +78,7 @@ describe("golden files, recorded again by npm run test:chart -- -u", () => {
 describe("is what the source says, with the chart's labels", () => {
   const operator = { namespace: "spillway-system", serviceAccount: "spillway-operator" };
   const watchNamespaces = watchedNamespaces;
-  const sources: readonly (readonly [InstallationName, OperatorDuties])[] = [
+  const sources: readonly (readonly [InstallationName, AccessOptions])[] = [
     ["plain", { injection: "policy" }],
     ["webhook", { injection: "webhook" }],
     ["no-injection", { injection: "none" }],
@@ -94,7 +94,7 @@ describe("is what the source says, with the chart's labels", () => {
   test.each(sources)("%s: roles and policies", async (name, duties) => {
     const { injection = "policy", watchNamespaces: watched = [] } = duties;
     const scope = { operatorNamespace: operator.namespace, watchNamespaces: watched };
-    const expected = [...installationOf(operator, duties), ...admissionOf(injection, scope)];
+    const expected = [...installationOf(operator, duties), ...admissionManifests(injection, scope)];
     const made = new Map((await objects(name)).map((each) => [idOf(each), each]));
     for (const each of expected) {
       expect(withoutLabels(made.get(idOf(each))), idOf(each)).toEqual(withoutLabels(each));
@@ -153,10 +153,10 @@ describe.each(names)("%s", (name) => {
 
   test("gives injection every setting, in its form", async () => {
     const { data } = await object(name, "ConfigMap spillway-system/spillway-injection");
-    const forms = { ...settingForms, ...installationForms };
+    const forms = { ...settingFormats, ...installationFormats };
     expect(Object.keys(data).sort()).toEqual(Object.keys(forms).sort());
     for (const [setting, form] of Object.entries(forms)) {
-      expect(form.fits(data[setting]), `${setting} is ${String(data[setting])}`).toBe(true);
+      expect(form.matches(data[setting]), `${setting} is ${String(data[setting])}`).toBe(true);
     }
   });
 

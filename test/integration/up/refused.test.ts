@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { failureText, isRefusal } from "../../../cli/exit-code.ts";
+import { formatFailure, isRefusal } from "../../../cli/exit-code.ts";
 import { createOutput, startFolder } from "../../../cli/up/index.ts";
 import { nameFolder } from "../../../cli/up/folder-name.ts";
 import { stateFolderCandidates } from "../../../cli/up/state-folder.ts";
@@ -36,10 +36,10 @@ async function refusalAt(places: UpPlaces): Promise<string> {
     (running) => running.stop(),
     (refusal: unknown) => refusal,
   );
-  expect(isRefusal(error), failureText(error)).toBe(true);
+  expect(isRefusal(error), formatFailure(error)).toBe(true);
   expect(processesOf(places.runtimeFolder)).toEqual([]);
   expect(readdirSync(places.runtimeFolder)).toEqual(before);
-  return failureText(error).replaceAll(places.folder, "FOLDER");
+  return formatFailure(error).replaceAll(places.folder, "FOLDER");
 }
 
 const refusal = (content: FolderContent): Promise<string> => refusalAt(prepareUp(content));

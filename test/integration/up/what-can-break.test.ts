@@ -9,7 +9,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { afterAll, beforeAll, test, vi } from "vitest";
 import { stringify } from "yaml";
 import { makeClusterCredentials, makeNodeCredentials } from "../../../cli/up/credentials.ts";
-import { keptStateFolder, nameFolder } from "../../../cli/up/folder-name.ts";
+import { persistentStateFolder, nameFolder } from "../../../cli/up/folder-name.ts";
 import { replicaPaths } from "../../../cli/up/state-folder.ts";
 import { ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { silentLogger } from "../../../runtime/index.ts";
@@ -186,7 +186,10 @@ async function forget(): Promise<void> {
 async function strand(): Promise<void> {
   const home = join(dirname(places.folder), "state-home");
   vi.stubEnv("XDG_STATE_HOME", home);
-  const folder = keptStateFolder(join(home, "spillway", nameFolder(places.folder).hash8), "gone-0");
+  const folder = persistentStateFolder(
+    join(home, "spillway", nameFolder(places.folder).hash8),
+    "gone-0",
+  );
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const log = new WriteAheadLog(folder, silentLogger);
   const bytes = toBinary(ItemSchema, create(ItemSchema, { state: "ready" }));

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
-import { settingForms } from "../../../operator/injection/index.ts";
+import { settingFormats } from "../../../operator/injection/index.ts";
 import { chartValues } from "../../../resources/chart-values.ts";
 import type { Json } from "../../support/manifests.ts";
 
@@ -38,8 +38,8 @@ describe("values of the chart", () => {
     const { sidecar } = document.properties;
     const settings = new Map<string, Json>(Object.entries(sidecar.properties));
     for (const name of ["shmSize", "memoryRequest", "memoryLimit", "cpuRequest", "logLevel"]) {
-      const form = new Map(Object.entries(settingForms)).get(name);
-      expect(form?.fits(settings.get(name).default), name).toBe(true);
+      const form = new Map(Object.entries(settingFormats)).get(name);
+      expect(form?.matches(settings.get(name).default), name).toBe(true);
     }
   });
 });

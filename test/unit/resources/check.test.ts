@@ -4,7 +4,7 @@ import {
   type Checked,
   definedKinds,
   type FieldRefusal,
-  refusalText,
+  formatRefusal,
   schemas,
 } from "../../../resources/index.ts";
 import { badManifest, badManifests } from "../../support/bad-manifests.ts";
@@ -12,7 +12,7 @@ import { demandManifest, type Json, tierManifest } from "../../support/manifests
 
 /** The refusals as `up` tells them, without their places. */
 function sentences(checked: Checked<unknown>): string[] {
-  return checked.ok ? [] : checked.refusals.map((it) => `${refusalText(it)}. ${it.remedy}`);
+  return checked.ok ? [] : checked.refusals.map((it) => `${formatRefusal(it)}. ${it.remedy}`);
 }
 
 test("what the API server adds to a resource is no reason to refuse it", () => {

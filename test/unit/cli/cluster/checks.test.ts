@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { injectedPod } from "../../../../operator/injection/index.ts";
 import { hashOf } from "../../../../cli/cluster/canonical-hash.ts";
-import { checkText } from "../../../../cli/cluster/check-line.ts";
+import { formatCheckLines } from "../../../../cli/cluster/check-line.ts";
 import {
   checkDefinition,
   checkInjection,
@@ -201,5 +201,5 @@ test("lines have their columns", () => {
     { verdict: "ok", subject: "a", text: "well" },
     { verdict: "skipped", subject: "long", text: "not allowed" },
   ] as const;
-  expect(checkText(lines)).toBe("ok       a     well\nskipped  long  not allowed\n");
+  expect(formatCheckLines(lines)).toBe("ok       a     well\nskipped  long  not allowed\n");
 });

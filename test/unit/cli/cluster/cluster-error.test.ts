@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import {
   ClusterError,
-  clusterErrorOf,
+  toClusterError,
   forbiddenError,
 } from "../../../../cli/cluster/cluster-error.ts";
 import { ApiError, type ApiErrorCode } from "../../../../operator/kubernetes/index.ts";
@@ -37,14 +37,14 @@ describe("what the API server answers", () => {
     ["SERVER_ERROR", "API_FAILED", false],
     ["MALFORMED_ANSWER", "API_FAILED", false],
   ])("%s is %s", (from, to, isGeneral) => {
-    const error = clusterErrorOf(new ApiError(from, "it said so"), "https://api");
-    expect(error).toMatchObject({ code: to, isGeneral });
+    const error = toClusterError(new ApiError(from, "it said so"), "https://api");
+    expect(error).toMatchObject({ code: to, appliesToAllPods: isGeneral });
     expect(error.message).toBe(`${error.text}. ${error.remedy}`);
   });
 
   test("an error of this room stays, a bug is thrown on", () => {
     const own = new ClusterError("POD_GONE", { text: "a", remedy: "B." });
-    expect(clusterErrorOf(own, "")).toBe(own);
-    expect(() => clusterErrorOf(new TypeError("bug"), "")).toThrow(TypeError);
+    expect(toClusterError(own, "")).toBe(own);
+    expect(() => toClusterError(new TypeError("bug"), "")).toThrow(TypeError);
   });
 });

@@ -7,7 +7,7 @@ import {
   type ObservedPod,
 } from "../../../../cli/cluster/cluster-status.ts";
 import type { ContainerStatus, Pod } from "../../../../cli/cluster/resources.ts";
-import { statusText } from "../../../../cli/inspect/index.ts";
+import { formatStatus } from "../../../../cli/inspect/index.ts";
 import {
   type ReadStored,
   type StoredCapability,
@@ -74,7 +74,7 @@ function pod(
 
 function observed(over: Partial<ObservedNamespace>): ObservedNamespace {
   const none = { pods: [], demands: [], capabilities: [], tiers: [] };
-  return { ...none, namespace: "shop", notAsked: undefined, nowEpochMs, ...over };
+  return { ...none, namespace: "shop", queryError: undefined, nowEpochMs, ...over };
 }
 
 const liveDemand = {
@@ -124,7 +124,7 @@ test("a pod that is ending says where its items are, and which ones would be los
   const told = (copy?: object) => {
     const demands = [{ ...busyDemand, counts, isEnding: true, copy }];
     const pods = [pod("web-1", { report: report({ demands }) }), pod("web-3")];
-    return statusText(clusterSections(clusterStatus(observed({ pods }))));
+    return formatStatus(clusterSections(clusterStatus(observed({ pods }))));
   };
   const copy = { nodeId: "uid-web-3", items: 5_100 };
   expect(told(copy)).toMatch(facts("stopping", "5,100", "8,000", "thumbs", "web-3"));
@@ -198,7 +198,7 @@ test("a tier is told as its sidecars say, else as the operator wrote it", () => 
 });
 
 test("the operator's last numbers where nobody may be asked, and why", () => {
-  const notAsked = new ClusterError("FORBIDDEN", { text: "ann may not", remedy: "Ask." });
+  const queryError = new ClusterError("FORBIDDEN", { text: "ann may not", remedy: "Ask." });
   const items = { ready: 7, dead: 1 };
   const status = clusterStatus(
     observed({
@@ -210,7 +210,7 @@ test("the operator's last numbers where nobody may be asked, and why", () => {
         }),
       ],
       capabilities: [capability({ conditions: well, providers: 2, running: 1, connections: 4 })],
-      notAsked,
+      queryError,
     }),
   );
   expect(status.demands).toMatchObject([
@@ -220,7 +220,7 @@ test("the operator's last numbers where nobody may be asked, and why", () => {
     },
   ]);
   expect(status.problems).toEqual([withFacts("old", "ann may not", "Ask.")]);
-  expect(statusText(clusterSections(status))).toMatchInlineSnapshot(`
+  expect(formatStatus(clusterSections(status))).toMatchInlineSnapshot(`
     "pods
       web-0  Running  ready  not asked
     demands

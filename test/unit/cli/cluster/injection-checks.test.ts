@@ -1,6 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { mutatingWebhook } from "../../../../operator/injection/index.ts";
-import { checkWay, checkWebhook, saidOf, wayOf } from "../../../../cli/cluster/injection-checks.ts";
+import {
+  checkMode,
+  checkWebhook,
+  parseInjectionConfig,
+  effectiveMode,
+} from "../../../../cli/cluster/injection-checks.ts";
 import type { InstalledWebhook } from "../../../../cli/cluster/resources.ts";
 import { withFacts } from "../../../support/message-facts.ts";
 
@@ -9,14 +14,16 @@ const config = (data: Record<string, string>) => ({ metadata: { name: "x" }, dat
 
 describe("the way of injection", () => {
   test("is what the installation says, else what is found", () => {
-    const said = saidOf(config({ injection: "webhook", watchNamespaces: "shop,bank" }));
-    expect(said).toEqual({ way: "webhook", watchNamespaces: ["shop", "bank"] });
-    expect(wayOf(said, nothing)).toBe("webhook");
-    const silent = saidOf(config({ injection: "magic", watchNamespaces: "" }));
-    expect(silent).toEqual({ way: undefined, watchNamespaces: [] });
-    expect(wayOf(silent, { ...nothing, hasPolicy: true })).toBe("policy");
-    expect(wayOf(silent, { ...nothing, hasWebhook: true })).toBe("webhook");
-    expect(wayOf(saidOf(undefined), nothing)).toBeUndefined();
+    const said = parseInjectionConfig(
+      config({ injection: "webhook", watchNamespaces: "shop,bank" }),
+    );
+    expect(said).toEqual({ mode: "webhook", watchNamespaces: ["shop", "bank"] });
+    expect(effectiveMode(said, nothing)).toBe("webhook");
+    const silent = parseInjectionConfig(config({ injection: "magic", watchNamespaces: "" }));
+    expect(silent).toEqual({ mode: undefined, watchNamespaces: [] });
+    expect(effectiveMode(silent, { ...nothing, hasPolicy: true })).toBe("policy");
+    expect(effectiveMode(silent, { ...nothing, hasWebhook: true })).toBe("webhook");
+    expect(effectiveMode(parseInjectionConfig(undefined), nothing)).toBeUndefined();
   });
 
   test.each([
@@ -24,16 +31,16 @@ describe("the way of injection", () => {
     ["webhook", { ...nothing, hasWebhook: true }],
     ["none", nothing],
   ] as const)("%s is ok with what belongs to it", (way, found) => {
-    expect(checkWay(way, found).verdict).toBe("ok");
+    expect(checkMode(way, found).verdict).toBe("ok");
   });
 
   test("that is none at all, and what another one left, are bad", () => {
-    expect(checkWay(undefined, nothing).verdict).toBe("bad");
-    expect(checkWay("policy", { hasPolicy: true, hasWebhook: true })).toMatchObject({
+    expect(checkMode(undefined, nothing).verdict).toBe("bad");
+    expect(checkMode("policy", { hasPolicy: true, hasWebhook: true })).toMatchObject({
       verdict: "bad",
       text: expect.stringContaining("MutatingWebhookConfiguration inject.spillway.dev"),
     });
-    expect(checkWay("none", { ...nothing, hasPolicy: true }).verdict).toBe("bad");
+    expect(checkMode("none", { ...nothing, hasPolicy: true }).verdict).toBe("bad");
   });
 });
 

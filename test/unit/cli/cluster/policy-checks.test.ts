@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { admissionOf, injectionPolicy } from "../../../../operator/injection/index.ts";
+import { admissionManifests, injectionPolicy } from "../../../../operator/injection/index.ts";
 import {
   checkPolicy,
   type ExpectedPolicy,
   type FoundPolicy,
   policiesIn,
-  policiesLacking,
+  policiesUnsupported,
   subjectOf,
 } from "../../../../cli/cluster/policy-checks.ts";
 import {
@@ -159,7 +159,7 @@ describe("the policy that injects", () => {
     expect(lineOf(injectName, installed(injectName)).subject).toBe(
       "inject.spillway.dev (mutating)",
     );
-    const keepers = policiesIn(admissionOf("policy", { operatorNamespace: "sys" }))
+    const keepers = policiesIn(admissionManifests("policy", { operatorNamespace: "sys" }))
       .map(({ policy }) => subjectOf(policy))
       .filter((subject) => subject.startsWith("parameters"));
     expect(keepers).toEqual(["parameters.spillway.dev", "parameters.spillway.dev (mutating)"]);
@@ -182,7 +182,7 @@ describe("the policy that injects", () => {
 });
 
 describe("policies that are for an operator elsewhere are told with where it is", () => {
-  const asked = policiesIn(admissionOf("policy", { operatorNamespace: "elsewhere" }));
+  const asked = policiesIn(admissionManifests("policy", { operatorNamespace: "elsewhere" }));
   // The namespaces' own policy names no operator.
   const told = asked
     .map((one) => [subjectOf(one.policy), one] as const)
@@ -214,12 +214,12 @@ describe("policies that are for an operator elsewhere are told with where it is"
 });
 
 test("there are none before 1.30: they are skipped, and it is said", () => {
-  expect(policiesLacking(deputyName, { gitVersion: "v1.29.14" })).toEqual({
+  expect(policiesUnsupported(deputyName, { gitVersion: "v1.29.14" })).toEqual({
     verdict: "skipped",
     subject: deputyName,
     text: "needs 1.30",
   });
   for (const answer of [{ gitVersion: "v1.30.0" }, { gitVersion: "v2.0.0" }, {}, undefined]) {
-    expect(policiesLacking(deputyName, answer)).toBeUndefined();
+    expect(policiesUnsupported(deputyName, answer)).toBeUndefined();
   }
 });

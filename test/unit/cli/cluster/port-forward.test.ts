@@ -4,12 +4,12 @@ import type { AddressInfo } from "node:net";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { callPod } from "../../../../cli/cluster/pod-call.ts";
 import { openForward } from "../../../../cli/cluster/port-forward.ts";
-import type { Answer, Call } from "../../../../cli/inspect/index.ts";
+import type { OpsResult, OpsRequest } from "../../../../cli/inspect/index.ts";
 import type { Credentials } from "../../../../operator/kubernetes/index.ts";
 import { FakeKubelet } from "../../../support/fake-kubelet.ts";
 import { withFacts } from "../../../support/message-facts.ts";
 
-const get: Call = { method: "GET", path: "/v1/demands?limit=2", timeoutMs: 5_000 };
+const get: OpsRequest = { method: "GET", path: "/v1/demands?limit=2", timeoutMs: 5_000 };
 let kubelet: FakeKubelet;
 
 beforeEach(async () => {
@@ -22,7 +22,7 @@ function credentialsOf(server: string): Credentials {
   return { server, namespace: undefined, resolve: async () => resolved };
 }
 
-function call(asked: Call = get, port = kubelet.port): Promise<Answer> {
+function call(asked: OpsRequest = get, port = kubelet.port): Promise<OpsResult> {
   const credentials = credentialsOf(`http://127.0.0.1:${port}`);
   const target = { namespace: "shop", pod: "web-0", port: 17_080 };
   return callPod(() => openForward(credentials, target), asked);

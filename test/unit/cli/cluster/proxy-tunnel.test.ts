@@ -6,7 +6,7 @@ import { ClusterError } from "../../../../cli/cluster/cluster-error.ts";
 import { openForward } from "../../../../cli/cluster/port-forward.ts";
 import { openTunnel } from "../../../../cli/cluster/proxy-tunnel.ts";
 import { callPod } from "../../../../cli/cluster/pod-call.ts";
-import type { Answer } from "../../../../cli/inspect/index.ts";
+import type { OpsResult } from "../../../../cli/inspect/index.ts";
 import type { Credentials, TlsOptions } from "../../../../operator/kubernetes/index.ts";
 import { ConnectProxy, type ConnectProxyOptions } from "../../../support/connect-proxy.ts";
 import { FakeKubelet } from "../../../support/fake-kubelet.ts";
@@ -31,7 +31,7 @@ async function apiServer(isSecure: boolean) {
   return { port: kubelet.port, caPem: authority.certificatePem };
 }
 
-function call(over: Partial<Credentials>, tls: TlsOptions = {}): Promise<Answer> {
+function call(over: Partial<Credentials>, tls: TlsOptions = {}): Promise<OpsResult> {
   const resolve = async () => ({ headers: {}, tls });
   const credentials = { server: "", namespace: undefined, resolve, ...over };
   const asked = { method: "GET", path: "/", timeoutMs: 5_000 } as const;

@@ -3,7 +3,7 @@ import {
   checkQueues,
   checkResources,
   checkRollouts,
-  checkRoom,
+  checkNamespaceQuota,
   type FoundResource,
 } from "../../../../cli/cluster/resource-checks.ts";
 import type { Condition } from "../../../../resources/index.ts";
@@ -129,9 +129,9 @@ test("strategy: Recreate is warned of, unless another pod or a claim keeps the q
 test("a namespace counts as full only while its event is repeated", () => {
   const now = "2026-01-01T00:10:00Z";
   const old = { metadata: { namespace: "shop", name: "e" }, eventTime: lastTransitionTime };
-  expect(checkRoom([old], Date.parse(now))).toEqual([]);
+  expect(checkNamespaceQuota([old], Date.parse(now))).toEqual([]);
   const repeated = { ...old, series: { count: 10, lastObservedTime: now } };
-  expect(checkRoom([repeated], Date.parse(now))).toMatchObject([
+  expect(checkNamespaceQuota([repeated], Date.parse(now))).toMatchObject([
     { verdict: "bad", text: expect.stringContaining("shop") },
   ]);
 });

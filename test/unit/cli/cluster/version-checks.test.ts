@@ -4,7 +4,7 @@ import type { Pod } from "../../../../cli/cluster/resources.ts";
 import {
   checkCommandVersion,
   checkSidecarVersions,
-  compare,
+  compareVersions,
 } from "../../../../cli/cluster/version-checks.ts";
 import type { SidecarVersion } from "../../../../cli/inspect/index.ts";
 
@@ -21,7 +21,7 @@ function owned(kind: string, name: string): Partial<Pod["metadata"]> {
 
 type Seen = readonly (readonly [Pod, SidecarVersion | undefined])[];
 
-function lineOf(seen: Seen, operator: string | undefined = "0.2.0", notAsked?: ClusterError) {
+function lineOf(seen: Seen, operator: string | undefined = "0.2.0", queryError?: ClusterError) {
   const answered = seen.flatMap(([each, answer]) =>
     answer === undefined ? [] : [[each, answer] as const],
   );
@@ -29,8 +29,8 @@ function lineOf(seen: Seen, operator: string | undefined = "0.2.0", notAsked?: C
     operator,
     command: "0.2.0",
     pods: seen.map(([each]) => each),
-    answers: new Map(answered),
-    notAsked,
+    results: new Map(answered),
+    queryError,
   });
 }
 
@@ -87,9 +87,9 @@ describe("sidecars", () => {
   });
 
   test("are compared with this command while the operator's version is not known", () => {
-    const seen = { pods: [pod("a")], command: "0.2.0", notAsked: undefined };
-    const answers = new Map([[seen.pods[0] ?? pod("a"), told("0.2.0")]]);
-    expect(checkSidecarVersions({ ...seen, answers, operator: undefined }).text).toContain(
+    const seen = { pods: [pod("a")], command: "0.2.0", queryError: undefined };
+    const results = new Map([[seen.pods[0] ?? pod("a"), told("0.2.0")]]);
+    expect(checkSidecarVersions({ ...seen, results, operator: undefined }).text).toContain(
       "as this command",
     );
   });
@@ -133,5 +133,5 @@ test.each([
   [undefined, "0.0.1", -1],
   ["dev", "unknown", -1],
 ])("%s against %s", (version, reference, sign) => {
-  expect(Math.sign(compare(version, reference))).toBe(sign);
+  expect(Math.sign(compareVersions(version, reference))).toBe(sign);
 });

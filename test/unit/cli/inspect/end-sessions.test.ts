@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { type Answer, endSessions, type Place } from "../../../../cli/inspect/index.ts";
+import {
+  type OpsResult,
+  endSessions,
+  type SidecarEndpoint,
+} from "../../../../cli/inspect/index.ts";
 import { facts, withFacts } from "../../../support/message-facts.ts";
 
 const time = new Date(0).toISOString();
@@ -10,9 +14,9 @@ const request = { tier: "web", tag: "ann" };
 function pod(name: string, handles: readonly string[], scope = "this pod only") {
   const told: unknown[] = [];
   const sessions = handles.map((handle) => ({ handle, ...times }));
-  const place: Place = {
+  const place: SidecarEndpoint = {
     ...{ name, nodeId: name },
-    ask: async ({ method, path, body = "" }): Promise<Answer> => {
+    request: async ({ method, path, body = "" }): Promise<OpsResult> => {
       if (method === "GET") return { ok: true, status: 200, body: { sessions, scope } };
       expect(path).toBe("/v1/tiers/web/revocations");
       told.push(JSON.parse(body));
@@ -51,9 +55,9 @@ test("a handle that no session of the user has is refused", async () => {
 
 test("a pod that does not answer is named, and the others are asked", async () => {
   const { place } = pod("web-0", ["one"]);
-  const gone: Place = {
+  const gone: SidecarEndpoint = {
     ...{ name: "web-1", nodeId: "web-1" },
-    ask: async () => ({ ok: false, reason: "the pod is gone" }),
+    request: async () => ({ ok: false, reason: "the pod is gone" }),
   };
   const answer = await endSessions([gone, place], { ...request, which: "all" });
   expect(answer).toMatchObject({ good: false, body: { problems: ["web-1: the pod is gone"] } });

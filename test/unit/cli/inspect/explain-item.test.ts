@@ -1,5 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { type Answer, explainItem, type Place } from "../../../../cli/inspect/index.ts";
+import {
+  type OpsResult,
+  explainItem,
+  type SidecarEndpoint,
+} from "../../../../cli/inspect/index.ts";
 import { withFacts } from "../../../support/message-facts.ts";
 
 const reasons = [
@@ -7,23 +11,23 @@ const reasons = [
   { code: "NO_PROVIDER", message: "no provider is connected", facts: {} },
 ];
 
-function problem(status: number, code: string): Answer {
+function problem(status: number, code: string): OpsResult {
   return { ok: true, status, body: { code, detail: `It is ${code}.` } };
 }
 
-const explained: Answer = { ok: true, status: 200, body: { state: "ready", reasons } };
-const gone: Answer = { ok: false, reason: "the pod is gone" };
+const explained: OpsResult = { ok: true, status: 200, body: { state: "ready", reasons } };
+const gone: OpsResult = { ok: false, reason: "the pod is gone" };
 
 /** Places that answer so, in order; `asked` gets the names of those that were asked. */
 function places(
-  answers: Readonly<Record<string, Answer>>,
+  answers: Readonly<Record<string, OpsResult>>,
   asked: string[] = [],
   ticket = "t-1",
-): Place[] {
+): SidecarEndpoint[] {
   return Object.entries(answers).map(([name, answer]) => ({
     name,
     nodeId: `uid-${name}`,
-    ask: async (call) => {
+    request: async (call) => {
       expect(call).toMatchObject({ method: "GET", path: `/v1/items/${ticket}/explain` });
       asked.push(name);
       return answer;

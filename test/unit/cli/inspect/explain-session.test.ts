@@ -1,17 +1,21 @@
 import { expect, test } from "vitest";
-import { type Answer, explainSession, type Place } from "../../../../cli/inspect/index.ts";
+import {
+  type OpsResult,
+  explainSession,
+  type SidecarEndpoint,
+} from "../../../../cli/inspect/index.ts";
 
 const asked = { tier: "web", id: "s1" };
 
-function pod(name: string, answer: Answer): Place {
-  return { ...{ name, nodeId: name }, ask: async () => answer };
+function pod(name: string, answer: OpsResult): SidecarEndpoint {
+  return { ...{ name, nodeId: name }, request: async () => answer };
 }
 
-function told(isThere: boolean, message: string): Answer {
+function told(isThere: boolean, message: string): OpsResult {
   return { ok: true, status: 200, body: { isThere, message, scope: "every pod" } };
 }
 
-const unknownTier: Answer = {
+const unknownTier: OpsResult = {
   ...{ ok: true, status: 404 },
   body: { status: 404, code: "UNKNOWN_TIER", title: "t", detail: "There is none." },
 };

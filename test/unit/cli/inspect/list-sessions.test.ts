@@ -1,23 +1,27 @@
 import { expect, test } from "vitest";
-import { type Answer, listSessions, type Place } from "../../../../cli/inspect/index.ts";
+import {
+  type OpsResult,
+  listSessions,
+  type SidecarEndpoint,
+} from "../../../../cli/inspect/index.ts";
 
 const nowMs = Date.UTC(2026, 0, 1, 12);
 const request = { tier: "web", tag: "ann", nowMs };
 
-function page(handle: string, scope: string, next?: string): Answer {
+function page(handle: string, scope: string, next?: string): OpsResult {
   const at = (hour: number): string => new Date(Date.UTC(2026, 0, 1, hour)).toISOString();
   const session = { handle, createdAt: at(9), lastUsedAt: at(11), expiresAt: at(14) };
   return { ok: true, status: 200, body: { sessions: [session], scope, next } };
 }
 
 /** Places that give one answer after the other; a path names the page that is asked for. */
-function places(answers: Readonly<Record<string, readonly Answer[]>>): Place[] {
+function places(answers: Readonly<Record<string, readonly OpsResult[]>>): SidecarEndpoint[] {
   return Object.entries(answers).map(([name, all]) => {
     let asked = 0;
     return {
       name,
       nodeId: name,
-      ask: async ({ path }) => {
+      request: async ({ path }) => {
         expect(path).toContain("/v1/tiers/web/sessions?tag=ann&limit=1000");
         expect(path.includes("&cursor=")).toBe(asked > 0);
         asked += 1;
@@ -27,8 +31,8 @@ function places(answers: Readonly<Record<string, readonly Answer[]>>): Place[] {
   });
 }
 
-const unknown: Answer = { ok: true, status: 404, body: { code: "UNKNOWN_TIER", detail: "No." } };
-const gone: Answer = { ok: false, reason: "the pod is gone" };
+const unknown: OpsResult = { ok: true, status: 404, body: { code: "UNKNOWN_TIER", detail: "No." } };
+const gone: OpsResult = { ok: false, reason: "the pod is gone" };
 
 test("shared sessions are told by the first pod that has the tier, page after page", async () => {
   const all = places({

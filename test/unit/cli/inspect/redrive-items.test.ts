@@ -1,33 +1,38 @@
 import { describe, expect, test } from "vitest";
-import { type Answer, type Call, type Place, redriveItems } from "../../../../cli/inspect/index.ts";
+import {
+  type OpsResult,
+  type OpsRequest,
+  type SidecarEndpoint,
+  redriveItems,
+} from "../../../../cli/inspect/index.ts";
 import { withFacts } from "../../../support/message-facts.ts";
 
 const request = { demand: "thumbs", code: undefined, olderThan: undefined, limit: 100 };
 
-function place(name: string, answer: Answer, calls: Call[] = []): Place {
+function place(name: string, answer: OpsResult, calls: OpsRequest[] = []): SidecarEndpoint {
   return {
     name,
     nodeId: name,
-    ask: async (call) => {
+    request: async (call) => {
       calls.push(call);
       return answer;
     },
   };
 }
 
-function answered(redriven: number, left: number): Answer {
+function answered(redriven: number, left: number): OpsResult {
   return { ok: true, status: 200, body: { redriven, left } };
 }
 
-const silent: Answer = { ok: false, reason: "nobody there" };
-const elsewhere: Answer = {
+const silent: OpsResult = { ok: false, reason: "nobody there" };
+const elsewhere: OpsResult = {
   ...{ ok: true, status: 404 },
   body: { code: "UNKNOWN_DEMAND", detail: "This pod has no demand thumbs." },
 };
 
 describe("redrive", () => {
   test("goes on from queue to queue with what remains of the limit", async () => {
-    const calls: Call[] = [];
+    const calls: OpsRequest[] = [];
     const of = [
       place("web-0", answered(60, 0), calls),
       place("worker-0", elsewhere),

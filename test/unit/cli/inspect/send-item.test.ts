@@ -1,34 +1,44 @@
 import { describe, expect, test } from "vitest";
-import { type Answer, type Call, type Place, sendItem } from "../../../../cli/inspect/index.ts";
+import {
+  type OpsResult,
+  type OpsRequest,
+  type SidecarEndpoint,
+  sendItem,
+} from "../../../../cli/inspect/index.ts";
 import { withFacts } from "../../../support/message-facts.ts";
 
 const request = { demand: "thumbs", json: "{}", waitSeconds: undefined };
 
 const numbers = { counts: {}, desiredProviders: 1, maxProviders: 2 };
 
-function demands(...names: string[]): Answer {
+function demands(...names: string[]): OpsResult {
   const of = (name: string): object => ({ name, request: "a.Q", response: "a.R", ...numbers });
   return { ok: true, status: 200, body: { demands: names.map(of) } };
 }
 
 /** A place that holds these demands and answers an add so; `calls` gets what it was asked. */
-function place(name: string, held: Answer, added: Answer, calls: Call[] = []): Place {
+function place(
+  name: string,
+  held: OpsResult,
+  added: OpsResult,
+  calls: OpsRequest[] = [],
+): SidecarEndpoint {
   return {
     name,
     nodeId: name,
-    ask: async (call) => {
+    request: async (call) => {
       calls.push(call);
       return call.method === "GET" ? held : added;
     },
   };
 }
 
-const accepted: Answer = { ok: true, status: 202, body: { ticket: "t-1", state: "ready" } };
-const silent: Answer = { ok: false, reason: "nobody there" };
+const accepted: OpsResult = { ok: true, status: 202, body: { ticket: "t-1", state: "ready" } };
+const silent: OpsResult = { ok: false, reason: "nobody there" };
 
 describe("send", () => {
   test("adds the item where the demand is held", async () => {
-    const calls: Call[] = [];
+    const calls: OpsRequest[] = [];
     const of = [
       place("a", silent, silent),
       place("b", demands("other"), silent),
@@ -51,15 +61,15 @@ describe("send", () => {
     [{ error: { code: "BAD" } }, false],
     [{ system: { code: "CANCELLED" } }, false],
   ])("waited for, an outcome %j is good: %s", async (outcome, good) => {
-    const calls: Call[] = [];
-    const done: Answer = { ok: true, status: 200, body: { outcome } };
+    const calls: OpsRequest[] = [];
+    const done: OpsResult = { ok: true, status: 200, body: { outcome } };
     const of = [place("a", demands("thumbs"), done, calls)];
     expect((await sendItem(of, { ...request, waitSeconds: 5 })).good).toBe(good);
     expect(calls.at(-1)).toMatchObject({ headers: { prefer: "wait=5" }, timeoutMs: 15_000 });
   });
 
   test("a refusal of the sidecar is handed on, and no good", async () => {
-    const full: Answer = { ok: true, status: 429, body: { code: "QUEUE_FULL" } };
+    const full: OpsResult = { ok: true, status: 429, body: { code: "QUEUE_FULL" } };
     const answer = await sendItem([place("a", demands("thumbs"), full)], request);
     expect(answer).toMatchObject({ status: 429, good: false });
   });
@@ -69,7 +79,11 @@ describe("send", () => {
     [{ code: "PAYLOAD_TOO_LARGE", bound: 16, value: 17 }, /TOO_LARGE: 17 .* 16\. Field x: /],
     [{ code: "PAYLOAD_TOO_LARGE", bound: 16 }, /TOO_LARGE: .* 16\. Field x: /],
   ])("a message that the sidecar finds bad is refused with its facts: %j", async (facts, told) => {
-    const bad: Answer = { ok: true, status: 422, body: { ...facts, detail: "Field x: unknown." } };
+    const bad: OpsResult = {
+      ok: true,
+      status: 422,
+      body: { ...facts, detail: "Field x: unknown." },
+    };
     await expect(sendItem([place("a", demands("thumbs"), bad)], request)).rejects.toMatchObject({
       code: "INPUT_REFUSED",
       message: expect.stringMatching(told),

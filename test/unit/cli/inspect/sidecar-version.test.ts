@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
-import { askVersion } from "../../../../cli/inspect/index.ts";
-import type { Answer, Call } from "../../../../cli/inspect/index.ts";
+import { fetchVersion } from "../../../../cli/inspect/index.ts";
+import type { OpsResult, OpsRequest } from "../../../../cli/inspect/index.ts";
 
-function place(answer: Answer) {
+function place(answer: OpsResult) {
   const asked: string[] = [];
-  const ask = async ({ method, path }: Call): Promise<Answer> => {
+  const request = async ({ method, path }: OpsRequest): Promise<OpsResult> => {
     asked.push(`${method} ${path}`);
     return answer;
   };
-  return { asked, ask };
+  return { asked, request };
 }
 
 test("a sidecar is asked for its version", async () => {
   const sidecar = place({ ok: true, status: 200, body: { version: "1.2.3" } });
-  expect(await askVersion(sidecar)).toEqual({ ok: true, version: "1.2.3" });
+  expect(await fetchVersion(sidecar)).toEqual({ ok: true, version: "1.2.3" });
   expect(sidecar.asked).toEqual(["GET /v1/version"]);
 });
 
@@ -23,7 +23,7 @@ test.each([
   [200, { version: "x".repeat(65) }],
   [200, "hello"],
 ])("one that answers %j %j does not tell it", async (status, body) => {
-  expect(await askVersion(place({ ok: true, status, body }))).toEqual({
+  expect(await fetchVersion(place({ ok: true, status, body }))).toEqual({
     ok: true,
     version: undefined,
   });
@@ -31,5 +31,5 @@ test.each([
 
 test("that it does not answer is passed on", async () => {
   const silence = { ok: false, reason: "no answer within 5000 ms" } as const;
-  expect(await askVersion(place(silence))).toEqual(silence);
+  expect(await fetchVersion(place(silence))).toEqual(silence);
 });

@@ -1,7 +1,7 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
-import { holdDiscoveryPort } from "../../../../cli/up/discovery-port.ts";
+import { reserveDiscoveryPort } from "../../../../cli/up/discovery-port.ts";
 
 /** As somebody does who wants the port alone. */
 async function takeAlone(port: number): Promise<void> {
@@ -13,7 +13,7 @@ async function takeAlone(port: number): Promise<void> {
 }
 
 async function hold(random: number) {
-  const held = await holdDiscoveryPort(() => random);
+  const held = await reserveDiscoveryPort(() => random);
   onTestFinished(() => held.close());
   return held.port;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { statusText } from "../../../../cli/inspect/index.ts";
+import { formatStatus } from "../../../../cli/inspect/index.ts";
 import {
   folderSections,
   folderStatus,
@@ -39,7 +39,7 @@ function observed(name: string, parts: Parts, over: object = {}): ObservedProgra
       },
     },
     programAlive: true,
-    endsRepeatedly: false,
+    isCrashLooping: false,
     sidecarAlive: true,
     report: { ok: true, demands: [], capabilities: [], tiers: [], peers: [], ...parts },
     unready: [],
@@ -103,7 +103,7 @@ const table = {
 test("a tier without relief that several programs use is told of, as in a cluster", () => {
   const one = { tiers: [{ ...table, hits: { front: 5 } }] };
   const alone = folderStatus(record, [observed("a", one)]);
-  expect(statusText(folderSections(alone))).toContain("no problems");
+  expect(formatStatus(folderSections(alone))).toContain("no problems");
   expect(folderStatus(record, [observed("a", one), observed("b", one)])).toMatchObject({
     problems: [expect.stringMatching(/^The SessionTier carts is not shared: .* `relief: {}` /)],
     problemCodes: ["NOT_SHARED"],
@@ -317,7 +317,7 @@ test("a table that programs share has copies, and one that makes room signs nobo
     observed("a", { tiers: [{ ...shared, hits: { front: 5 } }] }),
   ]);
   expect([status.problems, status.tiers[0]?.shared]).toEqual([[], true]);
-  expect(statusText(folderSections(status))).toContain("carts  3 of 10 copies  5 hit");
+  expect(formatStatus(folderSections(status))).toContain("carts  3 of 10 copies  5 hit");
 });
 
 test("what a person reads", () => {
@@ -329,7 +329,7 @@ test("what a person reads", () => {
       { programAlive: false },
     ),
   ]);
-  expect(statusText(folderSections(status))).toMatchInlineSnapshot(`
+  expect(formatStatus(folderSections(status))).toMatchInlineSnapshot(`
     "programs
       web-0     pid 10       -  sidecar 20  /run/web-0.sock
       worker-0  not running  -  sidecar 20  /run/worker-0.sock
@@ -353,7 +353,7 @@ test("a demand shows the progress of the item that runs longest, over all of its
   };
   const rowOf = (...queues: Parts[]): string => {
     const programs = queues.map((parts, index) => observed(`web-${index}`, parts));
-    const text = statusText(folderSections(folderStatus(record, programs)));
+    const text = formatStatus(folderSections(folderStatus(record, programs)));
     return /thumbs .*/.exec(text)?.[0] ?? "";
   };
   expect(rowOf({ demands: [demand()] }, queue(40, 3.2), queue(7, 0))).toMatch(
@@ -369,7 +369,7 @@ test("a program that is finished is a problem only when it failed", () => {
   };
   const done = folderStatus(record, [ended("exit code 0")]);
   expect([done.programs[0]?.finished, done.problems]).toEqual(["exit code 0", []]);
-  expect(statusText(folderSections(done))).toContain("finished");
+  expect(formatStatus(folderSections(done))).toContain("finished");
   expect(folderStatus(record, [ended("exit code 3")]).problems).toEqual([
     expect.stringMatching(/^batch-0 is not running: it ended with exit code 3\. .*never/),
   ]);
@@ -395,7 +395,7 @@ test("more providers than desired are not shown as a share of them", () => {
   const providers = ["p", "q"].map((id) => ({ id, leased: 0, credit: 1 }));
   const textOf = (desiredProviders: number): string => {
     const web = observed("web", { demands: [demand({ providers, desiredProviders })] });
-    return statusText(folderSections(folderStatus(record, [web])));
+    return formatStatus(folderSections(folderStatus(record, [web])));
   };
   expect(textOf(1)).toContain("2 providers, 1 desired");
   expect(textOf(2)).toContain("2 of 2 providers");

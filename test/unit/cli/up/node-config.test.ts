@@ -2,7 +2,11 @@ import { expect, test } from "vitest";
 import type { LoadedManifests } from "../../../../cli/up/load-folder.ts";
 import { parseLocatedDocuments } from "../../../../cli/up/located-document.ts";
 import { readManifests } from "../../../../cli/up/manifests.ts";
-import { nodeConfigOf, nodeConfigYaml, type ReplicaPlace } from "../../../../cli/up/node-config.ts";
+import {
+  nodeConfigOf,
+  nodeConfigYaml,
+  type ReplicaSettings,
+} from "../../../../cli/up/node-config.ts";
 import type { NodeConfig } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { parseNodeConfig } from "../../../../sidecar/process/node-config.ts";
 import {
@@ -44,7 +48,7 @@ function manifestsOf(...manifests: Json[]): LoadedManifests {
   };
 }
 
-function placeOf(program: string, labels: Record<string, string>, port?: number): ReplicaPlace {
+function placeOf(program: string, labels: Record<string, string>, port?: number): ReplicaSettings {
   return {
     nodeId: `${program}-0.0a1b2c3d`,
     labels,
@@ -53,7 +57,7 @@ function placeOf(program: string, labels: Record<string, string>, port?: number)
     paths: {
       configFile: `/run/x/${program}-0/config.yaml`,
       stateFolder: `/run/x/${program}-0/state`,
-      keptFolder: `/run/x/${program}-0/queues`,
+      persistentFolder: `/run/x/${program}-0/queues`,
       certificateFile: `/run/x/${program}-0/certificate.pem`,
       privateKeyFile: `/run/x/${program}-0/private-key.pem`,
       caFile: "/run/x/ca.pem",
@@ -67,10 +71,10 @@ function placeOf(program: string, labels: Record<string, string>, port?: number)
   };
 }
 
-function configOf(manifests: LoadedManifests, place: ReplicaPlace): NodeConfig {
+function configOf(manifests: LoadedManifests, place: ReplicaSettings): NodeConfig {
   return nodeConfigOf(manifests, place, {
     sessionSeed: "run",
-    places: [place],
+    replicas: [place],
     discoveryPort: 7_077,
   });
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
-  endsRepeatedly,
-  isStartedAgain,
+  isCrashLooping,
+  shouldRestart,
   restartDelayMs,
 } from "../../../../cli/up/restart-policy.ts";
 
@@ -29,13 +29,13 @@ test.each([
 ] as const)(
   "with restart %s it is started again after success, failure, a signal: %j",
   (how, is) => {
-    expect([0, 3, null].map((exitCode) => isStartedAgain(how, exitCode))).toEqual(is);
+    expect([0, 3, null].map((exitCode) => shouldRestart(how, exitCode))).toEqual(is);
   },
 );
 
 test("a program ends again and again when it did so twice in the last five minutes", () => {
   const nowMs = 1_000_000;
-  expect(endsRepeatedly([nowMs - 299_000, nowMs - 10], nowMs)).toBe(true);
-  expect(endsRepeatedly([nowMs - 301_000, nowMs - 10], nowMs)).toBe(false);
-  expect(endsRepeatedly([nowMs - 10], nowMs)).toBe(false);
+  expect(isCrashLooping([nowMs - 299_000, nowMs - 10], nowMs)).toBe(true);
+  expect(isCrashLooping([nowMs - 301_000, nowMs - 10], nowMs)).toBe(false);
+  expect(isCrashLooping([nowMs - 10], nowMs)).toBe(false);
 });

@@ -8,7 +8,7 @@ import { nameFolder } from "../../../../cli/up/folder-name.ts";
 import { bootId } from "../../../../cli/up/leftovers.ts";
 import { type RunRecord, writeRunRecord } from "../../../../cli/up/run-record.ts";
 import { stateFolderCandidates } from "../../../../cli/up/state-folder.ts";
-import { findRun, placesOf, statusOf } from "../../../../cli/up/status.ts";
+import { findRun, folderEndpoints, statusOf } from "../../../../cli/up/status.ts";
 import { processStartTime } from "../../../../runtime/process-start-time.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { facts, withFacts } from "../../../support/message-facts.ts";
@@ -33,7 +33,7 @@ function runOf(uid = process.getuid?.() ?? 0, programs: RunRecord["programs"] = 
 test("a run is found by the record in its state folder", () => {
   const { folder, roots } = runOf();
   expect(findRun(folder, roots)?.runId).toBe("r");
-  expect(placesOf(folder, { stateRoots: roots, ownCommand: "npx spillway" })).toEqual([]);
+  expect(folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx spillway" })).toEqual([]);
 });
 
 test("a run is still found after a name was written into its apps.yaml", () => {
@@ -68,7 +68,7 @@ test("a process that keeps sessions, and still copies them from others, is told 
 test("a record that another user planted is not believed: nothing is sent to its sockets", () => {
   const { folder, roots } = runOf((process.getuid?.() ?? 0) + 1);
   expect(findRun(folder, roots)).toBeUndefined();
-  expect(() => placesOf(folder, { stateRoots: roots, ownCommand: "npx spillway" })).toThrow(
+  expect(() => folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx spillway" })).toThrow(
     facts(`npx spillway up ${folder}`),
   );
 });

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { tellingLine } from "../../../../cli/up/telling-line.ts";
+import { informativeLine } from "../../../../cli/up/telling-line.ts";
 
 /** The last line of a text that tells anything. */
 function lastOf(text: string): string | undefined {
   return text
     .split("\n")
-    .map(tellingLine)
+    .map(informativeLine)
     .findLast((line) => line !== undefined);
 }
 
@@ -24,10 +24,10 @@ test("of a crash of Python, its last line", () => {
 });
 
 test("colours are left out", () => {
-  expect(tellingLine("\u001b[31mno table\u001b[0m")).toBe("no table");
+  expect(informativeLine("\u001b[31mno table\u001b[0m")).toBe("no table");
 });
 
 test("a long line is shortened to 200 characters", () => {
-  expect(tellingLine("x".repeat(200))).toHaveLength(200);
-  expect(tellingLine("x".repeat(201))).toBe(`${"x".repeat(199)}…`);
+  expect(informativeLine("x".repeat(200))).toHaveLength(200);
+  expect(informativeLine("x".repeat(201))).toBe(`${"x".repeat(199)}…`);
 });

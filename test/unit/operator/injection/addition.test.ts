@@ -1,36 +1,38 @@
 import { expect, test } from "vitest";
-import { added, operationOf } from "../../../../operator/injection/addition.ts";
-import { textsAt } from "../../../../operator/injection/json.ts";
+import { applyAddition, toPatchOperation } from "../../../../operator/injection/addition.ts";
+import { stringsAt } from "../../../../operator/injection/json.ts";
 
 test("an addition puts a field, a member at the end, or one in front of another", () => {
-  expect(added({}, { at: ["a"], value: 1 })).toEqual({ a: 1 });
-  expect(added({ a: [1] }, { at: ["a", "-"], value: 2 })).toEqual({ a: [1, 2] });
-  expect(added({ a: [1] }, { at: ["a", 0], value: 2 })).toEqual({ a: [2, 1] });
+  expect(applyAddition({}, { at: ["a"], value: 1 })).toEqual({ a: 1 });
+  expect(applyAddition({ a: [1] }, { at: ["a", "-"], value: 2 })).toEqual({ a: [1, 2] });
+  expect(applyAddition({ a: [1] }, { at: ["a", 0], value: 2 })).toEqual({ a: [2, 1] });
   const list = { a: [{ b: 1 }, { b: 2 }] };
-  expect(added(list, { at: ["a", 1, "c"], value: 3 })).toEqual({ a: [{ b: 1 }, { b: 2, c: 3 }] });
+  expect(applyAddition(list, { at: ["a", 1, "c"], value: 3 })).toEqual({
+    a: [{ b: 1 }, { b: 2, c: 3 }],
+  });
   expect(list).toEqual({ a: [{ b: 1 }, { b: 2 }] });
 });
 
 test("an object is copied by the first addition to it, not by each: it may have 100,000 names", () => {
   const own = new WeakSet<object>();
   const before = { a: { b: 1 } };
-  const first = added(before, { at: ["a", "c"], value: 2 }, own);
-  expect(added(first, { at: ["a", "d"], value: 3 }, own)).toBe(first);
+  const first = applyAddition(before, { at: ["a", "c"], value: 2 }, own);
+  expect(applyAddition(first, { at: ["a", "d"], value: 3 }, own)).toBe(first);
   expect([first, before]).toEqual([{ a: { b: 1, c: 2, d: 3 } }, { a: { b: 1 } }]);
 });
 
 test("a map of texts is read once, however many rules ask for it", () => {
   const pod = { metadata: { annotations: { a: "b", c: 1 } } };
-  const texts = textsAt(pod, ["metadata", "annotations"]);
+  const texts = stringsAt(pod, ["metadata", "annotations"]);
   expect([...texts]).toEqual([["a", "b"]]);
-  expect(textsAt(pod, ["metadata", "annotations"])).toBe(texts);
+  expect(stringsAt(pod, ["metadata", "annotations"])).toBe(texts);
 });
 
 test("a path is written as RFC 6901 has it", () => {
-  expect(operationOf({ at: ["metadata", "labels", "a/b~c"], value: "" }).path).toBe(
+  expect(toPatchOperation({ at: ["metadata", "labels", "a/b~c"], value: "" }).path).toBe(
     "/metadata/labels/a~1b~0c",
   );
-  expect(operationOf({ at: ["spec", "volumes", "-"], value: {} })).toEqual({
+  expect(toPatchOperation({ at: ["spec", "volumes", "-"], value: {} })).toEqual({
     op: "add",
     path: "/spec/volumes/-",
     value: {},

@@ -7,7 +7,7 @@ import {
   type Json,
   listAt,
   refusalsOf,
-  textsAt,
+  stringsAt,
 } from "../../../../operator/injection/index.ts";
 import { injectionSettings as settings, plainPod } from "../../../support/injection-settings.ts";
 import { podShapes } from "../../../support/pod-shapes.ts";
@@ -173,7 +173,7 @@ describe("a pod with its sidecar", () => {
   test("opens kubectl's commands to the application, unless it says so itself", () => {
     const key = "kubectl.kubernetes.io/default-container";
     const chosen = (pod: Json): unknown =>
-      textsAt(injectedPod(pod, settings), ["metadata", "annotations"]).get(key);
+      stringsAt(injectedPod(pod, settings), ["metadata", "annotations"]).get(key);
     expect(chosen(plainPod())).toBe("app");
     expect(chosen(annotated({ [key]: "other" }))).toBe("other");
   });
@@ -181,7 +181,7 @@ describe("a pod with its sidecar", () => {
   describe("for the cluster autoscaler", () => {
     const key = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
     const safeOf = (pod: Json): string[] | undefined =>
-      textsAt(injectedPod(pod, settings), ["metadata", "annotations"]).get(key)?.split(",");
+      stringsAt(injectedPod(pod, settings), ["metadata", "annotations"]).get(key)?.split(",");
     const injected = listAt(injectedPod(plainPod(), settings), ["spec", "volumes"])
       .filter((volume) => at(volume, ["emptyDir"]) !== undefined)
       .map((volume) => at(volume, ["name"]));

@@ -1,5 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { injectedPod, lacksSidecar, type SeenPod } from "../../../../operator/injection/index.ts";
+import {
+  injectedPod,
+  lacksSidecar,
+  type ObservedPod,
+} from "../../../../operator/injection/index.ts";
 import { injectionSettings, plainPod } from "../../../support/injection-settings.ts";
 
 const inject = (value: string) => ({ "spillway.dev/inject": value });
@@ -10,11 +14,11 @@ interface Seen {
   readonly over?: object;
   readonly phase?: string;
   readonly namespaceOptedIn?: boolean;
-  readonly spec?: SeenPod["spec"];
+  readonly spec?: ObservedPod["spec"];
 }
 
 const { spec: injectedSpec } = injectedPod(plainPod(), injectionSettings) as unknown as {
-  readonly spec: NonNullable<SeenPod["spec"]>;
+  readonly spec: NonNullable<ObservedPod["spec"]>;
 };
 
 function lacks(seen: Seen): boolean {

@@ -1,14 +1,14 @@
 /** The policies themselves are tried on an API server, in `test/cluster/injection.test.ts`. */
 import { describe, expect, test } from "vitest";
-import { admissionOf, type Json } from "../../../../operator/injection/index.ts";
-import { formRules } from "../../../../operator/injection/rules.ts";
+import { admissionManifests, type Json } from "../../../../operator/injection/index.ts";
+import { formatRules } from "../../../../operator/injection/rules.ts";
 import { settingRules } from "../../../../operator/injection/setting-rules.ts";
-import { shapeRules } from "../../../../operator/injection/shape-rules.ts";
+import { podSpecRules } from "../../../../operator/injection/pod-spec-rules.ts";
 
 const scope = { operatorNamespace: "spillway-system" };
 /** Those that look at something; the others are in param-keepers.test.ts. */
-const looking = (...of: Parameters<typeof admissionOf>) =>
-  admissionOf(...of).filter(({ metadata }) => metadata.name !== "parameters.spillway.dev");
+const looking = (...of: Parameters<typeof admissionManifests>) =>
+  admissionManifests(...of).filter(({ metadata }) => metadata.name !== "parameters.spillway.dev");
 const manifests = looking("policy", scope);
 const text = JSON.stringify(manifests);
 
@@ -118,7 +118,7 @@ describe("the patches", () => {
 
   test("are none for a pod that is refused", () => {
     expect(patches).toMatch(/^\(size\(.*\) > 0\) \? \[\] :$/ms);
-    for (const { cel, name } of [...formRules, ...shapeRules, ...settingRules]) {
+    for (const { cel, name } of [...formatRules, ...podSpecRules, ...settingRules]) {
       expect(
         patches.includes(`size((${cel}))`) || patches.includes(`size(variables.${name})`),
       ).toBe(true);

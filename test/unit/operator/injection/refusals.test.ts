@@ -2,12 +2,12 @@ import { describe, expect, test } from "vitest";
 import {
   injectedPod,
   type Json,
-  markPolicies,
+  metadataPolicies,
   refusalsOf,
 } from "../../../../operator/injection/index.ts";
-import { markRules } from "../../../../operator/injection/rules.ts";
+import { metadataRules } from "../../../../operator/injection/rules.ts";
 import { settingRules } from "../../../../operator/injection/setting-rules.ts";
-import { shapeRules } from "../../../../operator/injection/shape-rules.ts";
+import { podSpecRules } from "../../../../operator/injection/pod-spec-rules.ts";
 import {
   badSettings,
   markRefusals,
@@ -67,17 +67,17 @@ describe("a pod that a controller made", () => {
 test("every rule is in the table of refused pods", () => {
   const rows = [...markRefusals, ...shapeRefusals, ...settingRefusals].map(({ says }) => says);
   const all = [...rows, ...badSettings.map(({ says }) => says)];
-  for (const { name, words } of [...markRules, ...shapeRules, ...settingRules]) {
-    const [before = ""] = words.problem.split("{}");
+  for (const { name, message } of [...metadataRules, ...podSpecRules, ...settingRules]) {
+    const [before = ""] = message.problem.split("{}");
     const isTold = all.some((says) => says.startsWith(before));
     expect(isTold, name).toBe(true);
   }
 });
 
 test("each word of a refusal is one that a policy tells on its own", () => {
-  const text = JSON.stringify(markPolicies({ operatorNamespace: "spillway-system" }));
-  for (const { words } of [...markRules, ...shapeRules]) {
-    expect(words.problem.split("{}")).toHaveLength(2);
-    expect(text).toContain(JSON.stringify(words.remedy).slice(1, -1));
+  const text = JSON.stringify(metadataPolicies({ operatorNamespace: "spillway-system" }));
+  for (const { message } of [...metadataRules, ...podSpecRules]) {
+    expect(message.problem.split("{}")).toHaveLength(2);
+    expect(text).toContain(JSON.stringify(message.remedy).slice(1, -1));
   }
 });

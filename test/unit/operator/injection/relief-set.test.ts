@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { at, listAt, reliefObjects, textsAt } from "../../../../operator/injection/index.ts";
+import { at, listAt, reliefObjects, stringsAt } from "../../../../operator/injection/index.ts";
 import type { ReliefPodOptions } from "../../../../resources/index.ts";
 import { quantityBytes } from "../../../../resources/settings/index.ts";
 import { injectionSettings } from "../../../support/injection-settings.ts";
@@ -41,7 +41,7 @@ test.each([{}, { storage: "1Gi" }, { isElsewhere: true }])(
     const local = listAt(spec, ["template", "spec", "volumes"])
       .filter((volume) => at(volume, ["emptyDir"]) !== undefined)
       .map((volume) => at(volume, ["name"]));
-    const safe = textsAt(spec, ["template", "metadata", "annotations"]).get(
+    const safe = stringsAt(spec, ["template", "metadata", "annotations"]).get(
       "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes",
     );
     expect(safe?.split(",")).toEqual(local);

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { installation } from "../../../../operator/injection/index.ts";
-import type { OperatorDuties, PolicyRule } from "../../../../operator/manifests/index.ts";
+import type { AccessOptions, PolicyRule } from "../../../../operator/manifests/index.ts";
 
 const operator = { namespace: "spillway-system", serviceAccount: "spillway-operator" };
 
-const duties: readonly (readonly [string, OperatorDuties])[] = [
+const duties: readonly (readonly [string, AccessOptions])[] = [
   ["of every namespace", {}],
   ["with a webhook", { injection: "webhook" }],
   ["of two namespaces", { watchNamespaces: ["a", "b"], injection: "none" }],
@@ -46,7 +46,7 @@ describe.each(duties)("the roles of an operator %s", (_, duty) => {
 });
 
 /** Verbs of a kind of role on a resource, in each namespace. */
-function verbsOn(duty: OperatorDuties, kind: "ClusterRole" | "Role", resource: string) {
+function verbsOn(duty: AccessOptions, kind: "ClusterRole" | "Role", resource: string) {
   const roles = installation(operator, duty).filter((it) => it.kind === kind);
   return roles.flatMap(({ metadata, ...role }) =>
     (role["rules"] as readonly PolicyRule[])
@@ -56,7 +56,7 @@ function verbsOn(duty: OperatorDuties, kind: "ClusterRole" | "Role", resource: s
 }
 
 describe("an operator of some namespaces", () => {
-  const duty: OperatorDuties = { watchNamespaces: ["a", "b"] };
+  const duty: AccessOptions = { watchNamespaces: ["a", "b"] };
 
   test("has what is in namespaces by Roles in each of them and its own", () => {
     expect(verbsOn(duty, "Role", "pods")).toEqual([
@@ -86,7 +86,7 @@ test("only the webhook reads and changes a configuration of admission, and one b
   for (const injection of ["policy", "none"] as const) {
     expect(verbsOn({ injection }, "ClusterRole", configurations)).toEqual([]);
   }
-  const duty: OperatorDuties = { injection: "webhook" };
+  const duty: AccessOptions = { injection: "webhook" };
   expect(verbsOn(duty, "ClusterRole", configurations)).toEqual(["*: get patch"]);
   const touching = installation(operator, duty)
     .filter(({ kind }) => kind === "ClusterRole")
@@ -96,7 +96,7 @@ test("only the webhook reads and changes a configuration of admission, and one b
 });
 
 test("in the agents' namespace it keeps one ConfigMap, and sees the pods if nothing else lets it", () => {
-  const of = (duty: OperatorDuties, resource: string) =>
+  const of = (duty: AccessOptions, resource: string) =>
     verbsOn({ ...duty, discoveryAgentNamespace: "agents" }, "Role", resource).filter((it) =>
       it.startsWith("agents:"),
     );

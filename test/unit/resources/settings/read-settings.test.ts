@@ -6,7 +6,7 @@ import {
   readSettings,
   sessionTierSettings,
   type Settings,
-  writtenSettings,
+  pickSettings,
 } from "../../../../resources/settings/index.ts";
 
 /** @returns the settings, or why they are refused. */
@@ -217,7 +217,7 @@ test("of a spec, what belongs to the settings is kept as it is written", () => {
     rateLimit: { perSecond: 5 },
     paused: true,
   };
-  expect(writtenSettings(demandSettings, spec)).toEqual({
+  expect(pickSettings(demandSettings, spec)).toEqual({
     queue: { maxBytes: "1Mi", durability: "Memory" },
     paused: true,
   });

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
-  readReview,
-  reviewAnswer,
+  parseReview,
+  encodeReviewResponse,
 } from "../../../../../operator/injection/webhook/admission-review.ts";
 import { podReview } from "../../../../support/webhook-rig.ts";
 
@@ -12,10 +12,10 @@ const { uid } = podReview().request;
 describe("a request", () => {
   test("for a pod's creation gives its namespace and the pod as it stands", () => {
     const review = podReview();
-    expect(readReview(bytesOf(review))).toEqual({
+    expect(parseReview(bytesOf(review))).toEqual({
       type: "pod",
       uid,
-      asked: { namespace: "shop", pod: review.request.object },
+      podRequest: { namespace: "shop", pod: review.request.object },
     });
   });
 
@@ -27,7 +27,7 @@ describe("a request", () => {
     ["no object", { object: null }],
     ["no namespace", { namespace: undefined }],
   ])("for %s is none of injection's", (_, over) => {
-    expect(readReview(bytesOf(podReview(over)))).toEqual({ type: "other", uid });
+    expect(parseReview(bytesOf(podReview(over)))).toEqual({ type: "other", uid });
   });
 
   test.each([
@@ -40,8 +40,8 @@ describe("a request", () => {
     ["no uid", bytesOf(podReview({ uid: undefined }))],
     ["an endless uid", bytesOf(podReview({ uid: "x".repeat(129) }))],
   ])("that is %s is malformed, and says why", (_, body) => {
-    const read = readReview(body);
-    expect(read).toMatchObject({ type: "malformed", sentence: expect.stringMatching(/^it /) });
+    const read = parseReview(body);
+    expect(read).toMatchObject({ type: "malformed", message: expect.stringMatching(/^it /) });
   });
 
   test("of a million small things is refused unparsed", () => {
@@ -50,34 +50,34 @@ describe("a request", () => {
     const parse = vi.spyOn(JSON, "parse");
     onTestFinished(() => parse.mockRestore());
     const sentence: unknown = expect.stringMatching(/^it has \d+ values, but at most/);
-    expect(readReview(body)).toEqual({ type: "malformed", sentence });
+    expect(parseReview(body)).toEqual({ type: "malformed", message: sentence });
     // Parsing would take ten times as long, and 80 MB.
     expect(parse).not.toHaveBeenCalled();
   });
 
   test("with 100,000 annotations is refused unparsed", () => {
     const annotations = Object.fromEntries(Array.from({ length: 100_000 }, (_, at) => [at, ""]));
-    expect(readReview(bytesOf(podReview({}, { metadata: { annotations } })))).toEqual({
+    expect(parseReview(bytesOf(podReview({}, { metadata: { annotations } })))).toEqual({
       type: "malformed",
-      sentence: expect.stringMatching(/^it has 100000 members in one object/),
+      message: expect.stringMatching(/^it has 100000 members in one object/),
     });
   });
 
   test("for as large a pod as the API server takes is read", () => {
     const env = Array.from({ length: 40_000 }, (_, index) => ({ name: `A_${index}`, value: "b" }));
     const pod = { spec: { containers: [{ name: "a", image: "b", env }] } };
-    expect(readReview(bytesOf(podReview({}, pod)))).toMatchObject({ type: "pod" });
+    expect(parseReview(bytesOf(podReview({}, pod)))).toMatchObject({ type: "pod" });
   });
 
   test("is read without a throw, whatever its bytes are", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (body) => {
-        expect(readReview(body).type).toBe("malformed");
+        expect(parseReview(body).type).toBe("malformed");
       }),
     );
     fc.assert(
       fc.property(fc.dictionary(fc.constantFrom("uid", "kind", "object"), fc.jsonValue()), (it) => {
-        expect(["pod", "other", "malformed"]).toContain(readReview(bytesOf(podReview(it))).type);
+        expect(["pod", "other", "malformed"]).toContain(parseReview(bytesOf(podReview(it))).type);
       }),
     );
   });
@@ -86,13 +86,13 @@ describe("a request", () => {
 describe("an answer", () => {
   test("carries the patch as the API server wants it", () => {
     const patch = [{ op: "add", path: "/metadata/labels", value: { a: "ü" } }];
-    const { response } = JSON.parse(reviewAnswer(uid, { type: "allowed", patch }));
+    const { response } = JSON.parse(encodeReviewResponse(uid, { type: "allowed", patch }));
     expect(response).toMatchObject({ uid, allowed: true, patchType: "JSONPatch" });
     expect(JSON.parse(Buffer.from(response.patch, "base64").toString())).toEqual(patch);
   });
 
   test("without a change has no patch at all", () => {
-    expect(JSON.parse(reviewAnswer(uid, { type: "allowed", patch: [] }))).toEqual({
+    expect(JSON.parse(encodeReviewResponse(uid, { type: "allowed", patch: [] }))).toEqual({
       apiVersion: "admission.k8s.io/v1",
       kind: "AdmissionReview",
       response: { uid, allowed: true },
@@ -100,8 +100,8 @@ describe("an answer", () => {
   });
 
   test("of a refusal is its sentence, cut at a bound", () => {
-    const answer = (sentence: string) =>
-      JSON.parse(reviewAnswer(uid, { type: "refused", sentence })).response;
+    const answer = (message: string) =>
+      JSON.parse(encodeReviewResponse(uid, { type: "refused", message })).response;
     expect(answer("no trust bundle yet")).toEqual({
       uid,
       allowed: false,

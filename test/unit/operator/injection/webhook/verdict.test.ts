@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { injectionPatch, type JsonObject } from "../../../../../operator/injection/index.ts";
-import { podAnnotations } from "../../../../../operator/injection/marks.ts";
-import { verdictOn } from "../../../../../operator/injection/webhook/index.ts";
+import { podAnnotations } from "../../../../../operator/injection/metadata-keys.ts";
+import { decideAdmission } from "../../../../../operator/injection/webhook/index.ts";
 import { injectionSettings, plainPod } from "../../../../support/injection-settings.ts";
 
 const settings = injectionSettings;
@@ -9,7 +9,7 @@ const pod = plainPod() as JsonObject;
 const asked = { namespace: "shop", pod };
 
 test("a pod gets the patch of injection", () => {
-  const verdict = verdictOn(asked, settings);
+  const verdict = decideAdmission(asked, settings);
   expect(verdict).toEqual({ type: "allowed", patch: injectionPatch(pod, settings) });
   expect(verdict.type === "allowed" && verdict.patch.length).toBeGreaterThan(5);
 });
@@ -19,18 +19,18 @@ test("a path of a million slashes that ends in something else is judged at once"
   const volumeMounts = [{ name: "v", mountPath }];
   const containers = [{ name: "app", image: "localhost/app:1", volumeMounts }];
   const startedMs = performance.now();
-  verdictOn({ namespace: "shop", pod: plainPod({ containers }) as JsonObject }, settings);
+  decideAdmission({ namespace: "shop", pod: plainPod({ containers }) as JsonObject }, settings);
   expect(performance.now() - startedMs).toBeLessThan(1_000);
 });
 
 test("until there is a trust bundle, or any settings, a pod is refused with that sentence", () => {
-  expect(verdictOn(asked, { ...settings, trustBundle: "" })).toMatchObject({
+  expect(decideAdmission(asked, { ...settings, trustBundle: "" })).toMatchObject({
     type: "refused",
-    sentence: expect.stringContaining("trustBundle"),
+    message: expect.stringContaining("trustBundle"),
   });
-  expect(verdictOn(asked, undefined)).toMatchObject({
+  expect(decideAdmission(asked, undefined)).toMatchObject({
     type: "refused",
-    sentence: expect.stringContaining("ConfigMap spillway-injection"),
+    message: expect.stringContaining("ConfigMap spillway-injection"),
   });
 });
 
@@ -41,7 +41,7 @@ test("no text of a pod makes an answer large: one that is not read stays in memo
     ...Object.keys(podAnnotations).map((name) => plainPod({}, { annotations: { [name]: long } })),
   ];
   for (const each of pods) {
-    const verdict = verdictOn({ namespace: "shop", pod: each as JsonObject }, settings);
+    const verdict = decideAdmission({ namespace: "shop", pod: each as JsonObject }, settings);
     expect(JSON.stringify(verdict).length).toBeLessThan(10_000);
   }
 });

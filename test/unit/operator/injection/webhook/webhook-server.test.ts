@@ -26,7 +26,7 @@ test("a pod is answered with what was decided about it", async () => {
   rig.judgement.of = ({ namespace, pod }) =>
     namespace === "shop" && "spec" in pod
       ? { type: "allowed", patch: [add] }
-      : { type: "refused", sentence: "not here" };
+      : { type: "refused", message: "not here" };
   const injected = await rig.review();
   expect(injected.status).toBe(200);
   expect(JSON.parse(injected.text).response).toMatchObject({ allowed: true });
@@ -121,7 +121,7 @@ test("a new certificate is shown to new connections while open ones go on", asyn
 
 test("on its way out it answers, and ends each connection with its answer", async () => {
   expect((await rig.review()).headers["connection"]).toBe("keep-alive");
-  const left = rig.server.leave(100);
+  const left = rig.server.drain(100);
   const { status, headers } = await rig.review();
   expect([status, headers["connection"]]).toEqual([200, "close"]);
   await left;
@@ -132,7 +132,7 @@ test("on its way out it answers, and ends each connection with its answer", asyn
 test("a port that is taken is refused with the option to change", async () => {
   const other = new WebhookServer(
     {
-      judge: () => ({ type: "allowed", patch: [] }),
+      decide: () => ({ type: "allowed", patch: [] }),
       clock: realClock,
       timers: realTimers,
       log: silentLogger,

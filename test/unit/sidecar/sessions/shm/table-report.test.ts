@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { tableText } from "../../../../../cli/table-command.ts";
+import { formatTableReport } from "../../../../../cli/table-command.ts";
 import { geometryOf, layoutOf } from "../../../../../sidecar/sessions/table/index.ts";
 import {
   removeTable,
@@ -49,8 +49,8 @@ test("a table is told in numbers, by who has nothing to do with it", async () =>
     processes: [{ slot: 0, processId: process.pid, isAttached: true }],
   });
   expect(reportTable(`${file}.1`, Date.now())).toEqual(report);
-  expect(tableText(report)).toMatch(/^entries +2 of 102 .*128 bytes/m);
-  expect(tableText(report)).toMatch(/last minute: 2,/);
+  expect(formatTableReport(report)).toMatch(/^entries +2 of 102 .*128 bytes/m);
+  expect(formatTableReport(report)).toMatch(/last minute: 2,/);
 });
 
 test("what each process did is told apart, and what was repaired or is older", async () => {
@@ -80,7 +80,7 @@ test("what each process did is told apart, and what was repaired or is older", a
       { slot: 1, counts: { miss: 1, write: 0 } },
     ],
   });
-  expect(tableText(report)).toMatch(/^repairs +1 /m);
+  expect(formatTableReport(report)).toMatch(/^repairs +1 /m);
 });
 
 /** A table that nobody has open. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { checkNamespaces, checkWords } from "../../../../cli/cluster/mark-checks.ts";
+import { checkNamespaces, checkPodMetadata } from "../../../../cli/cluster/metadata-checks.ts";
 import { withFacts } from "../../../support/message-facts.ts";
 
 type Marks = Readonly<Record<string, string>>;
@@ -14,12 +14,12 @@ describe("labels and annotations of pods", () => {
       { "spillway.dev/inject": "true", app: "web" },
       { "spillway.dev/shm-size": "1Mi" },
     );
-    expect(checkWords([known])).toMatchObject({ verdict: "ok" });
+    expect(checkPodMetadata([known])).toMatchObject({ verdict: "ok" });
   });
 
   test("that look like ours are told with the nearest name", () => {
     const wrong = pod({ "spillway.dev/x": "" }, { "spillway.dev/shm-sise": "1Mi" });
-    expect(checkWords([wrong])).toMatchObject({
+    expect(checkPodMetadata([wrong])).toMatchObject({
       verdict: "bad",
       text: expect.stringMatching(
         /^spillway\.dev\/x .*shop\/a.* did you mean spillway\.dev\/shm-size\? .*shop\/a/,
@@ -29,14 +29,14 @@ describe("labels and annotations of pods", () => {
 
   test("are told where a label stands for an annotation, and where a value means nothing", () => {
     const wrong = pod({ "spillway.dev/shm-size": "1Mi", "spillway.dev/inject": "maybe" });
-    expect(checkWords([wrong]).text).toMatch(
+    expect(checkPodMetadata([wrong]).text).toMatch(
       /^spillway\.dev\/shm-size is not .*"maybe".* true or false/,
     );
   });
 
   test("are told ten at most", () => {
     const many = Array.from({ length: 12 }, () => pod({ "spillway.dev/x": "" }));
-    expect(checkWords(many).text).toMatch(/; and 2 more\.$/);
+    expect(checkPodMetadata(many).text).toMatch(/; and 2 more\.$/);
   });
 });
 

@@ -4,7 +4,7 @@ import { basename, dirname, relative } from "node:path";
 import type { StateRoots } from "./up/index.ts";
 
 /** What the command takes from its process. It is read once at the start and passed down. */
-export interface Surroundings {
+export interface HostEnvironment {
   readonly environment: { readonly PATH: string; readonly HOME: string };
   readonly stateRoots: StateRoots;
   /** Whether to use colours on standard output. */
@@ -28,18 +28,19 @@ const memoryFolder = "/dev/shm";
  * Reads PATH, HOME, XDG_RUNTIME_DIR, XDG_STATE_HOME and NO_COLOR (https://no-color.org). If the
  * output is not a terminal, it gets the same lines without colours. Only `--json` selects JSON.
  */
-export function readSurroundings({ env, argv, cwd, isTerminal }: ProcessView): Surroundings {
+export function readHostEnvironment({ env, argv, cwd, isTerminal }: ProcessView): HostEnvironment {
   const runtimeFolder = env["XDG_RUNTIME_DIR"];
   const hasRuntimeFolder = runtimeFolder !== undefined && runtimeFolder !== "";
   const HOME = env["HOME"] ?? "/";
-  const keptRoot = env["XDG_STATE_HOME"];
+  const stateHome = env["XDG_STATE_HOME"];
   return {
     environment: { PATH: env["PATH"] ?? "/usr/bin:/bin", HOME },
     stateRoots: {
       ...(hasRuntimeFolder ? { runtimeFolder } : {}),
       temporaryFolder: tmpdir(),
       ...(existsSync(memoryFolder) ? { memoryFolder } : {}),
-      keptFolder: keptRoot === undefined || keptRoot === "" ? `${HOME}/.local/state` : keptRoot,
+      persistentFolder:
+        stateHome === undefined || stateHome === "" ? `${HOME}/.local/state` : stateHome,
     },
     colour: isTerminal && (env["NO_COLOR"] ?? "") === "",
     ownCommand: ownCommand(argv[1] ?? "", cwd),
@@ -57,7 +58,7 @@ function ownCommand(script: string, cwd: string): string {
   if (basename(script) === "spillway") {
     return dirname(script).endsWith("node_modules/.bin") ? "npx spillway" : "spillway";
   }
-  const near = relative(cwd, script);
-  if (near === ownScript) return "npx spillway";
-  return `node ${near.startsWith("..") ? script : near}`;
+  const relativePath = relative(cwd, script);
+  if (relativePath === ownScript) return "npx spillway";
+  return `node ${relativePath.startsWith("..") ? script : relativePath}`;
 }

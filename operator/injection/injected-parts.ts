@@ -4,7 +4,7 @@
  */
 import { literal } from "./cel.ts";
 import { at, type Json, listAt } from "./json.ts";
-import { sidecarArgument, sidecarName } from "./sidecar-program.ts";
+import { sidecarArgument, sidecarName } from "./sidecar-container.ts";
 
 export function isSidecar(container: Json): boolean {
   return (
@@ -25,12 +25,12 @@ export function isSidecarInCel(c: string): string {
 /**
  * A pod with a longer list gets no sidecar, because the API server would need seconds to search it.
  */
-export const maxListed = 2_000;
+export const maxListLength = 2_000;
 
 const initContainers = "object.spec.?initContainers.orValue([])";
 
 /** CEL: whether the pod has its sidecar. */
-export const hasSidecar = `(size(${initContainers}) <= ${maxListed} && ${initContainers}.exists(c, ${isSidecarInCel("c")}))`;
+export const hasSidecarInCel = `(size(${initContainers}) <= ${maxListLength} && ${initContainers}.exists(c, ${isSidecarInCel("c")}))`;
 
 /** How to recognize one of the sidecar's volumes. */
 interface OwnVolume {
@@ -52,7 +52,7 @@ const ownVolumes: readonly OwnVolume[] = [
 ];
 
 /** Whether a volume has the name of one of the sidecar's volumes but is a different one. */
-export function isStrangeVolume(volume: Json): boolean {
+export function isConflictingVolume(volume: Json): boolean {
   const own = ownVolumes.find(({ name }) => name === at(volume, ["name"]));
   if (own === undefined) return false;
   const found = at(volume, own.path);
@@ -63,12 +63,12 @@ export function isStrangeVolume(volume: Json): boolean {
  * `isConflictingVolume` in CEL.
  * @param v CEL for the volume.
  */
-export function isStrangeVolumeInCel(v: string): string {
-  const strange = ownVolumes.map(({ name, path, value }) => {
+export function isConflictingVolumeInCel(v: string): string {
+  const conflicts = ownVolumes.map(({ name, path, value }) => {
     const found = `${v}${path.map((step) => `.?${step}`).join("")}`;
     const isOther =
       value === undefined ? `!${found}.hasValue()` : `${found}.orValue('') != ${literal(value)}`;
     return `${v}.name == ${literal(name)} && ${isOther}`;
   });
-  return strange.map((it) => `(${it})`).join(" || ");
+  return conflicts.map((it) => `(${it})`).join(" || ");
 }

@@ -1,5 +1,5 @@
 /** A group of kinds that have their pod, or pod template, at the same path. */
-export interface PodPlace {
+export interface PodLocation {
   /** The name of the policy for these kinds. */
   readonly name: string;
   /** The path from the object to the pod's `metadata` and `spec`. */
@@ -12,7 +12,7 @@ export interface PodPlace {
 }
 
 /** All kinds that are validated. */
-export const podPlaces: readonly PodPlace[] = [
+export const podLocations: readonly PodLocation[] = [
   { name: "pods", path: [], kinds: [{ group: "", kind: "Pod", resource: "pods" }] },
   {
     name: "pod-templates",

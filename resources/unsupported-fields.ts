@@ -7,18 +7,18 @@ import type { Demand } from "./demand.ts";
 import type { FieldPath } from "./schema-document.ts";
 import type { SessionTier } from "./session-tier.ts";
 
-export interface NotCarriedOut {
+export interface UnsupportedField {
   readonly path: FieldPath;
   /** A one-word description of the field's value. */
   readonly value: string;
 }
 
-export function notCarriedOut(
+export function unsupportedFields(
   resource:
     | Pick<Demand, "kind" | "spec">
     | Pick<Capability, "kind" | "spec">
     | Pick<SessionTier, "kind" | "spec">,
-): readonly NotCarriedOut[] {
+): readonly UnsupportedField[] {
   if (resource.kind !== "Demand") return [];
   const { rateLimit } = resource.spec;
   return rateLimit === undefined ? [] : [{ path: ["spec", "rateLimit"], value: "present" }];

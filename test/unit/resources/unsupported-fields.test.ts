@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { check, notCarriedOut, schemas } from "../../../resources/index.ts";
+import { check, unsupportedFields, schemas } from "../../../resources/index.ts";
 import {
   capabilityManifest,
   demandManifest,
@@ -9,7 +9,7 @@ import {
 
 function fieldsOf(change: (manifest: Json) => void): unknown {
   const checked = check(schemas.Demand, demandManifest(change));
-  return checked.ok && notCarriedOut(checked.value);
+  return checked.ok && unsupportedFields(checked.value);
 }
 
 test("a rate limit is accepted and not carried out", () => {
@@ -22,7 +22,7 @@ test("a rate limit is accepted and not carried out", () => {
 
 test("everything of a Capability is carried out", () => {
   const checked = check(schemas.Capability, capabilityManifest());
-  expect(checked.ok && notCarriedOut(checked.value)).toEqual([]);
+  expect(checked.ok && unsupportedFields(checked.value)).toEqual([]);
 });
 
 test("everything of a SessionTier is carried out", () => {
@@ -30,5 +30,5 @@ test("everything of a SessionTier is carried out", () => {
     schemas.SessionTier,
     tierManifest((it) => (it.spec.relief = {})),
   );
-  expect(checked.ok && notCarriedOut(checked.value)).toEqual([]);
+  expect(checked.ok && unsupportedFields(checked.value)).toEqual([]);
 });

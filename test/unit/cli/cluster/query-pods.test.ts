@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { askPods, maxAsked } from "../../../../cli/cluster/ask-pods.ts";
+import { queryPods, maxQueriedPods } from "../../../../cli/cluster/query-pods.ts";
 import { ClusterError } from "../../../../cli/cluster/cluster-error.ts";
 import type { Pod } from "../../../../cli/cluster/resources.ts";
 
@@ -10,30 +10,32 @@ function podsOf(count: number): Pod[] {
 test("the first hundred are asked, eight at a time", async () => {
   let asking = 0;
   let most = 0;
-  const { answers, notAsked } = await askPods(podsOf(150), async ({ metadata }) => {
+  const { results, queryError } = await queryPods(podsOf(150), async ({ metadata }) => {
     asking += 1;
     most = Math.max(most, asking);
     await Promise.resolve();
     asking -= 1;
     return metadata.name;
   });
-  expect([...answers.values()]).toEqual(podsOf(maxAsked).map(({ metadata }) => metadata.name));
+  expect([...results.values()]).toEqual(
+    podsOf(maxQueriedPods).map(({ metadata }) => metadata.name),
+  );
   expect(most).toBe(8);
-  expect(notAsked).toBeUndefined();
+  expect(queryError).toBeUndefined();
 });
 
 test("what holds for all of them ends it, and is told once", async () => {
   const forbidden = new ClusterError("FORBIDDEN", { text: "you may not", remedy: "Ask." });
   let asked = 0;
-  const seen = await askPods(podsOf(100), async () => {
+  const seen = await queryPods(podsOf(100), async () => {
     asked += 1;
     throw forbidden;
   });
-  expect(seen).toEqual({ answers: new Map(), notAsked: forbidden });
+  expect(seen).toEqual({ results: new Map(), queryError: forbidden });
   expect(asked).toBe(8);
 });
 
 test("a bug is not taken for an answer", async () => {
   const bug = new TypeError("a bug");
-  await expect(askPods(podsOf(1), () => Promise.reject(bug))).rejects.toBe(bug);
+  await expect(queryPods(podsOf(1), () => Promise.reject(bug))).rejects.toBe(bug);
 });

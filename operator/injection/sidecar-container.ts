@@ -51,20 +51,20 @@ const args = [
 
 const env = [
   { name: trustBundleVariable, value: setting("trustBundle") },
-  ofPod("POD_IPS", "status.podIPs"),
-  when({ setting: "discoveryAgentPort" }, ofPod("HOST_IP", "status.hostIP")),
+  envFromPodField("POD_IPS", "status.podIPs"),
+  when({ setting: "discoveryAgentPort" }, envFromPodField("HOST_IP", "status.hostIP")),
 ];
 
-export const sidecarProgram: Fields = {
+export const sidecarContainer: Fields = {
   name: sidecarName,
   image: setting("image"),
   imagePullPolicy: setting("imagePullPolicy"),
   args,
   env,
   ports: [
-    listening("spillway-peer", setting("peerPort")),
-    listening(adminPort, setting("adminPort")),
-    listening("spillway-ops", setting("opsPort")),
+    tcpPort("spillway-peer", setting("peerPort")),
+    tcpPort(adminPort, setting("adminPort")),
+    tcpPort("spillway-ops", setting("opsPort")),
   ],
   // The listener opens with the first configuration, or after 5 s without one, so the application
   // starts even if no operator runs.
@@ -114,7 +114,7 @@ export const sidecarVolumes: readonly Fields[] = [
 /** `run` holds the sockets and is shared with the application. `own` is private to the sidecar. */
 export const sidecarMounts = {
   /** The sessions that a relief pod stores. */
-  kept: { name: "spillway-sessions", mountPath: `${stateFolder}/sessions` },
+  sessions: { name: "spillway-sessions", mountPath: `${stateFolder}/sessions` },
   /** The credentials for a Valkey. */
   secrets: { name: "spillway-sessions", mountPath: `${stateFolder}/valkey`, readOnly: true },
   /** One of the pod's own volumes, for queues that outlive the pod. */
@@ -136,10 +136,10 @@ export const sidecarMounts = {
   ],
 } as const;
 
-function listening(name: string, containerPort: Expression): Fields {
+function tcpPort(name: string, containerPort: Expression): Fields {
   return { name, containerPort: number(containerPort), protocol: "TCP" };
 }
 
-function ofPod(name: string, fieldPath: string): Fields {
+function envFromPodField(name: string, fieldPath: string): Fields {
   return { name, valueFrom: { fieldRef: { fieldPath } } };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { namespaceInstead } from "../../../../cli/cluster/namespace-instead.ts";
+import { substitutedNamespace } from "../../../../cli/cluster/substituted-namespace.ts";
 
 const spec = {
   expression: "a.b == 'sys' || c(sys)",
@@ -13,7 +13,7 @@ test("the namespace that stands at every place is told", () => {
     expression: "a.b == 'other' || c(other)",
     values: ["kube-system", "other"],
   };
-  expect(namespaceInstead(spec, found, "sys")).toBe("other");
+  expect(substitutedNamespace(spec, found, "sys")).toBe("other");
 });
 
 test.each([
@@ -27,5 +27,5 @@ test.each([
   ["a list is longer", { ...spec, values: ["kube-system", "one", "two"] }],
   ["it is no object at all", undefined],
 ])("none when %s", (_, found) => {
-  expect(namespaceInstead(spec, found, "sys")).toBeUndefined();
+  expect(substitutedNamespace(spec, found, "sys")).toBeUndefined();
 });

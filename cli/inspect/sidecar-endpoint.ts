@@ -1,7 +1,7 @@
 /** The interface to a sidecar's operations listener, independent of how it is reached. */
 
 /** An HTTP response, or a clause that says why there is none. */
-export type Answer =
+export type OpsResult =
   | { readonly ok: true; readonly status: number; readonly body: unknown }
   | {
       readonly ok: false;
@@ -13,7 +13,7 @@ export type Answer =
       readonly remedy?: string;
     };
 
-export interface Call {
+export interface OpsRequest {
   readonly method: "GET" | "POST";
   /** Includes the query. */
   readonly path: string;
@@ -24,19 +24,19 @@ export interface Call {
   readonly timeoutMs: number;
 }
 
-export const maxAnswerBytes = 64 * 1024 * 1024;
+export const maxResponseBytes = 64 * 1024 * 1024;
 
-export interface Place {
+export interface SidecarEndpoint {
   /** The name of the program or pod, such as `web-0`. */
   readonly name: string;
   /** The id in tickets and peer lists. */
   readonly nodeId: string;
   /** Rejects only if the error applies to all sidecars, such as a missing permission. */
-  ask(call: Call): Promise<Answer>;
+  request(call: OpsRequest): Promise<OpsResult>;
 }
 
 /** Parses a body as JSON, or returns it as a string if it is not JSON. */
-export function bodyOf(text: string): unknown {
+export function parseBody(text: string): unknown {
   if (text === "") return undefined;
   try {
     return JSON.parse(text);
@@ -46,8 +46,12 @@ export function bodyOf(text: string): unknown {
 }
 
 /** Replaces node ids with the names that users know. */
-export function withNames(text: string, places: readonly Pick<Place, "name" | "nodeId">[]): string {
+export function withNames(
+  text: string,
+  endpoints: readonly Pick<SidecarEndpoint, "name" | "nodeId">[],
+): string {
   let named = text;
-  for (const { nodeId, name } of places) if (nodeId !== "") named = named.replaceAll(nodeId, name);
+  for (const { nodeId, name } of endpoints)
+    if (nodeId !== "") named = named.replaceAll(nodeId, name);
   return named;
 }

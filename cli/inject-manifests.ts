@@ -8,10 +8,10 @@ import {
   type Json,
   listAt,
   misplacedIn,
-  type PodPlace,
-  podPlaces,
+  type PodLocation,
+  podLocations,
   refusalsOf,
-  textsAt,
+  stringsAt,
 } from "../operator/injection/index.ts";
 import { InputError } from "./input-error.ts";
 import { readYaml } from "./yaml-text.ts";
@@ -24,10 +24,10 @@ interface FoundPod {
   readonly pod: Json;
   /** The object that contains the pod. */
   readonly holder: Json;
-  readonly place: PodPlace;
+  readonly location: PodLocation;
 }
 
-export interface InjectedText {
+export interface InjectedManifests {
   readonly text: string;
   /** The number of pods and pod templates, including those that opted out. */
   readonly podCount: number;
@@ -39,16 +39,16 @@ export interface InjectedText {
  * @param name The input's name in messages.
  * @throws {InputError} `REFUSED` with a line for each refusal, or `INPUT_INVALID`.
  */
-export function injectedText(
+export function injectManifests(
   name: string,
   text: string,
   settings: InjectionSettings,
-): InjectedText {
+): InjectedManifests {
   const yaml = readYaml(name, text);
   const found = yaml.values.map((value) => podsIn(value, []));
   const refusals = found.flat().flatMap((it) => {
-    const sentences = [...refusalsOf(it.pod, settings), ...misplacedIn(it.holder, it.place)];
-    return sentences.map((sentence) => `${it.name}: ${sentence}`);
+    const messages = [...refusalsOf(it.pod, settings), ...misplacedIn(it.holder, it.location)];
+    return messages.map((message) => `${it.name}: ${message}`);
   });
   if (refusals.length > 0) throw new InputError("REFUSED", refusals);
   for (const [index, pods] of found.entries()) {
@@ -59,9 +59,9 @@ export function injectedText(
     }
   }
   const printed = yaml.print();
-  const again = readYaml(name, printed).values.map((value) => podsIn(value, []));
+  const reparsed = readYaml(name, printed).values.map((value) => podsIn(value, []));
   for (const [index, { name: what, pod }] of found.flat().entries()) {
-    if (isDeepStrictEqual(again.flat()[index]?.pod, injectedPod(pod, settings))) continue;
+    if (isDeepStrictEqual(reparsed.flat()[index]?.pod, injectedPod(pod, settings))) continue;
     const remedy = "Rewrite it with: kubectl create --dry-run=client -o yaml";
     const problem = `${what} uses YAML to which nothing can be added, such as <<. ${remedy}`;
     throw new InputError("INPUT_INVALID", [problem]);
@@ -71,22 +71,22 @@ export function injectedText(
 
 /** The pods in a manifest, or in the items of a List. */
 function podsIn(manifest: Json, path: FoundPod["path"]): FoundPod[] {
-  const texts = textsAt(manifest, []);
-  const [kind = "", apiVersion = ""] = [texts.get("kind"), texts.get("apiVersion")];
+  const fields = stringsAt(manifest, []);
+  const [kind = "", apiVersion = ""] = [fields.get("kind"), fields.get("apiVersion")];
   if (kind === "List") {
     return listAt(manifest, ["items"]).flatMap((item, index) =>
       podsIn(item, [...path, "items", index]),
     );
   }
-  const place = podPlaces.find(({ kinds }) =>
+  const location = podLocations.find(({ kinds }) =>
     kinds.some(
       (it) => it.kind === kind && apiVersion === (it.group === "" ? "v1" : `${it.group}/v1`),
     ),
   );
-  const pod = place === undefined ? undefined : at(manifest, place.path);
-  if (place === undefined || pod === undefined) return [];
-  const names = textsAt(manifest, ["metadata"]);
+  const pod = location === undefined ? undefined : at(manifest, location.path);
+  if (location === undefined || pod === undefined) return [];
+  const names = stringsAt(manifest, ["metadata"]);
   const name = names.get("name") ?? names.get("generateName") ?? "without a name";
-  const holder = { holder: manifest, place };
-  return [{ name: `${kind} ${name}`, path: [...path, ...place.path], pod, ...holder }];
+  const holder = { holder: manifest, location };
+  return [{ name: `${kind} ${name}`, path: [...path, ...location.path], pod, ...holder }];
 }

@@ -1,4 +1,4 @@
-import type { Place } from "../inspect/index.ts";
+import type { SidecarEndpoint } from "../inspect/index.ts";
 import type { Credentials } from "../../operator/kubernetes/index.ts";
 import { callPod } from "./pod-call.ts";
 import { openForward } from "./port-forward.ts";
@@ -11,13 +11,13 @@ const opsPortName = "spillway-ops";
 const defaultOpsPort = 17_080;
 
 /** A pod's sidecar, reached through port forwards with the user's credentials. */
-export function placeOfPod(credentials: Credentials, pod: Pod): Place {
+export function podEndpoint(credentials: Credentials, pod: Pod): SidecarEndpoint {
   const { name, namespace = "", uid = "" } = pod.metadata;
   const target = { namespace, pod: name, port: opsPortOf(pod) };
   return {
     name,
     nodeId: uid,
-    ask: (call) => callPod(() => openForward(credentials, target), call),
+    request: (call) => callPod(() => openForward(credentials, target), call),
   };
 }
 

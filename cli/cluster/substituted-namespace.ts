@@ -6,7 +6,7 @@ import { hashOf } from "./canonical-hash.ts";
  * @returns The namespace that replaces `ours` in `found`. Undefined if nothing differs, or more
  *   does.
  */
-export function namespaceInstead(
+export function substitutedNamespace(
   expected: unknown,
   found: unknown,
   ours: string,

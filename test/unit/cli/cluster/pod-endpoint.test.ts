@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { opsPortOf } from "../../../../cli/cluster/pod-place.ts";
+import { opsPortOf } from "../../../../cli/cluster/pod-endpoint.ts";
 import { injectedPod, type Json } from "../../../../operator/injection/index.ts";
 import { injectionSettings, plainPod } from "../../../support/injection-settings.ts";
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { parse, parseAllDocuments, stringify } from "yaml";
 import { injectedPod, type Json } from "../../../operator/injection/index.ts";
-import { injectedText } from "../../../cli/injected-text.ts";
+import { injectManifests } from "../../../cli/inject-manifests.ts";
 import { injectionSettings as settings, plainPod } from "../../support/injection-settings.ts";
 import { podShapes } from "../../support/pod-shapes.ts";
 import { facts } from "../../support/message-facts.ts";
 
-const inject = (text: string): string => injectedText("app.yaml", text, settings).text;
+const inject = (text: string): string => injectManifests("app.yaml", text, settings).text;
 
 const deployment = `# The shop's front.
 apiVersion: apps/v1
@@ -124,7 +124,7 @@ spec:
 
 test("pods and documents are counted, so that nothing found is told", () => {
   const of = (text: string) => {
-    const { podCount, documentCount } = injectedText("app.yaml", text, settings);
+    const { podCount, documentCount } = injectManifests("app.yaml", text, settings);
     return [podCount, documentCount];
   };
   expect(of(`${deployment}---\n${other}`)).toEqual([1, 2]);

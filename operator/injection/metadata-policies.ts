@@ -9,30 +9,30 @@
 import { labels, type Manifest } from "../manifests/index.ts";
 import { apiGroup, resourcePlurals } from "../../resources/index.ts";
 import { podVariables } from "./cel.ts";
-import { mirrorAnnotation, namespaceLabels, resourceAnnotations } from "./marks.ts";
+import { mirrorAnnotation, namespaceLabels, resourceAnnotations } from "./metadata-keys.ts";
 import { misplacedRule } from "./misplaced.ts";
-import { type InjectionScope, lookedAt } from "./injection-scope.ts";
-import { controlled } from "./opt-in.ts";
-import { type PodPlace, podPlaces } from "./pod-places.ts";
-import { inForce } from "./policy.ts";
+import { type InjectionScope, namespaceExpressions } from "./injection-scope.ts";
+import { isControlledInCel } from "./opt-in.ts";
+import { type PodLocation, podLocations } from "./pod-locations.ts";
+import { policyWithBinding } from "./policy.ts";
 import { validationOf } from "./refusals.ts";
 import {
-  madeMarkRules,
-  markRules,
-  noStrangers,
+  controlledMetadataRules,
+  metadataRules,
+  noUnknownKeys,
   type Rule,
   ruleVariables,
   wellFormed,
 } from "./rules.ts";
-import { shapeRules } from "./shape-rules.ts";
+import { podSpecRules } from "./pod-spec-rules.ts";
 
-const isControlled = { name: "has-controller", expression: controlled };
-const isWritten = { name: "no-controller", expression: `!${controlled}` };
+const isControlled = { name: "has-controller", expression: isControlledInCel };
+const hasNoController = { name: "no-controller", expression: `!${isControlledInCel}` };
 
 /** The policies that apply in every injection mode. */
-export function markPolicies(scope: InjectionScope): Manifest[] {
+export function metadataPolicies(scope: InjectionScope): Manifest[] {
   return [
-    ...podPlaces.flatMap((place) => placePolicy(place, scope)),
+    ...podLocations.flatMap((location) => locationPolicy(location, scope)),
     ...controlledPodPolicy(scope),
     ...resourcePolicy(scope),
     ...namespacePolicy(),
@@ -43,19 +43,19 @@ export function markPolicies(scope: InjectionScope): Manifest[] {
  * Validates pods and pod templates that people write: Spillway's labels and annotations, and, if
  * the pod opts in, whether its spec allows a sidecar.
  */
-function placePolicy(place: PodPlace, scope: InjectionScope): Manifest[] {
-  const { name, path, kinds } = place;
+function locationPolicy(location: PodLocation, scope: InjectionScope): Manifest[] {
+  const { name, path, kinds } = location;
   const pod = ["object", ...path].join(".");
   const isTemplate = path.length > 0;
-  const rules = [...markRules, ...shapeRules];
-  const misplaced = isTemplate ? [misplacedRule(place)] : [];
+  const rules = [...metadataRules, ...podSpecRules];
+  const misplaced = isTemplate ? [misplacedRule(location)] : [];
   const old = ["oldObject", ...path].join(".");
   // An existing workload can always be scaled and labelled, even if its template is invalid.
   const isSame = isTemplate ? `request.operation == 'UPDATE' && ${pod} == ${old}` : "false";
   const policy = {
     name: `${name}.${apiGroup}`,
     matchConstraints: constraints(scope, kinds, isTemplate ? ["CREATE", "UPDATE"] : ["CREATE"]),
-    matchConditions: [isWritten],
+    matchConditions: [hasNoController],
     variables: [
       ...podVariables(pod),
       { name: "isSame", expression: isSame },
@@ -63,12 +63,12 @@ function placePolicy(place: PodPlace, scope: InjectionScope): Manifest[] {
       ...ruleVariables([...rules, ...misplaced]),
     ],
     validations: [
-      ...markRules.map((rule) => validationOf(rule, "variables.isSame")),
-      ...shapeRules.map((rule) => validationOf(rule, "variables.isSame || variables.getsNone")),
+      ...metadataRules.map((rule) => validationOf(rule, "variables.isSame")),
+      ...podSpecRules.map((rule) => validationOf(rule, "variables.isSame || variables.getsNone")),
       ...misplaced.map((rule) => validationOf(rule)),
     ],
   };
-  return inForce(policy, ["Deny"]);
+  return policyWithBinding(policy, ["Deny"]);
 }
 
 /** Only warns. The policy `injection-settings` refuses any pod that cannot have its sidecar. */
@@ -78,16 +78,16 @@ function controlledPodPolicy(scope: InjectionScope): Manifest[] {
     name: `controlled-pods.${apiGroup}`,
     matchConstraints: constraints(scope, pods, ["CREATE"]),
     matchConditions: [isControlled],
-    variables: [...podVariables("object"), ...ruleVariables(madeMarkRules)],
-    validations: madeMarkRules.map((rule) => validationOf(rule)),
+    variables: [...podVariables("object"), ...ruleVariables(controlledMetadataRules)],
+    validations: controlledMetadataRules.map((rule) => validationOf(rule)),
   };
-  return inForce(policy, ["Warn", "Audit"]);
+  return policyWithBinding(policy, ["Warn", "Audit"]);
 }
 
 /** Rules for the metadata of Spillway's resources. A CRD's own rules cannot read annotations. */
 export const resourceRules: readonly Rule[] = [
-  noStrangers("annotations", Object.keys(resourceAnnotations)),
-  noStrangers("labels", Object.values(labels)),
+  noUnknownKeys("annotations", Object.keys(resourceAnnotations)),
+  noUnknownKeys("labels", Object.values(labels)),
   ...Object.entries(resourceAnnotations).map(([name, form]) =>
     wellFormed("annotations", name, form),
   ),
@@ -109,13 +109,13 @@ function resourcePolicy(scope: InjectionScope): Manifest[] {
     ],
     validations: resourceRules.map((rule) => validationOf(rule, "variables.isSame")),
   };
-  return inForce(policy, ["Deny"]);
+  return policyWithBinding(policy, ["Deny"]);
 }
 
 /** Rules for the metadata of namespaces. */
 export const namespaceRules: readonly Rule[] = [
-  noStrangers("labels", Object.keys(namespaceLabels)),
-  noStrangers("annotations", []),
+  noUnknownKeys("labels", Object.keys(namespaceLabels)),
+  noUnknownKeys("annotations", []),
   ...Object.entries(namespaceLabels).map(([name, form]) => wellFormed("labels", name, form)),
 ];
 
@@ -129,7 +129,7 @@ function namespacePolicy(): Manifest[] {
     variables: [...objectVariables, ...ruleVariables(namespaceRules)],
     validations: namespaceRules.map((rule) => validationOf(rule)),
   };
-  return inForce(policy, ["Warn", "Audit"]);
+  return policyWithBinding(policy, ["Warn", "Audit"]);
 }
 
 const objectVariables = podVariables("object").filter(({ name }) => name !== "spec");
@@ -142,7 +142,7 @@ interface Kind {
 function constraints(scope: InjectionScope, kinds: readonly Kind[], operations: readonly string[]) {
   return {
     resourceRules: kinds.map((kind) => resourceRule(kind, operations)),
-    namespaceSelector: { matchExpressions: lookedAt(scope) },
+    namespaceSelector: { matchExpressions: namespaceExpressions(scope) },
   };
 }
 
@@ -151,7 +151,7 @@ function resourceRule({ group, resource }: Kind, operations: readonly string[]) 
   return { apiGroups: [group], apiVersions, operations, resources: [resource] };
 }
 
-const ofNamespace = `namespaceObject.metadata.?labels[?'${labels.inject}'].orValue('false')`;
+const namespaceOptIn = `namespaceObject.metadata.?labels[?'${labels.inject}'].orValue('false')`;
 
 /** The pod's own label takes precedence over that of its namespace. */
-const optedIn = `variables.labels[?'${labels.inject}'].orValue(${ofNamespace}) == 'true' && !('${mirrorAnnotation}' in variables.annotations)`;
+const optedIn = `variables.labels[?'${labels.inject}'].orValue(${namespaceOptIn}) == 'true' && !('${mirrorAnnotation}' in variables.annotations)`;

@@ -1,23 +1,23 @@
 /** All Spillway labels and annotations that users may set, with the formats of their values. */
 import { annotations, labels, reconcilePaused } from "../manifests/index.ts";
 import { resourceNamePattern } from "../../resources/index.ts";
-import { cpu, type Form, level, matching, oneOf, port } from "./form.ts";
+import { cpu, type Format, level, matching, oneOf, port } from "./format.ts";
 import { memory } from "./settings.ts";
 
-export const markPrefix = "spillway.dev/";
+export const keyPrefix = "spillway.dev/";
 
-export const podLabels: Readonly<Record<string, Form>> = {
+export const podLabels: Readonly<Record<string, Format>> = {
   [labels.inject]: oneOf("true", "false"),
   [labels.injected]: oneOf("true"),
 };
 
 /** Pods that a controller creates may also have the relief label. */
-export const madePodLabels: Readonly<Record<string, Form>> = {
+export const controlledPodLabels: Readonly<Record<string, Format>> = {
   ...podLabels,
   [labels.relief]: matching(resourceNamePattern, "the name of a SessionTier"),
 };
 
-export const podAnnotations: Readonly<Record<string, Form>> = {
+export const podAnnotations: Readonly<Record<string, Format>> = {
   [annotations.shmSize]: memory,
   [annotations.httpPort]: port,
   [annotations.logLevel]: level,
@@ -33,10 +33,10 @@ export const podAnnotations: Readonly<Record<string, Form>> = {
 export const mirrorAnnotation = "kubernetes.io/config.mirror";
 
 /** The annotations of a Demand, Capability or SessionTier. */
-export const resourceAnnotations: Readonly<Record<string, Form>> = {
+export const resourceAnnotations: Readonly<Record<string, Format>> = {
   [annotations.reconcile]: oneOf(reconcilePaused),
 };
 
-export const namespaceLabels: Readonly<Record<string, Form>> = {
+export const namespaceLabels: Readonly<Record<string, Format>> = {
   [labels.inject]: oneOf("true", "false"),
 };

@@ -5,9 +5,9 @@
 import { apiGroup } from "../../resources/index.ts";
 import type { Manifest, OperatorIdentity } from "./manifest.ts";
 import { ownObjects } from "./own-objects.ts";
-import { inForce, isOperator } from "./policy-in-force.ts";
+import { enforcedPolicy, isOperator } from "./validating-policy.ts";
 
-const { authority, discoveryTrust, injection } = ownObjects;
+const { caSecret, discoveryTrust, injection } = ownObjects;
 
 /** The keys that the operator writes into the injection ConfigMap. The chart owns the others. */
 const injectionKeys = ["trustBundle", "operatorVersion"] as const;
@@ -30,7 +30,7 @@ const otherFields = [
  */
 export function operatorConfigMapPolicy(operator: OperatorIdentity): Manifest[] {
   const isInjection = `request.namespace == '${operator.namespace}' && object.metadata.name == '${injection}'`;
-  return inForce({
+  return enforcedPolicy({
     name: `operator-configmaps.${apiGroup}`,
     resourceRules: [
       {
@@ -64,7 +64,7 @@ export function operatorConfigMapPolicy(operator: OperatorIdentity): Manifest[] 
         reason: "Forbidden",
       },
       {
-        expression: otherFields.map(asItWas).join(" && "),
+        expression: otherFields.map(isUnchanged).join(" && "),
         message:
           "the operator may not write labels, annotations, owners, finalizers or binary data of a " +
           "ConfigMap, or make it immutable",
@@ -79,7 +79,7 @@ export function operatorConfigMapPolicy(operator: OperatorIdentity): Manifest[] 
  * the cluster fill in a token for any ServiceAccount of the namespace.
  */
 export function operatorSecretPolicy(operator: OperatorIdentity): Manifest[] {
-  return inForce({
+  return enforcedPolicy({
     name: `operator-secrets.${apiGroup}`,
     resourceRules: [
       {
@@ -92,8 +92,8 @@ export function operatorSecretPolicy(operator: OperatorIdentity): Manifest[] {
     matchConditions: [isOperator(operator)],
     validations: [
       {
-        expression: `object.metadata.name == '${authority}' && object.type == 'Opaque'`,
-        message: `the operator may write only the Secret ${authority}, of type Opaque`,
+        expression: `object.metadata.name == '${caSecret}' && object.type == 'Opaque'`,
+        message: `the operator may write only the Secret ${caSecret}, of type Opaque`,
         reason: "Forbidden",
       },
     ],
@@ -110,7 +110,7 @@ export function unscaledNamespaces(own: string): readonly string[] {
 
 /** The operator may not scale system components or itself, whatever a Capability says. */
 export function operatorScalePolicy(operator: OperatorIdentity): Manifest[] {
-  return inForce({
+  return enforcedPolicy({
     name: `operator-scale.${apiGroup}`,
     resourceRules: [
       {
@@ -132,12 +132,12 @@ export function operatorScalePolicy(operator: OperatorIdentity): Manifest[] {
   });
 }
 
-function celList(texts: readonly string[]): string {
-  return `[${texts.map((text) => `'${text}'`).join(", ")}]`;
+function celList(values: readonly string[]): string {
+  return `[${values.map((text) => `'${text}'`).join(", ")}]`;
 }
 
 /** CEL: a field is unchanged, or absent if the object is new. */
-function asItWas(field: string): string {
+function isUnchanged(field: string): string {
   const [after, before] = [`object.${field}`, `oldObject.${field}`];
   const was = `oldObject != null && has(${before})`;
   return `(has(${after}) ? ${was} && ${after} == ${before} : !(${was}))`;

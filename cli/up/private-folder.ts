@@ -10,19 +10,19 @@ import { LocalError } from "./local-error.ts";
  * @throws {LocalError} `STATE_FOLDER_UNSAFE` if it is a link, has another owner or is open to
  *   others.
  */
-export function makeOwnFolder(path: string): void {
+export function makePrivateFolder(path: string): void {
   try {
     mkdirSync(path, { mode: 0o700 });
     return;
   } catch (error) {
     if (!isExists(error)) throw unsafe(path, error instanceof Error ? error.message : "", error);
   }
-  const why = whyNotOurs(path);
+  const why = whyNotPrivate(path);
   if (why !== undefined) throw unsafe(path, why);
 }
 
 /** Returns undefined if only this user can access the folder, and otherwise the reason. */
-export function whyNotOurs(path: string): string | undefined {
+export function whyNotPrivate(path: string): string | undefined {
   const stat = lstatSync(path, { throwIfNoEntry: false });
   if (stat === undefined) return "it does not exist";
   if (!stat.isDirectory()) return "it is not a folder";

@@ -4,9 +4,9 @@
  * `pattern`.
  */
 import { z } from "zod";
-import { type CelRule, celRule, type RuleWords } from "./rule.ts";
+import { type CelRule, celRule, type RuleMessage } from "./rule.ts";
 
-export interface TextForm {
+export interface StringFormat {
   /** Anchored at both ends, without quotes, and in syntax that RE2 and JavaScript share. */
   readonly pattern: RegExp;
   /** What is allowed, as a noun phrase with an example. */
@@ -21,26 +21,29 @@ const dnsLabel = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
 export const dnsName = `${dnsLabel}(\\.${dnsLabel})*`;
 
 /** The schema keyword with the description of a string's format. */
-export const formWord = "x-form";
+export const formatKeyword = "x-form";
 
 /** The schema keyword with the range of a duration or a quantity. */
-export const rangeWord = "x-range";
+export const rangeKeyword = "x-range";
 
 /** The schema keyword with what to add for a missing field: the end of a sentence, with YAML. */
-export const exampleWord = "x-example";
+export const exampleKeyword = "x-example";
 
 /** The message for a string that does not have the format. */
-export function malformed({ form }: TextForm): RuleWords {
+export function malformed({ form }: StringFormat): RuleMessage {
   return { problem: "is malformed", bound: form, remedy: `Write ${form}.` };
 }
 
 /** CEL that tests the format of a string, which is given as CEL too. */
-export function matchesExpression({ pattern }: Pick<TextForm, "pattern">, text = "self"): string {
+export function matchesExpression(
+  { pattern }: Pick<StringFormat, "pattern">,
+  text = "self",
+): string {
   // JavaScript writes a slash as \/ in a pattern's source; RE2 needs no such escape.
   return `${text}.matches(r'${pattern.source.replaceAll("\\/", "/")}')`;
 }
 
-export interface FormField {
+export interface FormattedFieldOptions {
   /** One sentence. */
   readonly description: string;
   /** Additional CEL rules. */
@@ -52,16 +55,19 @@ export interface FormField {
 }
 
 /** A string field with a format. */
-export function formField(form: TextForm, { description, rules = [], range, example }: FormField) {
+export function formattedField(
+  form: StringFormat,
+  { description, rules = [], range, example }: FormattedFieldOptions,
+) {
   return z
     .string()
     .max(form.maxLength)
     .regex(form.pattern, { abort: true })
     .meta({
       description,
-      [formWord]: form.form,
-      ...(range === undefined ? {} : { [rangeWord]: range }),
-      ...(example === undefined ? {} : { [exampleWord]: example }),
+      [formatKeyword]: form.form,
+      ...(range === undefined ? {} : { [rangeKeyword]: range }),
+      ...(example === undefined ? {} : { [exampleKeyword]: example }),
       "x-kubernetes-validations": [celRule(matchesExpression(form), malformed(form)), ...rules],
     });
 }

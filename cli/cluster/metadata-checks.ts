@@ -1,7 +1,7 @@
 /** Finds invalid Spillway labels and annotations that admission has let through. No I/O. */
 import {
-  type Form,
-  madePodLabels,
+  type Format,
+  controlledPodLabels,
   namespaceLabels,
   optedIn,
   podAnnotations,
@@ -12,25 +12,25 @@ import { nearestName } from "../../resources/index.ts";
 import { bad, type CheckLine, good } from "./check-line.ts";
 
 /** The maximum number of findings in one line. */
-const maxTold = 10;
+const maxListed = 10;
 
 const prefix = `${labels.inject.split("/", 1)[0] ?? ""}/`;
 
-type Forms = Readonly<Record<string, Form>>;
+type Formats = Readonly<Record<string, Format>>;
 
 /** The keys that a kind of object may have. */
-interface Known {
-  readonly labels: Forms;
-  readonly annotations: Forms;
+interface KnownKeys {
+  readonly labels: Formats;
+  readonly annotations: Formats;
 }
 
 /** Finds unknown keys and invalid values on pods. */
-export function checkWords(pods: readonly ApiObject[]): CheckLine {
+export function checkPodMetadata(pods: readonly ApiObject[]): CheckLine {
   const subject = "annotations";
-  const known = { labels: madePodLabels, annotations: podAnnotations };
-  const wrong = pods.flatMap((pod) => wrongMarks(pod, known));
+  const known = { labels: controlledPodLabels, annotations: podAnnotations };
+  const wrong = pods.flatMap((pod) => invalidKeys(pod, known));
   if (wrong.length === 0) return good(subject, `all labels and annotations of ${prefix} are known`);
-  return bad(subject, `${someOf(wrong)}.`);
+  return bad(subject, `${formatList(wrong)}.`);
 }
 
 /**
@@ -44,47 +44,49 @@ export function checkNamespaces(
 ): CheckLine {
   const subject = "namespaces";
   const wrong = namespaces.flatMap((it) =>
-    wrongMarks(it, { labels: namespaceLabels, annotations: {} }),
+    invalidKeys(it, { labels: namespaceLabels, annotations: {} }),
   );
   const isWatched = ({ metadata }: ApiObject): boolean =>
     watchNamespaces.length === 0 || watchNamespaces.includes(metadata.name);
-  const open = namespaces.filter(optedIn);
-  const unwatched = open
+  const optedInNamespaces = namespaces.filter(optedIn);
+  const unwatched = optedInNamespaces
     .filter((it) => !isWatched(it))
     .map(
       ({ metadata }) =>
         `${metadata.name} should get sidecars, but is not in the chart's watchNamespaces`,
     );
   const all = [...wrong, ...unwatched];
-  if (all.length > 0) return bad(subject, `${someOf(all)}.`);
-  return good(subject, `${open.length} with the label for sidecars`);
+  if (all.length > 0) return bad(subject, `${formatList(all)}.`);
+  return good(subject, `${optedInNamespaces.length} with the label for sidecars`);
 }
 
-function wrongMarks(object: ApiObject, known: Known): string[] {
+function invalidKeys(object: ApiObject, known: KnownKeys): string[] {
   const { metadata } = object;
   const { name, namespace } = metadata;
-  const whose = namespace === undefined ? name : `${namespace}/${name}`;
+  const owner = namespace === undefined ? name : `${namespace}/${name}`;
   const names = [...Object.keys(known.labels), ...Object.keys(known.annotations)];
   return (["labels", "annotations"] as const).flatMap((kind) =>
     Object.entries(metadata[kind] ?? {})
-      .filter(([mark]) => mark.startsWith(prefix))
-      .flatMap(([mark, value]) => {
-        const form = new Map(Object.entries(known[kind])).get(mark);
-        if (form === undefined) return [`${unknownMark(mark, kind, names)} (on ${whose})`];
-        if (form.fits(value)) return [];
-        return [`${mark} has the invalid value "${value}" (on ${whose}). Write ${form.words}`];
+      .filter(([key]) => key.startsWith(prefix))
+      .flatMap(([key, value]) => {
+        const format = new Map(Object.entries(known[kind])).get(key);
+        if (format === undefined) return [`${describeUnknownKey(key, kind, names)} (on ${owner})`];
+        if (format.matches(value)) return [];
+        return [
+          `${key} has the invalid value "${value}" (on ${owner}). Write ${format.description}`,
+        ];
       }),
   );
 }
 
-function unknownMark(mark: string, kind: keyof Known, names: readonly string[]): string {
+function describeUnknownKey(key: string, kind: keyof KnownKeys, names: readonly string[]): string {
   const singular = kind.slice(0, -1);
-  const near = nearestName(mark, names);
-  if (near === mark) return `${mark} is not a valid ${singular}`;
-  return `${mark} is not known${near === undefined ? "" : `, did you mean ${near}?`}`;
+  const near = nearestName(key, names);
+  if (near === key) return `${key} is not a valid ${singular}`;
+  return `${key} is not known${near === undefined ? "" : `, did you mean ${near}?`}`;
 }
 
-function someOf(all: readonly string[]): string {
-  const more = all.length > maxTold ? `; and ${all.length - maxTold} more` : "";
-  return `${all.slice(0, maxTold).join("; ")}${more}`;
+function formatList(all: readonly string[]): string {
+  const more = all.length > maxListed ? `; and ${all.length - maxListed} more` : "";
+  return `${all.slice(0, maxListed).join("; ")}${more}`;
 }

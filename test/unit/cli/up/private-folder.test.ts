@@ -1,13 +1,13 @@
 import { mkdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { makeOwnFolder } from "../../../../cli/up/own-folder.ts";
+import { makePrivateFolder } from "../../../../cli/up/private-folder.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 test("a new folder is its owner's alone, and is taken again", () => {
   const path = join(temporaryFolder(), "state");
-  makeOwnFolder(path);
-  makeOwnFolder(path);
+  makePrivateFolder(path);
+  makePrivateFolder(path);
   expect(statSync(path).mode & 0o777).toBe(0o700);
 });
 
@@ -21,16 +21,16 @@ test("a link, a file and an open folder are refused", () => {
     ["link", "it is not a folder"],
     ["file", "it is not a folder"],
   ] as const) {
-    expect(() => makeOwnFolder(join(base, name))).toThrow(why);
+    expect(() => makePrivateFolder(join(base, name))).toThrow(why);
   }
-  expect(() => makeOwnFolder(join(base, "absent/state"))).toThrow("ENOENT");
+  expect(() => makePrivateFolder(join(base, "absent/state"))).toThrow("ENOENT");
 });
 
 test("a folder of another user is refused, though nobody else may enter it", () => {
   const path = join(temporaryFolder(), "state");
-  makeOwnFolder(path);
+  makePrivateFolder(path);
   const uid = process.getuid?.() ?? 0;
   const getuid = vi.spyOn(process, "getuid").mockReturnValue(uid + 1);
   onTestFinished(() => getuid.mockRestore());
-  expect(() => makeOwnFolder(path)).toThrow(`it belongs to user ${uid}`);
+  expect(() => makePrivateFolder(path)).toThrow(`it belongs to user ${uid}`);
 });

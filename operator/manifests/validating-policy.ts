@@ -29,15 +29,20 @@ export interface Policy {
    * The namespace of the injection ConfigMap, which CEL sees as `params`.
    * @default no parameters
    */
-  readonly settingsIn?: string;
+  readonly settingsNamespace?: string;
 }
 
 /** A policy and the binding that enforces it in the whole cluster. */
-export function inForce({ name, resourceRules, settingsIn, ...rules }: Policy): Manifest[] {
+export function enforcedPolicy({
+  name,
+  resourceRules,
+  settingsNamespace,
+  ...rules
+}: Policy): Manifest[] {
   const paramKind = { apiVersion: "v1", kind: "ConfigMap" };
-  const param = { name: ownObjects.injection, namespace: settingsIn };
+  const param = { name: ownObjects.injection, namespace: settingsNamespace };
   const paramRef = { ...param, parameterNotFoundAction: "Deny" };
-  const hasParams = settingsIn !== undefined;
+  const hasParams = settingsNamespace !== undefined;
   return [
     {
       apiVersion: "admissionregistration.k8s.io/v1",

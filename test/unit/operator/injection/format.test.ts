@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { bytes, cpu, level, oneOf, port } from "../../../../operator/injection/form.ts";
+import { bytes, cpu, level, oneOf, port } from "../../../../operator/injection/format.ts";
 
 const memory = bytes("1Mi", "64Gi");
 
@@ -11,7 +11,7 @@ describe("what people write is", () => {
     ["level", level, ["trace", "fatal"]],
     ["flag", oneOf("true", "false"), ["true", "false"]],
   ])("a %s", (_, form, texts) => {
-    for (const text of texts) expect(form.fits(text), text).toBe(true);
+    for (const text of texts) expect(form.matches(text), text).toBe(true);
   });
 
   test.each([
@@ -25,6 +25,6 @@ describe("what people write is", () => {
     ["level", level, ["", "INFO", "verbose", "infos"]],
     ["flag", oneOf("true", "false"), ["", "True", "yes", "1"]],
   ])("no %s", (_, form, texts) => {
-    for (const text of texts) expect(form.fits(text), text).toBe(false);
+    for (const text of texts) expect(form.matches(text), text).toBe(false);
   });
 });

@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { readHostEnvironment } from "../../../cli/host-environment.ts";
+
+const view = {
+  env: {},
+  argv: ["node", "/w/dist/cli/main.js"],
+  cwd: "/w",
+  isTerminal: true,
+};
+
+test("colours are for terminals whose user did not refuse them", () => {
+  expect(readHostEnvironment(view).colour).toBe(true);
+  expect(readHostEnvironment({ ...view, isTerminal: false }).colour).toBe(false);
+  expect(readHostEnvironment({ ...view, env: { NO_COLOR: "1" } }).colour).toBe(false);
+});
+
+test("printed commands are those that work here", () => {
+  expect(readHostEnvironment(view).ownCommand).toBe("npx spillway");
+  expect(readHostEnvironment({ ...view, cwd: "/other" }).ownCommand).toBe(
+    "node /w/dist/cli/main.js",
+  );
+  expect(readHostEnvironment({ ...view, cwd: "/w/dist" }).ownCommand).toBe("node cli/main.js");
+  const dependency = ["node", "/app/node_modules/.bin/spillway"];
+  expect(readHostEnvironment({ ...view, argv: dependency }).ownCommand).toBe("npx spillway");
+  const installed = ["node", "/usr/local/bin/spillway"];
+  expect(readHostEnvironment({ ...view, argv: installed }).ownCommand).toBe("spillway");
+});
+
+test("an empty XDG_RUNTIME_DIR is none", () => {
+  expect(
+    readHostEnvironment({ ...view, env: { XDG_RUNTIME_DIR: "" } }).stateRoots,
+  ).not.toHaveProperty("runtimeFolder");
+});
