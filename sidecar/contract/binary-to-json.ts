@@ -32,10 +32,10 @@ class Decoder {
     this.#output = output;
   }
 
-  message(layout: WireLayout, spans: Spans, around: number): void {
+  message(layout: WireLayout, spans: Spans, outerDepth: number): void {
     if (layout.form === "time") return this.#time(layout, spans);
     const found = this.#payload.fields(layout, spans);
-    const depth = around + levelsOf(layout);
+    const depth = outerDepth + levelsOf(layout);
     switch (layout.form) {
       case "any":
         return this.#any(found, depth);

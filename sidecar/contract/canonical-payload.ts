@@ -25,11 +25,11 @@ class Canonicalizer {
     this.#writer = writer;
   }
 
-  message(layout: WireLayout, spans: Spans, around: number): void {
+  message(layout: WireLayout, spans: Spans, outerDepth: number): void {
     const [payload, writer] = [this.#payload, this.#writer];
     const unknown: number[] = [];
     const found = payload.fields(layout, spans, unknown);
-    const depth = around + levelsOf(layout);
+    const depth = outerDepth + levelsOf(layout);
     const content = layout.form === "any" ? payload.unpack(found, depth) : undefined;
     if (content?.layout === undefined) {
       for (const each of found) this.#field(each, depth);

@@ -8,12 +8,12 @@
  */
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";
-import type { ContractVerdict, WorkContract } from "./work-contract.ts";
+import type { ContractComparison, WorkContract } from "./work-contract.ts";
 import { readDescriptorSet } from "./contract-descriptors.ts";
 import { contractHash } from "./contract-hash.ts";
 
 /** How many differences a reason lists. Further ones are only counted. */
-const maxNamed = 3;
+const maxListed = 3;
 
 /** A reason needs a limit, because its names come from a peer. */
 const maxReasonLength = 1_000;
@@ -30,17 +30,20 @@ type Sides = readonly [left: string, right: string];
 /**
  * Compares the contracts of a demand and a capability. Takes about 1 ms per 10 KiB of descriptors.
  */
-export function judgeContracts(demand: WorkContract, capability: WorkContract): ContractVerdict {
+export function compareContracts(
+  demand: WorkContract,
+  capability: WorkContract,
+): ContractComparison {
   const ours = messagesOf(demand);
-  if (typeof ours === "string") return unproved(`the demand's contract: ${ours}`);
+  if (typeof ours === "string") return unverified(`the demand's contract: ${ours}`);
   const theirs = messagesOf(capability);
-  if (typeof theirs === "string") return unproved(`the capability's contract: ${theirs}`);
+  if (typeof theirs === "string") return unverified(`the capability's contract: ${theirs}`);
   const hash = contractHash(theirs.request, theirs.response);
   if (!Buffer.from(hash).equals(capability.contractHash)) {
-    return unproved("the capability's descriptor set is not that of its contract");
+    return unverified("the capability's descriptor set is not that of its contract");
   }
   const sides = ["the demand", "the capability"] as const;
-  return { isProved: true, difference: differenceOf(ours, theirs, sides) };
+  return { isVerified: true, difference: differenceOf(ours, theirs, sides) };
 }
 
 /**
@@ -58,8 +61,8 @@ export function programDifference(
     : undefined;
 }
 
-function unproved(difference: string): ContractVerdict {
-  return { isProved: false, difference: difference.slice(0, maxReasonLength) };
+function unverified(difference: string): ContractComparison {
+  return { isVerified: false, difference: difference.slice(0, maxReasonLength) };
 }
 
 interface Messages {
@@ -71,23 +74,23 @@ interface Messages {
 function messagesOf({ request, response, descriptorSet }: DescribedContract): Messages | string {
   const read = readDescriptorSet(descriptorSet);
   if (!read.ok) return read.failure.message;
-  const sent = read.registry.getMessage(request);
-  const wanted = read.registry.getMessage(response);
-  if (sent === undefined) return `there is no message ${request}`;
-  if (wanted === undefined) return `there is no message ${response}`;
-  return { request: sent, response: wanted };
+  const requestType = read.registry.getMessage(request);
+  const responseType = read.registry.getMessage(response);
+  if (requestType === undefined) return `there is no message ${request}`;
+  if (responseType === undefined) return `there is no message ${response}`;
+  return { request: requestType, response: responseType };
 }
 
 /** @returns undefined when a payload of either side can be read by the other. */
 function differenceOf(left: Messages, right: Messages, sides: Sides): string | undefined {
-  const waiting: [DescMessage, DescMessage][] = [
+  const stack: [DescMessage, DescMessage][] = [
     [left.response, right.response],
     [left.request, right.request],
   ];
   const seen = new Set<string>();
   const found: string[] = [];
   let compared = 0;
-  for (let pair = waiting.pop(); pair !== undefined; pair = waiting.pop()) {
+  for (let pair = stack.pop(); pair !== undefined; pair = stack.pop()) {
     const [ours, theirs] = pair;
     const key = `${ours.typeName} ${theirs.typeName}`;
     if (seen.has(key)) continue;
@@ -100,13 +103,13 @@ function differenceOf(left: Messages, right: Messages, sides: Sides): string | u
       const [own, other] = fields;
       if (difference !== undefined) found.push(difference);
       else if (own?.message !== undefined && other?.message !== undefined) {
-        waiting.push([own.message, other.message]);
+        stack.push([own.message, other.message]);
       }
     }
   }
   if (found.length === 0) return undefined;
-  const more = found.length > maxNamed ? [`${found.length - maxNamed} more fields differ`] : [];
-  return [...found.slice(0, maxNamed), ...more].join("; ").slice(0, maxReasonLength);
+  const more = found.length > maxListed ? [`${found.length - maxListed} more fields differ`] : [];
+  return [...found.slice(0, maxListed), ...more].join("; ").slice(0, maxReasonLength);
 }
 
 type FieldPair = readonly [left: DescField | undefined, right: DescField | undefined];
@@ -125,8 +128,8 @@ function fieldDifference([ours, theirs]: FieldPair, sides: Sides): string | unde
   if (field === undefined) return undefined;
   const name = `${field.parent.typeName}.${field.name}`;
   if (isRequired(ours) !== isRequired(theirs)) {
-    const [who, other] = isRequired(ours) ? sides : sides.toReversed();
-    return `${name} is required by ${who} and not by ${other}`;
+    const [requirer, other] = isRequired(ours) ? sides : sides.toReversed();
+    return `${name} is required by ${requirer} and not by ${other}`;
   }
   if (ours === undefined || theirs === undefined) return undefined;
   const [wanted, given] = [typeOf(ours), typeOf(theirs)];

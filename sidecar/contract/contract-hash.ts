@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 import { ScalarType, type DescEnum, type DescField, type DescMessage } from "@bufbuild/protobuf";
 
 /** The version of the canonical form. Changing it changes every hash. */
-const layout = "spillway-contract-v1";
+const formatVersion = "spillway-contract-v1";
 
 /** The messages and enums that are reachable from some roots, including the roots. */
 export interface ReachableTypes {
@@ -23,12 +23,12 @@ export interface ReachableTypes {
 export function reachableFrom(roots: readonly DescMessage[]): ReachableTypes {
   const messages = new Map<string, DescMessage>();
   const enums = new Map<string, DescEnum>();
-  const waiting = [...roots];
-  for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
+  const stack = [...roots];
+  for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
     if (messages.has(next.typeName)) continue;
     messages.set(next.typeName, next);
     for (const field of next.fields) {
-      if (field.message !== undefined) waiting.push(field.message);
+      if (field.message !== undefined) stack.push(field.message);
       if (field.enum !== undefined) enums.set(field.enum.typeName, field.enum);
     }
   }
@@ -39,7 +39,7 @@ export function reachableFrom(roots: readonly DescMessage[]): ReachableTypes {
 export function contractHash(request: DescMessage, response: DescMessage): Uint8Array {
   const { messages, enums } = reachableFrom([request, response]);
   const canonical = [
-    layout,
+    formatVersion,
     request.typeName,
     response.typeName,
     sortedByName(messages).map((message) => [message.typeName, fieldsOf(message)]),
@@ -50,7 +50,7 @@ export function contractHash(request: DescMessage, response: DescMessage): Uint8
 
 /** The hash of a JSON contract, which has nothing but its type name. */
 export function jsonContractHash(typeName: string): Uint8Array {
-  return hashOf([layout, typeName]);
+  return hashOf([formatVersion, typeName]);
 }
 
 function hashOf(canonical: unknown): Uint8Array {

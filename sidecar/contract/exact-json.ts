@@ -13,8 +13,8 @@ const sourceJson = JSON as unknown as {
 };
 
 /** A 64-bit integer has at most 20 digits. */
-const wholeNumber = /^-?[1-9][0-9]{15,19}$/;
-const mayHoldOne = /(?:^|[\s:,[])-?[0-9]{16}/;
+const longInteger = /^-?[1-9][0-9]{15,19}$/;
+const mayHaveLongInteger = /(?:^|[\s:,[])-?[0-9]{16}/;
 
 /**
  * Parses JSON. An integer of up to 20 digits that is not a safe integer becomes a bigint.
@@ -22,14 +22,14 @@ const mayHoldOne = /(?:^|[\s:,[])-?[0-9]{16}/;
  */
 export function parseExactJson(text: string): unknown {
   // A reviver makes parsing ten times slower.
-  if (!mayHoldOne.test(text)) return JSON.parse(text);
+  if (!mayHaveLongInteger.test(text)) return JSON.parse(text);
   return sourceJson.parse(text, (_key, value, { source = "" }) =>
-    wholeNumber.test(source) && !Number.isSafeInteger(value) ? BigInt(source) : value,
+    longInteger.test(source) && !Number.isSafeInteger(value) ? BigInt(source) : value,
   );
 }
 
 /** The inverse of `parseExactJson`. */
-export function exactJsonText(value: unknown): string {
+export function formatExactJson(value: unknown): string {
   return JSON.stringify(value, (_key, part: unknown) =>
     typeof part === "bigint" ? sourceJson.rawJSON(String(part)) : part,
   );

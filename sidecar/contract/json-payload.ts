@@ -16,7 +16,7 @@ const maxCanonicalBytes = 1_048_576;
 /** Makes the codec of a JSON contract. @param typeName `json:NAME`. */
 export function createJsonCodec(typeName: string): PayloadCodec {
   const check = (json: Uint8Array): PayloadFailure | undefined => {
-    const rule = brokenRule(json);
+    const rule = validateJson(json);
     return rule === undefined ? undefined : { typeName, fieldPath: "", rule };
   };
   return {
@@ -36,11 +36,11 @@ export function createJsonCodec(typeName: string): PayloadCodec {
       if (failure !== undefined) return { ok: false, failure };
       return { ok: true, value: Buffer.from(json.buffer, json.byteOffset, json.length) };
     },
-    digest: (json) => hash("sha256", comparedForm(json), "base64url"),
+    digest: (json) => hash("sha256", canonicalForm(json), "base64url"),
   };
 }
 
-function brokenRule(json: Uint8Array): string | undefined {
+function validateJson(json: Uint8Array): string | undefined {
   const excess = jsonExcess(json, payloadLimits);
   if (excess !== undefined) return excess;
   if (!isUtf8(json)) return "is not valid JSON: it is not UTF-8";
@@ -56,7 +56,7 @@ function brokenRule(json: Uint8Array): string | undefined {
   }
 }
 
-function comparedForm(json: Uint8Array): Uint8Array | string {
+function canonicalForm(json: Uint8Array): Uint8Array | string {
   if (json.length > maxCanonicalBytes) return json;
   try {
     return canonicalValue(new JsonReader(json));

@@ -71,7 +71,7 @@ export class JsonReader {
     this.#peek();
     const start = this.at;
     let end = start;
-    while (isOfLiteral(this.#bytes[end] ?? 0)) end += 1;
+    while (isLiteralByte(this.#bytes[end] ?? 0)) end += 1;
     const source = this.#decoded(start, end);
     if (!literal.test(source)) throw this.#unexpected();
     this.at = end;
@@ -169,9 +169,9 @@ export class JsonReader {
   }
 
   #take(byte: number): boolean {
-    const isThere = this.#peek() === byte;
-    if (isThere) this.at += 1;
-    return isThere;
+    const isNext = this.#peek() === byte;
+    if (isNext) this.at += 1;
+    return isNext;
   }
 
   #expect(byte: number): void {
@@ -179,14 +179,14 @@ export class JsonReader {
   }
 
   #unexpected(): PayloadError {
-    const isOver = this.at >= this.#bytes.length;
-    const what = isOver ? "it ends too early" : `byte ${this.at + 1} is not allowed there`;
+    const isAtEnd = this.at >= this.#bytes.length;
+    const what = isAtEnd ? "it ends too early" : `byte ${this.at + 1} is not allowed there`;
     return new PayloadError(`is not valid JSON: ${what}`);
   }
 }
 
 /** Digits, letters and `+-.`. */
-function isOfLiteral(byte: number): boolean {
+function isLiteralByte(byte: number): boolean {
   const isLetter = (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a;
   return (
     isLetter || (byte >= 0x30 && byte <= 0x39) || byte === 0x2b || byte === 0x2d || byte === 0x2e

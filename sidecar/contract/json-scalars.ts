@@ -3,7 +3,7 @@ import { type DescEnum, ScalarType } from "@bufbuild/protobuf";
 import type { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { WireField } from "../../runtime/pure/wire-layout.ts";
 import type { JsonReader } from "./json-reader.ts";
-import { PayloadError, shortened } from "./payload-rules.ts";
+import { PayloadError, truncate } from "./payload-rules.ts";
 
 /** The value of a field that is not a message. A string may also be given as UTF-8 bytes. */
 export type Scalar = number | bigint | boolean | string | Uint8Array;
@@ -48,7 +48,7 @@ export function isNullValue(field: WireField): boolean {
 }
 
 /** Reads the JSON of a scalar or an enum. @throws {PayloadError} when it does not fit the field. */
-export function scalarOfJson(json: JsonReader, field: WireField): Scalar {
+export function readJsonScalar(json: JsonReader, field: WireField): Scalar {
   const kind = json.kind();
   const type = methodOf(field);
   if (kind === "null" && isNullValue(field)) {
@@ -57,7 +57,7 @@ export function scalarOfJson(json: JsonReader, field: WireField): Scalar {
   }
   if (type === "string" || type === "bytes") {
     if (kind !== "string") throw wrongKind(json, "string");
-    return type === "string" ? json.string() : bytesOf(json.string());
+    return type === "string" ? json.string() : decodeBase64(json.string());
   }
   if (type === "bool") {
     if (kind !== "boolean") throw wrongKind(json, "boolean");
@@ -65,9 +65,10 @@ export function scalarOfJson(json: JsonReader, field: WireField): Scalar {
   }
   if (kind !== "string" && kind !== "number") throw wrongKind(json, expectedNumber(field));
   const source = kind === "string" ? json.string() : json.literal();
-  const value = field.enum === undefined ? numberOf(source, type) : enumOf(source, field.enum);
+  const value =
+    field.enum === undefined ? parseNumber(source, type) : parseEnum(source, field.enum);
   if (value !== undefined) return value;
-  const shown = kind === "string" ? JSON.stringify(shortened(source)) : shortened(source);
+  const shown = kind === "string" ? JSON.stringify(truncate(source)) : truncate(source);
   throw new PayloadError(`expected ${expectedNumber(field)}, got ${shown}`);
 }
 
@@ -76,11 +77,11 @@ function expectedNumber(field: WireField): string {
 }
 
 /** Reads the name of a member as the key of a map. */
-export function keyOfJson(name: string, field: WireField): Scalar {
+export function parseMapKey(name: string, field: WireField): Scalar {
   const type = methodOf(field);
   if (type === "string") return name;
   if (type === "bool" && (name === "true" || name === "false")) return name === "true";
-  const value = type === "bool" ? undefined : numberOf(name, type);
+  const value = type === "bool" ? undefined : parseNumber(name, type);
   if (value === undefined) throw new PayloadError(`expected a key of the type ${type}`);
   return value;
 }
@@ -90,7 +91,7 @@ const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?$/;
 const integer = /^[+-]?\d{1,20}$/;
 
 /** @returns undefined when the type cannot hold it. */
-function numberOf(source: string, type: MethodName): number | bigint | undefined {
+function parseNumber(source: string, type: MethodName): number | bigint | undefined {
   const isFloating = type === "double" || type === "float";
   const value = Number(source);
   if (!decimal.test(source)) {
@@ -102,8 +103,8 @@ function numberOf(source: string, type: MethodName): number | bigint | undefined
   if (!Number.isInteger(value)) return undefined;
   const isUnsigned = type.startsWith("u") || type.startsWith("f");
   if (type.endsWith("32")) {
-    const cut = isUnsigned ? value >>> 0 : value | 0;
-    return cut === value ? cut : undefined;
+    const truncated = isUnsigned ? value >>> 0 : value | 0;
+    return truncated === value ? truncated : undefined;
   }
   const wide = BigInt(integer.test(source) ? source : value);
   return wide === (isUnsigned ? BigInt.asUintN(64, wide) : BigInt.asIntN(64, wide))
@@ -113,7 +114,7 @@ function numberOf(source: string, type: MethodName): number | bigint | undefined
 
 const enumNumbers = new WeakMap<DescEnum, ReadonlyMap<string, number>>();
 
-function enumOf(source: string, type: DescEnum): number | undefined {
+function parseEnum(source: string, type: DescEnum): number | undefined {
   let numbers = enumNumbers.get(type);
   if (numbers === undefined) {
     const names = type.values.flatMap(({ name, jsonName, number }) =>
@@ -122,12 +123,12 @@ function enumOf(source: string, type: DescEnum): number | undefined {
     numbers = new Map(names);
     enumNumbers.set(type, numbers);
   }
-  const value = numbers.get(source) ?? numberOf(source, "int32");
+  const value = numbers.get(source) ?? parseNumber(source, "int32");
   return typeof value === "number" && (type.open || value in type.value) ? value : undefined;
 }
 
 /** Accepts both alphabets, with or without padding and line breaks. */
-function bytesOf(base64: string): Uint8Array {
+function decodeBase64(base64: string): Uint8Array {
   const end = base64.search(/[^\w+/\t\n\r -]/);
   const bytes = Buffer.from(base64, "base64");
   if (end < 0 || /^[=\t\n\r ]*$/.test(base64.slice(end))) {

@@ -12,9 +12,9 @@ import {
 import { JsonReader } from "./json-reader.ts";
 import {
   isNullValue,
-  keyOfJson,
+  parseMapKey,
   type Scalar,
-  scalarOfJson,
+  readJsonScalar,
   writeScalar,
   wrongKind,
 } from "./json-scalars.ts";
@@ -108,7 +108,7 @@ class Encoder {
   #single(field: WireField): void {
     const writer = this.#writer;
     if (field.message === undefined) {
-      const value = scalarOfJson(this.#json, field);
+      const value = readJsonScalar(this.#json, field);
       if (field.isImplicit && isZero(value)) return;
       writeScalar(writer.tag(field.number, field.wireType), field, value);
       return;
@@ -128,7 +128,7 @@ class Encoder {
       try {
         if (!field.isPacked) return this.#single(field);
         if (index === 0) writer.tag(field.number, WireType.LengthDelimited).fork();
-        writeScalar(writer, field, scalarOfJson(json, field));
+        writeScalar(writer, field, readJsonScalar(json, field));
       } catch (error) {
         throw errorAt(error, index);
       }
@@ -143,7 +143,7 @@ class Encoder {
     json.object((key) => {
       try {
         writer.tag(number, WireType.LengthDelimited).fork().tag(1, keyField.wireType);
-        writeScalar(writer, keyField, keyOfJson(key, keyField));
+        writeScalar(writer, keyField, parseMapKey(key, keyField));
         this.#single(valueField);
         writer.join();
       } catch (error) {

@@ -176,14 +176,14 @@ export class PayloadReader {
     const spans = spansOf(any, 2);
     const layout = this.#types.ofTypeUrl(typeUrl);
     // In JSON, the fields of an ordinary message are members of the Any's own object.
-    const around = layout?.form === "object" ? depth - 1 : depth;
-    if (layout !== undefined) this.#count(layout, this.view(spans), around);
-    return { typeUrl, spans, layout, depth: around };
+    const outer = layout?.form === "object" ? depth - 1 : depth;
+    if (layout !== undefined) this.#count(layout, this.view(spans), outer);
+    return { typeUrl, spans, layout, depth: outer };
   }
 
   #count(layout: WireLayout, bytes: Uint8Array, depth: number): void {
-    const around = { depth, values: this.#values };
-    const { values, excess } = countValues(layout, bytes, payloadLimits, around);
+    const outer = { depth, values: this.#values };
+    const { values, excess } = countValues(layout, bytes, payloadLimits, outer);
     if (excess !== undefined) throw new PayloadError(excess);
     this.#values = values;
   }
@@ -246,11 +246,11 @@ export class PayloadReader {
     const last: number[] = [];
     for (let at = 0; at < count; ) {
       const hash = hashAt(at);
-      const alike: number[] = [];
-      while (hashAt(at) === hash) alike.push((sorted[at++] ?? 0) - hash * count);
-      if (alike.length > 1) alike.sort(compare);
-      alike.forEach((index, position) => {
-        const next = alike[position + 1];
+      const sameHash: number[] = [];
+      while (hashAt(at) === hash) sameHash.push((sorted[at++] ?? 0) - hash * count);
+      if (sameHash.length > 1) sameHash.sort(compare);
+      sameHash.forEach((index, position) => {
+        const next = sameHash[position + 1];
         if (next === undefined || compare(index, next) !== 0) last.push(index);
       });
     }

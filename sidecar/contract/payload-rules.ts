@@ -21,14 +21,14 @@ export class PayloadError extends Error {
  */
 export function errorAt(error: unknown, step: string | number | { key: string }): PayloadError {
   const located = error instanceof PayloadError ? error : new PayloadError(errorMessage(error));
-  const key = typeof step === "object" ? JSON.stringify(shortened(step.key)) : step;
-  located.path = `${typeof step === "string" ? `.${shortened(step)}` : `[${key}]`}${located.path}`;
+  const key = typeof step === "object" ? JSON.stringify(truncate(step.key)) : step;
+  located.path = `${typeof step === "string" ? `.${truncate(step)}` : `[${key}]`}${located.path}`;
   return located;
 }
 
 /** The refusal of an `Any` whose content cannot be converted. */
 export function unknownTypeError(typeUrl: string): PayloadError {
-  const name = shortened(typeUrl.slice(typeUrl.lastIndexOf("/") + 1));
+  const name = truncate(typeUrl.slice(typeUrl.lastIndexOf("/") + 1));
   return new PayloadError(
     `is an Any of the type ${name}, which the files of the contract do not declare. ` +
       "Import its file into the contract, or use protobuf in place of JSON",
@@ -36,6 +36,6 @@ export function unknownTypeError(typeUrl: string): PayloadError {
 }
 
 /** Truncates a part of a payload for an error message. */
-export function shortened(part: string): string {
+export function truncate(part: string): string {
   return part.length > 200 ? `${part.slice(0, 200).toWellFormed()}…` : part;
 }

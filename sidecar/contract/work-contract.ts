@@ -11,9 +11,9 @@ export interface WorkContract {
 }
 
 /** The result of comparing a demand and a capability whose contracts have different hashes. */
-export interface ContractVerdict {
+export interface ContractComparison {
   /** A clause that describes the difference. Undefined if they are compatible. */
   readonly difference: string | undefined;
   /** Whether the descriptor set matches its hash. If not, do not cache the result for that hash. */
-  readonly isProved: boolean;
+  readonly isVerified: boolean;
 }

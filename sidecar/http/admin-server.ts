@@ -32,8 +32,8 @@ export class AdminServer {
     this.#components = components;
     // Anybody can reach this port, and a client that never stops sending must not starve the
     // kubelet.
-    const bounds = { max: apiLimits.opsConnections, maxInFlight: 1, isPublic: true };
-    this.app = createServer(components, bounds);
+    const limits = { max: apiLimits.opsConnections, maxInFlight: 1, isPublic: true };
+    this.app = createServer(components, limits);
     // No route has a body. Fastify would still buffer every tiny chunk of one before its 404.
     this.app.removeAllContentTypeParsers();
     this.app.addHook("onRequest", async (_request, reply) => {

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import type { Clock } from "../../runtime/pure/ports.ts";
-import { StreamBook } from "./event-stream.ts";
+import { StreamRegistry } from "./event-stream.ts";
 import { GrpcServer } from "./grpc/grpc-server.ts";
 import type { StreamRoute } from "./grpc/server-call.ts";
 import { closeServer, createServer, listenOn, type ServerComponents } from "./http-server.ts";
@@ -9,11 +9,11 @@ import { sendProblem } from "./problem.ts";
 import { notConfigured, type Refusal, shuttingDown } from "./refusal.ts";
 import type { BudgetContext } from "./program-budget.ts";
 import { renderOpenApi } from "./openapi.ts";
-import { holdsToken } from "./bearer-token.ts";
+import { hasBearerToken } from "./bearer-token.ts";
 import { listenOnSocket } from "./unix-socket.ts";
 
 /** Adds routes to a server. Called twice: the second time for the OpenAPI document. */
-export type AppRoutes = (app: FastifyInstance, streams: StreamBook) => Promise<void>;
+export type AppRoutes = (app: FastifyInstance, streams: StreamRegistry) => Promise<void>;
 
 export interface AppServerComponents extends ServerComponents, BudgetContext {
   readonly clock: Clock;
@@ -35,27 +35,27 @@ export class AppServer {
   /** For tests that inject calls; `listen` serves the same. */
   readonly app: FastifyInstance;
   readonly #components: AppServerComponents;
-  readonly #streams: StreamBook;
+  readonly #streams: StreamRegistry;
   readonly #grpc: GrpcServer;
   readonly #token: string | undefined;
   #closing = false;
 
   private constructor(components: AppServerComponents, { token }: AppServerOptions) {
     // Only the port has untrusted clients. On the socket, a program may pipeline without limit.
-    const maxInFlight = token === undefined ? undefined : apiLimits.unanswered;
+    const maxInFlight = token === undefined ? undefined : apiLimits.requestsInFlight;
     // On the socket, the connection queue enforces the limit and evicts nothing.
     const max = token === undefined ? Infinity : apiLimits.connections;
     this.app = createServer(components, { max, maxInFlight });
     // A body may have to wait for the budget. `readRequestBody` limits the client's own time.
     this.app.server.requestTimeout = apiLimits.waitMs;
     this.#components = components;
-    this.#streams = new StreamBook(components);
+    this.#streams = new StreamRegistry(components);
     this.#token = token;
     const options = {
       routes: components.streamRoutes,
       streams: this.#streams,
       isPublic: token !== undefined,
-      guard: (authorization: string | undefined) => this.#refusalOf(authorization),
+      guard: (authorization: string | undefined) => this.#checkCall(authorization),
     };
     this.#grpc = new GrpcServer(this.app.server, options, components);
   }
@@ -66,9 +66,9 @@ export class AppServer {
     options: AppServerOptions = {},
   ): Promise<AppServer> {
     const server = new AppServer(components, options);
-    server.#guard();
+    server.#addHooks();
     await components.routes(server.app, server.#streams);
-    server.#openApi();
+    server.#addOpenApiRoute();
     await server.app.ready();
     return server;
   }
@@ -85,11 +85,11 @@ export class AppServer {
    * Listens on a port, for applications whose language has no unix sockets.
    * @returns the bound address. @throws {ApiError} `LISTEN_FAILED`.
    */
-  listenOnPort(place: { readonly host: string; readonly port: number }): Promise<{
+  listenOnPort(address: { readonly host: string; readonly port: number }): Promise<{
     readonly host: string;
     readonly port: number;
   }> {
-    return listenOn(this.app, place);
+    return listenOn(this.app, address);
   }
 
   /**
@@ -101,13 +101,13 @@ export class AppServer {
     this.#streams.endAll();
     this.#grpc.close();
     const { timers } = this.#components;
-    const cancel = timers.after(graceMs, () => this.#grpc.cut());
+    const cancel = timers.after(graceMs, () => this.#grpc.destroyAll());
     await closeServer(this.app, timers, graceMs).finally(cancel);
   }
 
   /** The checks that every HTTP and gRPC call must pass. */
-  #refusalOf(authorization: string | undefined): Refusal | undefined {
-    if (this.#token !== undefined && !holdsToken(authorization, this.#token)) {
+  #checkCall(authorization: string | undefined): Refusal | undefined {
+    if (this.#token !== undefined && !hasBearerToken(authorization, this.#token)) {
       const detail = "Send the header Authorization: Bearer, with the content of the token file.";
       return { code: "UNAUTHENTICATED", detail };
     }
@@ -115,10 +115,10 @@ export class AppServer {
     return this.#components.node.configured ? undefined : notConfigured;
   }
 
-  #guard(): void {
+  #addHooks(): void {
     const { metrics } = this.#components;
     this.app.addHook("onRequest", (request, reply, done) => {
-      const refusal = this.#refusalOf(request.headers.authorization);
+      const refusal = this.#checkCall(request.headers.authorization);
       if (refusal?.code === "UNAUTHENTICATED") void reply.header("www-authenticate", "Bearer");
       if (refusal === undefined) done();
       else void sendProblem(reply, refusal);
@@ -131,7 +131,7 @@ export class AppServer {
     });
   }
 
-  #openApi(): void {
+  #addOpenApiRoute(): void {
     let document: Promise<string> | undefined;
     this.app.get("/v1/openapi.json", async (_request, reply) => {
       document ??= renderOpenApi(this.#components.routes, this.#streams);

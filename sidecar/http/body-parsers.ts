@@ -6,7 +6,7 @@ import type { BudgetContext } from "./program-budget.ts";
 import { readRequestBody } from "./read-body.ts";
 
 /** For payload routes. The handler gets the bytes and converts them with the contract. */
-export function takePayloads(app: FastifyInstance, context: BudgetContext): void {
+export function acceptPayloads(app: FastifyInstance, context: BudgetContext): void {
   app.removeAllContentTypeParsers();
   app.addContentTypeParser(
     [jsonMediaType, protobufMediaType, registeredProtobufMediaType],
@@ -15,7 +15,7 @@ export function takePayloads(app: FastifyInstance, context: BudgetContext): void
 }
 
 /** For routes that accept any bytes. The content type is not stored, so it is ignored. */
-export function takeBytes(app: FastifyInstance, context: BudgetContext): void {
+export function acceptBytes(app: FastifyInstance, context: BudgetContext): void {
   app.removeAllContentTypeParsers();
   app.addHook("onRequest", (request, _reply, done) => {
     delete request.headers["content-type"];
@@ -25,7 +25,7 @@ export function takeBytes(app: FastifyInstance, context: BudgetContext): void {
 }
 
 /** For all other routes. An absent body becomes an empty object. */
-export function takeJson(
+export function acceptJson(
   app: FastifyInstance,
   context: BudgetContext,
   parse: (body: Buffer) => unknown = parseJsonBody,

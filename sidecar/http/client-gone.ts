@@ -22,7 +22,7 @@ export function untilClientGone(reply: FastifyReply): AbortController {
   return controller;
 }
 
-interface LastAnswer {
+interface LastResponse {
   /**
    * The socket's count when the response was sent. A higher one means that another request came.
    */
@@ -35,8 +35,8 @@ interface LastAnswer {
  * closes it with unread bytes, whereas a client that has read everything closes it without an
  * error.
  */
-export class UnreadAnswers {
-  readonly #last = new WeakMap<Socket, LastAnswer>();
+export class UnreadResponses {
+  readonly #last = new WeakMap<Socket, LastResponse>();
 
   /**
    * Call this when a response has been sent.

@@ -16,7 +16,7 @@ import type { Timers } from "../../runtime/index.ts";
 import { Semaphore } from "../../runtime/semaphore.ts";
 import { apiLimits } from "./limits.ts";
 
-const makeRoomEveryMs = 1_000;
+const reclaimIntervalMs = 1_000;
 
 /** For each connection, the functions that stop its long polls. */
 const longPolls = new WeakMap<Socket, (() => void)[]>();
@@ -60,7 +60,7 @@ export function queueConnections(
   /** The connections that have a permit, each with the function that releases it. */
   const served = new Map<Socket, () => void>();
   const parked = new Set<Socket>();
-  const makeRoom = (): void => {
+  const reclaimPermits = (): void => {
     server.closeIdleConnections();
     for (const [socket, release] of served) {
       const stops = [...(longPolls.get(socket) ?? [])];
@@ -71,12 +71,12 @@ export function queueConnections(
     }
   };
   let cancelTimer: (() => void) | undefined;
-  const makeRoomLater = (): void => {
+  const scheduleReclaim = (): void => {
     if (waiting.size === 0 || cancelTimer !== undefined) return;
-    cancelTimer = timers.after(makeRoomEveryMs, () => {
+    cancelTimer = timers.after(reclaimIntervalMs, () => {
       cancelTimer = undefined;
-      if (waiting.size > 0) makeRoom();
-      makeRoomLater();
+      if (waiting.size > 0) reclaimPermits();
+      scheduleReclaim();
     });
   };
   const serve = async (socket: Socket): Promise<void> => {
@@ -102,7 +102,7 @@ export function queueConnections(
         waiting.delete(socket);
         if (!parked.has(socket)) socket.destroy();
       });
-    makeRoomLater();
+    scheduleReclaim();
   });
   server.prependListener("request", (_request: IncomingMessage, response: ServerResponse) => {
     if (waiting.size > 0) response.setHeader("connection", "close");

@@ -2,7 +2,7 @@ import { parseDuration } from "../../runtime/index.ts";
 import type { Result } from "./refusal.ts";
 
 /** Parses an optional duration. The refusal is an INVALID_ARGUMENT that names the field. */
-export function durationOf(
+export function parseDurationField(
   text: string | undefined,
   fieldPath: string,
 ): Result<number | undefined> {

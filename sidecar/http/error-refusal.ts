@@ -4,10 +4,10 @@ import { ApiError } from "./api-error.ts";
 import { unsupportedMediaType } from "./media-type.ts";
 import type { Refusal } from "./refusal.ts";
 
-type Breach = NonNullable<FastifyError["validation"]>[number];
+type Violation = NonNullable<FastifyError["validation"]>[number];
 
 /** The prefix of a field path for each part of a request. The body has none. */
-const placeNames: Readonly<Record<string, string>> = {
+const pathPrefixes: Readonly<Record<string, string>> = {
   params: "path",
   querystring: "query",
   headers: "headers",
@@ -17,11 +17,12 @@ const placeNames: Readonly<Record<string, string>> = {
  * @param error anything that was thrown while the request was read or handled.
  * @returns `INTERNAL` for errors that a client cannot cause.
  */
-export function refusalOfError(error: unknown, request: FastifyRequest): Refusal {
+export function errorToRefusal(error: unknown, request: FastifyRequest): Refusal {
   if (error instanceof ApiError && error.refusal !== undefined) return error.refusal;
   if (!isFastifyError(error)) return internal();
-  const [breach] = error.validation ?? [];
-  if (breach !== undefined) return refusalOfBreach(breach, error.validationContext ?? "", request);
+  const [violation] = error.validation ?? [];
+  if (violation !== undefined)
+    return violationToRefusal(violation, error.validationContext ?? "", request);
   switch (error.code) {
     case "FST_ERR_CTP_BODY_TOO_LARGE": {
       const bound = request.routeOptions.bodyLimit;
@@ -61,10 +62,10 @@ export function checkBodyPart(
   pointer: string,
 ): Refusal | undefined {
   const validate = request.compileValidationSchema(schema);
-  const breach = validate(part) ? undefined : validate.errors?.[0];
-  if (breach === undefined) return undefined;
-  const instancePath = pointer + breach.instancePath;
-  return refusalOfBreach({ ...breach, instancePath }, "body", request);
+  const violation = validate(part) ? undefined : validate.errors?.[0];
+  if (violation === undefined) return undefined;
+  const instancePath = pointer + violation.instancePath;
+  return violationToRefusal({ ...violation, instancePath }, "body", request);
 }
 
 function internal(): Refusal {
@@ -76,25 +77,29 @@ function isFastifyError(error: unknown): error is FastifyError {
 }
 
 /** The refusal for the first violation of the route's schema. */
-function refusalOfBreach(breach: Breach, place: string, request: FastifyRequest): Refusal {
-  const path = fieldPathOf(breach);
-  const prefix = placeNames[place];
+function violationToRefusal(
+  violation: Violation,
+  location: string,
+  request: FastifyRequest,
+): Refusal {
+  const path = fieldPathOf(violation);
+  const prefix = pathPrefixes[location];
   // Node lower-cases header names. Show them as documented: `Spillway-Priority`.
   const shownPath =
-    place === "headers" ? path.replace(/(^|-)[a-z]/g, (it) => it.toUpperCase()) : path;
+    location === "headers" ? path.replace(/(^|-)[a-z]/g, (it) => it.toUpperCase()) : path;
   const fieldPath = [prefix, shownPath]
     .filter((part) => part !== undefined && part !== "")
     .join(".");
-  if (place === "body" && breach.keyword === "maxLength") {
-    return tooLong(breach, fieldPath, request.body);
+  if (location === "body" && violation.keyword === "maxLength") {
+    return tooLong(violation, fieldPath, request.body);
   }
-  const value = valueAt(place, path, request);
+  const value = valueAt(location, path, request);
   const subject = fieldPath === "" ? "The body" : fieldPath;
   const shown = value === undefined ? "" : ` (it is ${JSON.stringify(value).slice(0, 200)})`;
-  const bound = boundOf(breach);
+  const bound = limitOf(violation);
   return {
     code: "INVALID_ARGUMENT",
-    detail: `${subject} ${wordsOf(breach)}${shown}.`,
+    detail: `${subject} ${describeViolation(violation)}${shown}.`,
     ...(fieldPath === "" ? {} : { fieldPath }),
     bound,
     value,
@@ -102,7 +107,7 @@ function refusalOfBreach(breach: Breach, place: string, request: FastifyRequest)
 }
 
 /** Reports only the length of a string in a body. Its content may be private. */
-function tooLong({ instancePath, params }: Breach, fieldPath: string, body: unknown): Refusal {
+function tooLong({ instancePath, params }: Violation, fieldPath: string, body: unknown): Refusal {
   // The path has only schema names and indexes, so nothing in it is escaped.
   const text = instancePath
     .split("/")
@@ -120,14 +125,14 @@ function tooLong({ instancePath, params }: Breach, fieldPath: string, body: unkn
   };
 }
 
-function wordsOf({ keyword, message = "is not allowed" }: Breach): string {
+function describeViolation({ keyword, message = "is not allowed" }: Violation): string {
   if (keyword === "additionalProperties") return "is not known here; look at how it is written";
   return keyword === "required" ? "is missing" : message;
 }
 
 /** Turns `/items/2/options` into `items[2].options`, and appends an unknown or missing field. */
-function fieldPathOf(breach: Breach): string {
-  const { instancePath, params } = breach;
+function fieldPathOf(violation: Violation): string {
+  const { instancePath, params } = violation;
   const extra = params["additionalProperty"] ?? params["missingProperty"];
   const parts = instancePath.split("/").slice(1);
   if (typeof extra === "string") parts.push(extra.slice(0, 200));
@@ -137,7 +142,7 @@ function fieldPathOf(breach: Breach): string {
   }, "");
 }
 
-function boundOf({ params }: Breach): number | string | undefined {
+function limitOf({ params }: Violation): number | string | undefined {
   const { limit, pattern, type, allowedValues } = params;
   if (typeof limit === "number") return limit;
   if (typeof pattern === "string") return pattern;
@@ -146,21 +151,21 @@ function boundOf({ params }: Breach): number | string | undefined {
 }
 
 /** The refused value of a header, query or path field. Values in bodies are not echoed. */
-function valueAt(place: string, path: string, request: FastifyRequest): string | undefined {
+function valueAt(location: string, path: string, request: FastifyRequest): string | undefined {
   if (path === "") return undefined;
-  switch (place) {
+  switch (location) {
     case "params":
-      return textAt(request.params, path);
+      return stringAt(request.params, path);
     case "querystring":
-      return textAt(request.query, path);
+      return stringAt(request.query, path);
     case "headers":
-      return textAt(request.headers, path);
+      return stringAt(request.headers, path);
     default:
       return undefined;
   }
 }
 
-function textAt(values: unknown, name: string): string | undefined {
+function stringAt(values: unknown, name: string): string | undefined {
   if (typeof values !== "object" || values === null) return undefined;
   const value: unknown = Object.getOwnPropertyDescriptor(values, name)?.value;
   return typeof value === "string" || typeof value === "number" ? String(value) : undefined;

@@ -47,18 +47,18 @@ export class EventStream {
   readonly #raw: ServerResponse;
   readonly #components: EventStreamComponents;
   readonly #onClose: () => void;
-  readonly #waiting: PendingEvent[] = [];
+  readonly #pending: PendingEvent[] = [];
   readonly #holder: ByteHolder;
-  #cancelComment: () => void = () => undefined;
+  #cancelKeepAlive: () => void = () => undefined;
   #cancelStall: () => void = () => undefined;
-  #cancelTurn: () => void = () => undefined;
+  #cancelYield: () => void = () => undefined;
   /** Resolves the wait of `pushWhenRead`. */
   #onIdle: () => void = () => undefined;
   /** The size of the events that were written and are still counted. */
   #writtenBytes = 0;
   #stalled = false;
   /** Whether writing has yielded to the event loop and will continue in a later tick. */
-  #goesOn = false;
+  #isYielding = false;
   /** Whether the JSON of the next event is waiting for the budget. */
   #awaitsBudget = false;
   /** The time spent rendering since the last yield. */
@@ -87,12 +87,12 @@ export class EventStream {
       connection: "keep-alive",
     });
     this.#raw.flushHeaders();
-    this.#armComment();
+    this.#scheduleKeepAlive();
   }
 
   /** Queues a small event that does not count against the budget. */
   push(render: () => ServerEvent): void {
-    this.#queue({ render, sizeBytes: 0 });
+    this.#enqueue({ render, sizeBytes: 0 });
   }
 
   /** @returns false if the event does not fit into the budget now. It is not queued then. */
@@ -101,7 +101,7 @@ export class EventStream {
     const quarterBytes = this.#components.budget.limitBytes / 4;
     const fitsStream = heldBytes === 0 || heldBytes + event.sizeBytes <= quarterBytes;
     if (this.#isIdle && event.sizeBytes <= apiLimits.uncountedBytes) this.push(event.render);
-    else if (fitsStream && this.#holder.tryReserve(event.sizeBytes)) this.#queue(event);
+    else if (fitsStream && this.#holder.tryReserve(event.sizeBytes)) this.#enqueue(event);
     else return false;
     return true;
   }
@@ -113,7 +113,7 @@ export class EventStream {
    */
   async pushWhenRead(event: PendingEvent): Promise<boolean> {
     if (!this.#isIdle) await new Promise<void>((resolve) => (this.#onIdle = resolve));
-    if (!this.tryPush(event) && (await this.#holder.reserve(event.sizeBytes))) this.#queue(event);
+    if (!this.tryPush(event) && (await this.#holder.reserve(event.sizeBytes))) this.#enqueue(event);
     return !this.#closed;
   }
 
@@ -133,13 +133,13 @@ export class EventStream {
   }
 
   get #isIdle(): boolean {
-    return this.#closed || (this.#waiting.length === 0 && !this.#stalled);
+    return this.#closed || (this.#pending.length === 0 && !this.#stalled);
   }
 
-  #queue(event: PendingEvent): void {
+  #enqueue(event: PendingEvent): void {
     if (this.#closed) return;
-    this.#waiting.push(event);
-    if (!this.#stalled && !this.#goesOn) this.#drain();
+    this.#pending.push(event);
+    if (!this.#stalled && !this.#isYielding) this.#drain();
   }
 
   #releaseWritten(): void {
@@ -152,21 +152,21 @@ export class EventStream {
     if (this.#awaitsBudget) return;
     const { clock } = this.#components;
     const beganMs = clock.nowMs() - this.#spentMs;
-    let taken = 0;
-    let isTaken = true;
-    for (const pending of this.#waiting) {
+    let writtenCount = 0;
+    let isWritable = true;
+    for (const pending of this.#pending) {
       const event = this.#renderWithinBudget(pending);
       if (event === undefined) break;
-      taken += 1;
-      isTaken = this.#write(event);
+      writtenCount += 1;
+      isWritable = this.#write(event);
       this.#spentMs = clock.nowMs() - beganMs;
-      if (!isTaken || this.#spentMs >= maxBlockMs) break;
+      if (!isWritable || this.#spentMs >= maxBlockMs) break;
     }
     if (this.#closed) return;
-    this.#waiting.splice(0, taken);
-    if (isTaken) this.#releaseWritten();
+    this.#pending.splice(0, writtenCount);
+    if (isWritable) this.#releaseWritten();
     else this.#stall();
-    if (this.#spentMs >= maxBlockMs) this.#goOnLater();
+    if (this.#spentMs >= maxBlockMs) this.#yield();
     if (this.#isIdle) this.#onIdle();
   }
 
@@ -184,19 +184,19 @@ export class EventStream {
     void this.#holder.reserve(extraBytes).then(() => {
       this.#awaitsBudget = false;
       if (this.#closed) return;
-      this.#waiting[0] = { render, sizeBytes: jsonBytes };
-      if (!this.#stalled && !this.#goesOn) this.#drain();
+      this.#pending[0] = { render, sizeBytes: jsonBytes };
+      if (!this.#stalled && !this.#isYielding) this.#drain();
     });
     return undefined;
   }
 
-  #goOnLater(): void {
-    this.#goesOn = true;
-    this.#cancelTurn = this.#components.timers.after(0, () => this.#goOn());
+  #yield(): void {
+    this.#isYielding = true;
+    this.#cancelYield = this.#components.timers.after(0, () => this.#afterYield());
   }
 
-  #goOn(): void {
-    this.#goesOn = false;
+  #afterYield(): void {
+    this.#isYielding = false;
     this.#spentMs = 0;
     if (!this.#stalled) this.#drain();
   }
@@ -207,7 +207,7 @@ export class EventStream {
     if (!Buffer.isBuffer(data)) return this.#raw.write(`${head}${JSON.stringify(data)}\n\n`);
     // Write the buffer without copying it, because many streams may send the same one.
     this.#raw.write(head);
-    this.#raw.write(inOneLine(data));
+    this.#raw.write(toOneLine(data));
     return this.#raw.write("\n\n");
   }
 
@@ -223,31 +223,31 @@ export class EventStream {
     this.#releaseWritten();
     this.#cancelStall();
     this.#stalled = false;
-    if (!this.#closed && !this.#goesOn) this.#drain();
+    if (!this.#closed && !this.#isYielding) this.#drain();
   }
 
-  #armComment(): void {
-    this.#cancelComment = this.#components.timers.after(apiLimits.streamCommentMs, () => {
+  #scheduleKeepAlive(): void {
+    this.#cancelKeepAlive = this.#components.timers.after(apiLimits.streamKeepAliveMs, () => {
       if (!this.#stalled && !this.#raw.write(": still here\n\n")) this.#stall();
-      this.#armComment();
+      this.#scheduleKeepAlive();
     });
   }
 
   #close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#cancelComment();
+    this.#cancelKeepAlive();
     this.#cancelStall();
-    this.#cancelTurn();
+    this.#cancelYield();
     this.#holder.close();
-    this.#waiting.length = 0;
+    this.#pending.length = 0;
     this.#onIdle();
     this.#onClose();
   }
 }
 
 /** Tracks the open streams, to count them and to end them when the listener closes. */
-export class StreamBook {
+export class StreamRegistry {
   readonly #components: EventStreamComponents;
   readonly #open = new Set<{ end(): void }>();
 
@@ -285,7 +285,7 @@ export class StreamBook {
 }
 
 /** A line break would end the event. In JSON it can only be white space between two tokens. */
-function inOneLine(json: Buffer): Uint8Array {
+function toOneLine(json: Buffer): Uint8Array {
   if (!json.includes(0x0a) && !json.includes(0x0d)) return json;
   return json.map((byte) => (byte === 0x0a || byte === 0x0d ? 0x20 : byte));
 }

@@ -4,7 +4,7 @@ import { fastify, type FastifyInstance } from "fastify";
 import type { Logger, Timers } from "../../runtime/index.ts";
 import { guardListener, type ListenerOptions } from "../../runtime/listener/index.ts";
 import { ApiError } from "./api-error.ts";
-import { refusalOfError } from "./error-refusal.ts";
+import { errorToRefusal } from "./error-refusal.ts";
 import { LazyValidators, withoutDefaultCompilers } from "./lazy-validators.ts";
 import { apiLimits } from "./limits.ts";
 import { problemBody, problemMediaType, sendProblem } from "./problem.ts";
@@ -21,10 +21,10 @@ export interface ServerComponents {
 /** Creates a Fastify instance without routes. */
 export function createServer(
   components: ServerComponents,
-  bounds: ListenerOptions,
+  limits: ListenerOptions,
 ): FastifyInstance {
   const app: FastifyInstance = fastify({
-    bodyLimit: apiLimits.verbBodyBytes,
+    bodyLimit: apiLimits.smallBodyBytes,
     requestTimeout: apiLimits.requestTimeoutMs,
     keepAliveTimeout: apiLimits.keepAliveMs,
     forceCloseConnections: "idle",
@@ -38,24 +38,24 @@ export function createServer(
     schemaController: withoutDefaultCompilers,
     clientErrorHandler: (error, socket) => {
       if (error.code === "ECONNRESET" || !socket.writable) socket.destroy();
-      else answerClientError(clientErrorRefusal(error.code, app.server.requestTimeout), socket);
+      else respondToClientError(clientErrorRefusal(error.code, app.server.requestTimeout), socket);
     },
     frameworkErrors: (error, request, reply) => {
-      void sendProblem(reply, refusalOfError(error, request));
+      void sendProblem(reply, errorToRefusal(error, request));
     },
   });
-  boundConnections(app, { maxInFlight: apiLimits.unanswered, ...bounds });
+  limitConnections(app, { maxInFlight: apiLimits.requestsInFlight, ...limits });
   new LazyValidators().attach(app);
   app.setSerializerCompiler(() => (data) => JSON.stringify(data));
-  answerRefusals(app, components);
-  cutSlowReaders(app, components);
+  installErrorHandlers(app, components);
+  disconnectSlowReaders(app, components);
   return app;
 }
 
-function boundConnections(app: FastifyInstance, bounds: ListenerOptions): void {
-  const connections = guardListener(app.server, bounds);
+function limitConnections(app: FastifyInstance, limits: ListenerOptions): void {
+  const connections = guardListener(app.server, limits);
   // Without a limit no connection is evicted, so their order does not matter.
-  if (bounds.max === Infinity) return;
+  if (limits.max === Infinity) return;
   // A request without the listener's token is refused before this hook.
   app.addHook("preHandler", (request, _reply, done) => {
     connections.markUsed(request.socket);
@@ -63,9 +63,9 @@ function boundConnections(app: FastifyInstance, bounds: ListenerOptions): void {
   });
 }
 
-function answerRefusals(app: FastifyInstance, { logger }: ServerComponents): void {
+function installErrorHandlers(app: FastifyInstance, { logger }: ServerComponents): void {
   app.setErrorHandler((error, request, reply) => {
-    const refusal = refusalOfError(error, request);
+    const refusal = errorToRefusal(error, request);
     if (refusal.code === "INTERNAL") {
       const route = request.routeOptions.url ?? "";
       logger.error({ err: error, method: request.method, route }, "a call failed by a bug");
@@ -84,7 +84,7 @@ function answerRefusals(app: FastifyInstance, { logger }: ServerComponents): voi
 /**
  * Disconnects clients that do not read a response in time. It holds memory that others may need.
  */
-function cutSlowReaders(app: FastifyInstance, { metrics, timers }: ServerComponents): void {
+function disconnectSlowReaders(app: FastifyInstance, { metrics, timers }: ServerComponents): void {
   // A timer retains its request, so it must be cancelled when the socket closes. A response gets no
   // `close` event if the socket closed earlier, or if it is queued behind another response.
   const unsentOf = new WeakMap<Socket, Set<() => void>>();
@@ -104,7 +104,7 @@ function cutSlowReaders(app: FastifyInstance, { metrics, timers }: ServerCompone
       if (!socket.destroyed) metrics.cutOff.inc({ kind: "answer" });
       socket.destroy();
     };
-    const cancel = timers.after(apiLimits.answerTimeoutMs, cutOff);
+    const cancel = timers.after(apiLimits.responseTimeoutMs, cutOff);
     const forget = (): void => {
       unsent.delete(forget);
       cancel();
@@ -115,7 +115,7 @@ function cutSlowReaders(app: FastifyInstance, { metrics, timers }: ServerCompone
 }
 
 /** Responds to an error that Node detects before there is a request, and closes the connection. */
-function answerClientError(refusal: Refusal, socket: Socket): void {
+function respondToClientError(refusal: Refusal, socket: Socket): void {
   const body = problemBody(refusal);
   const text = JSON.stringify(body);
   const head = [

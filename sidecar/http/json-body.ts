@@ -46,7 +46,7 @@ function parseAroundPayloads(bytes: Buffer, path: PayloadPath): unknown {
   const payloads: Buffer[] = [];
   const rest: Buffer[] = [];
   let restFrom = 0;
-  eachPayload(bytes, path, (start, end) => {
+  forEachPayload(bytes, path, (start, end) => {
     // The route's schema will refuse a longer list.
     if (payloads.length === apiLimits.batchItems) return;
     rest.push(bytes.subarray(restFrom, start), Buffer.from(String(payloads.length)));
@@ -63,7 +63,7 @@ function parseAroundPayloads(bytes: Buffer, path: PayloadPath): unknown {
   return body;
 }
 
-function eachPayload(
+function forEachPayload(
   bytes: Buffer,
   { list, member }: PayloadPath,
   visit: (start: number, end: number) => void,

@@ -3,7 +3,7 @@
 const needsNoEscape = /^[ !#-[\]-~]*$/;
 
 /** @param value plain data, as for `JSON.stringify`. A Uint8Array is inserted verbatim. */
-export function jsonBytes(value: unknown): Buffer {
+export function encodeJson(value: unknown): Buffer {
   const pieces: (string | Uint8Array)[] = [];
   pieces.push(write(value, "", pieces));
   let sizeBytes = 0;

@@ -35,7 +35,7 @@ export class LazyValidators {
    * Installs the lazy compiler, and a hook that loads Ajv before the first request is validated.
    */
   attach(app: FastifyInstance): void {
-    app.setValidatorCompiler((route) => this.#standIn(route));
+    app.setValidatorCompiler((route) => this.#lazyValidator(route));
     app.addHook("onRequest", (_request, _reply, done) => {
       if (this.#compile !== undefined) {
         done();
@@ -53,13 +53,13 @@ export class LazyValidators {
   }
 
   /** A validator that compiles the route's schema on its first call. */
-  #standIn(route: Parameters<Compile>[0]): Validate {
+  #lazyValidator(route: Parameters<Compile>[0]): Validate {
     let validate: Validate | undefined;
     const lazy: Validate = (data) => {
       validate ??= this.#compiled(route);
-      const verdict = validate(data);
+      const result = validate(data);
       lazy.errors = validate.errors ?? null;
-      return verdict;
+      return result;
     };
     return lazy;
   }

@@ -7,11 +7,11 @@ export const apiLimits = {
   /** A JSON body, including a whole batch. Base64 makes bytes fields a third longer. */
   jsonBodyBytes: 24 * 1024 * 1024,
   /** A body without a payload. An application error has at most 16 KiB of details. */
-  verbBodyBytes: 128 * 1024,
+  smallBodyBytes: 128 * 1024,
   /** A session's value. No table has larger entries. */
   sessionBytes: 1024 * 1024,
   /** A session's id or tag, in UTF-8. */
-  sessionTextBytes: 255,
+  sessionIdBytes: 255,
   /** Tags of a session. */
   sessionTags: 4,
   /** The budget of all programs for incoming bodies and for unread responses and events. */
@@ -44,13 +44,13 @@ export const apiLimits = {
   /** The idle timeout of a keep-alive connection. */
   keepAliveMs: 75_000,
   /** The time that a client has to read a response. */
-  answerTimeoutMs: 60_000,
+  responseTimeoutMs: 60_000,
   /** A stream is disconnected if its client reads nothing for this long. */
   streamStallMs: 30_000,
   /** The interval of keep-alive comments on an event stream, which reveal a dead connection. */
-  streamCommentMs: 15_000,
+  streamKeepAliveMs: 15_000,
   /** Requests in flight on one connection. */
-  unanswered: 16,
+  requestsInFlight: 16,
   /** Open connections of the application listener or the operations listener. */
   connections: 4_096,
   /** Further connections that may wait at a unix socket. */

@@ -1,13 +1,13 @@
 import { fastify } from "fastify";
 import type { AppRoutes } from "./app-server.ts";
-import type { StreamBook } from "./event-stream.ts";
+import type { StreamRegistry } from "./event-stream.ts";
 
 /**
  * Generates the OpenAPI 3.1 document from the schemas of the routes, which takes about 50 ms and 5
  * MB. It registers the routes on a second instance that never listens, so that an idle sidecar need
  * not load the generator.
  */
-export async function renderOpenApi(routes: AppRoutes, streams: StreamBook): Promise<string> {
+export async function renderOpenApi(routes: AppRoutes, streams: StreamRegistry): Promise<string> {
   const { fastifySwagger } = await import("@fastify/swagger");
   const app = fastify({ exposeHeadRoutes: false });
   app.setValidatorCompiler(() => () => true);

@@ -17,7 +17,7 @@ export interface Page<T> {
  * Keyset pagination. Entries that are added or removed between two pages do not cause others to be
  * skipped or repeated.
  */
-export function pageOf<T>(
+export function paginate<T>(
   all: readonly T[],
   keyOf: (entry: T) => string,
   query: PageQuery,
@@ -27,8 +27,8 @@ export function pageOf<T>(
     .map((entry) => ({ key: keyOf(entry), entry }))
     .filter(({ key }) => cursor === undefined || key > cursor)
     .sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
-  const cut = keyed.slice(0, limit);
-  const last = cut.at(-1);
-  const more = keyed.length > cut.length && last !== undefined;
-  return { entries: cut.map(({ entry }) => entry), ...(more ? { next: last.key } : {}) };
+  const page = keyed.slice(0, limit);
+  const last = page.at(-1);
+  const more = keyed.length > page.length && last !== undefined;
+  return { entries: page.map(({ entry }) => entry), ...(more ? { next: last.key } : {}) };
 }

@@ -1,5 +1,5 @@
 /** Converts request bodies to binary payloads, by content type. */
-import { setImmediate as turnOver } from "node:timers/promises";
+import { setImmediate as nextTick } from "node:timers/promises";
 import type { FastifyRequest } from "fastify";
 import type { PayloadCodec, PayloadFailure } from "../contract/contract.ts";
 import { apiLimits } from "./limits.ts";
@@ -19,8 +19,8 @@ import type { Refusal, Result } from "./refusal.ts";
  */
 export function invalidPayload(failure: PayloadFailure, at = ""): Refusal {
   const inner = failure.fieldPath;
-  const joint = at === "" || inner === "" || inner.startsWith("[") ? "" : ".";
-  const fieldPath = `${at}${joint}${inner}`;
+  const separator = at === "" || inner === "" || inner.startsWith("[") ? "" : ".";
+  const fieldPath = `${at}${separator}${inner}`;
   const subject = inner === "" ? "the payload" : `field ${inner}`;
   const detail = `No valid ${failure.typeName}: ${subject}: ${failure.rule}.`;
   return { code: "INVALID_PAYLOAD", detail, ...(fieldPath === "" ? {} : { fieldPath }) };
@@ -30,14 +30,14 @@ export function invalidPayload(failure: PayloadFailure, at = ""): Refusal {
 const quotation = /(expected [^,:]*)[^]*|["'][^]*/;
 
 /** The detail of a refused payload without its values, for readers who may not see them. */
-export function withoutQuotation({ detail }: Refusal): string {
+export function redactedDetail({ detail }: Refusal): string {
   // The lookbehind matches only at the start of a run. Without it, a long run in a field name would
   // take hours.
-  const told = detail.replace(quotation, "$1").replace(/(?<![:. ])[:. ]+$/, "");
-  return `${told}.`;
+  const redacted = detail.replace(quotation, "$1").replace(/(?<![:. ])[:. ]+$/, "");
+  return `${redacted}.`;
 }
 
-function withinBound(payload: Uint8Array, at: string): Result<Uint8Array> {
+function checkSize(payload: Uint8Array, at: string): Result<Uint8Array> {
   if (payload.length <= apiLimits.payloadBytes) return { ok: true, value: payload };
   const refusal: Refusal = {
     code: "PAYLOAD_TOO_LARGE",
@@ -50,30 +50,30 @@ function withinBound(payload: Uint8Array, at: string): Result<Uint8Array> {
 }
 
 /** Converts JSON to a validated binary payload. For `at`, see `invalidPayload`. */
-export function payloadOfJson(
+export function payloadFromJson(
   codec: PayloadCodec,
   json: Uint8Array,
   at: string,
 ): Result<Uint8Array> {
   const encoded = codec.encodeJsonText(json);
   return encoded.ok
-    ? withinBound(encoded.value, at)
+    ? checkSize(encoded.value, at)
     : { ok: false, refusal: invalidPayload(encoded.failure, at) };
 }
 
 /** Validates a binary payload. Refusals: INVALID_PAYLOAD, PAYLOAD_TOO_LARGE. */
-export function checkedPayload(codec: PayloadCodec, bytes: Uint8Array): Result<Uint8Array> {
-  const bounded = withinBound(bytes, "");
-  if (!bounded.ok) return bounded;
+export function validatePayload(codec: PayloadCodec, bytes: Uint8Array): Result<Uint8Array> {
+  const sized = checkSize(bytes, "");
+  if (!sized.ok) return sized;
   const failure = codec.check(bytes);
-  return failure === undefined ? bounded : { ok: false, refusal: invalidPayload(failure) };
+  return failure === undefined ? sized : { ok: false, refusal: invalidPayload(failure) };
 }
 
 /**
  * Converts bytes of the given media type to a validated binary payload. Refusals: INVALID_PAYLOAD,
  * PAYLOAD_TOO_LARGE, UNSUPPORTED_MEDIA_TYPE.
  */
-export function payloadOfBytes(
+export function payloadFromBytes(
   codec: PayloadCodec,
   bytes: Uint8Array,
   contentType: string,
@@ -82,21 +82,21 @@ export function payloadOfBytes(
     case registeredProtobufMediaType:
     case protobufMediaType: {
       if (codec.encoding === "json") return { ok: false, refusal: notProtobuf(codec) };
-      return checkedPayload(codec, bytes);
+      return validatePayload(codec, bytes);
     }
     case jsonMediaType:
-      return payloadOfJson(codec, bytes, "");
+      return payloadFromJson(codec, bytes, "");
     default:
       return { ok: false, refusal: unsupportedMediaType(contentType) };
   }
 }
 
 /** Converts the body of a payload route to a validated binary payload. */
-export function payloadOfBody(codec: PayloadCodec, request: FastifyRequest): Result<Uint8Array> {
+export function payloadFromBody(codec: PayloadCodec, request: FastifyRequest): Result<Uint8Array> {
   const { body } = request;
   const contentType = request.headers["content-type"] ?? "";
   return body instanceof Uint8Array
-    ? payloadOfBytes(codec, body, contentType)
+    ? payloadFromBytes(codec, body, contentType)
     : { ok: false, refusal: unsupportedMediaType(contentType) };
 }
 
@@ -107,8 +107,8 @@ const shortBytes = 4_096;
  * Yields to the event loop after a large payload was converted to JSON. One conversion can take
  * half a second, and many in one tick would make all peer connections time out.
  */
-export async function turnAfter(payload: Uint8Array): Promise<void> {
-  if (payload.length > shortBytes) await turnOver();
+export async function yieldIfLarge(payload: Uint8Array): Promise<void> {
+  if (payload.length > shortBytes) await nextTick();
 }
 
 /** The refusal of a client that sends or asks for protobuf where the contract is a JSON one. */

@@ -38,7 +38,7 @@ export function readBody(source: Readable, options: ReadOptions): Promise<Buffer
     if (isGranted) onPaused?.(false);
     source.resume();
   };
-  const take = (chunk: Buffer): void => {
+  const onData = (chunk: Buffer): void => {
     sizeBytes += chunk.length;
     if (sizeBytes > limitBytes) {
       resolve(undefined);
@@ -63,9 +63,9 @@ export function readBody(source: Readable, options: ReadOptions): Promise<Buffer
   };
   // The request may wait for minutes, and no listener may keep its body in memory for that long.
   const stop = (): void => {
-    source.off("data", take).off("end", end).off("error", fail).off("close", fail);
+    source.off("data", onData).off("end", end).off("error", fail).off("close", fail);
   };
-  source.on("data", take).on("end", end).on("error", fail).on("close", fail).on("error", ignore);
+  source.on("data", onData).on("end", end).on("error", fail).on("close", fail).on("error", ignore);
   return promise;
 }
 
@@ -86,11 +86,12 @@ export async function readRequestBody(
   const announcedBytes = Number(request.headers["content-length"]);
   if (announcedBytes > limitBytes) throw tooLarge(limitBytes);
   const { raw } = request;
-  const gunzip = isGzip(request) ? inflating(raw) : undefined;
+  const gunzip = isGzip(request) ? inflate(raw) : undefined;
   const isSmall = gunzip === undefined && announcedBytes <= apiLimits.uncountedBytes;
   const holder = isSmall ? undefined : budget.open(limitBytes);
-  const late = Promise.withResolvers<never>();
-  const startTimer = () => timers.after(apiLimits.requestTimeoutMs, () => late.reject(tooLate()));
+  const timeout = Promise.withResolvers<never>();
+  const startTimer = () =>
+    timers.after(apiLimits.requestTimeoutMs, () => timeout.reject(timedOut()));
   let cancelTimer = startTimer();
   // Time spent waiting for the budget does not count against the client.
   const onPaused = (isPaused: boolean): void => {
@@ -99,7 +100,7 @@ export async function readRequestBody(
   };
   try {
     const reading = readBody(gunzip ?? raw, { holder, limitBytes, onPaused });
-    const body = await Promise.race([reading, late.promise]);
+    const body = await Promise.race([reading, timeout.promise]);
     if (body === undefined) throw tooLarge(limitBytes, gunzip === undefined ? "" : "inflated ");
     return body;
   } catch (error) {
@@ -128,7 +129,7 @@ function isGzip({ headers }: FastifyRequest): boolean {
   throw refused({ code: "UNSUPPORTED_MEDIA_TYPE", detail, fieldPath: "headers.Content-Encoding" });
 }
 
-function inflating(raw: Readable): Gunzip {
+function inflate(raw: Readable): Gunzip {
   const gunzip = createGunzip({ chunkSize: apiLimits.uncountedBytes });
   raw.once("error", (error) => gunzip.destroy(error));
   return raw.pipe(gunzip);
@@ -139,7 +140,7 @@ function tooLarge(bound: number, kind = ""): ApiError {
   return refused({ code: "PAYLOAD_TOO_LARGE", detail, bound });
 }
 
-function tooLate(): ApiError {
+function timedOut(): ApiError {
   const bound = apiLimits.requestTimeoutMs;
   const detail = `The body was not complete after ${String(bound / 1_000)} s. Send it at once.`;
   return refused({ code: "REQUEST_TIMEOUT", detail, bound });

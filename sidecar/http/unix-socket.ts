@@ -27,7 +27,7 @@ export async function listenOnSocket(
     const sizes = `${String(pathBytes)} bytes; at most ${String(maxSocketPathBytes)}`;
     throw new ApiError("LISTEN_FAILED", `the socket path ${socketPath} has ${sizes}`);
   }
-  await removeLeftover(socketPath);
+  await removeStaleSocket(socketPath);
   const maxParked = Math.floor(memoryLimitBytes() / apiLimits.memoryPerParkedConnectionBytes);
   queueConnections(app.server, { permits: apiLimits.connections, maxParked }, timers);
   try {
@@ -42,19 +42,19 @@ export async function listenOnSocket(
 }
 
 /** Removes a stale socket file. @throws {ApiError} if another process is listening on it. */
-async function removeLeftover(socketPath: string): Promise<void> {
+async function removeStaleSocket(socketPath: string): Promise<void> {
   const stat = lstatSync(socketPath, { throwIfNoEntry: false });
   if (stat === undefined) return;
   if (!stat.isSocket()) {
     throw new ApiError("LISTEN_FAILED", `${socketPath} exists and is not a socket`);
   }
-  if (await answers(socketPath)) {
+  if (await isListening(socketPath)) {
     throw new ApiError("LISTEN_FAILED", `another process listens on ${socketPath}`);
   }
   unlinkSync(socketPath);
 }
 
-function answers(socketPath: string): Promise<boolean> {
+function isListening(socketPath: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(socketPath);
     socket.once("connect", () => {

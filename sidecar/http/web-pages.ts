@@ -9,10 +9,10 @@ import { sendProblem } from "./problem.ts";
  */
 export function refuseWebPages(
   app: FastifyInstance,
-  isReached: (request: FastifyRequest) => boolean = () => true,
+  isReachable: (request: FastifyRequest) => boolean = () => true,
 ): void {
   app.addHook("onRequest", async (request, reply) => {
-    if (!mayBeWebPage(request.headers) || !isReached(request)) return undefined;
+    if (!mayBeWebPage(request.headers) || !isReachable(request)) return undefined;
     const detail = "This listener is for programs of this machine. Call it by its IP address.";
     return sendProblem(reply, { code: "FORBIDDEN", detail });
   });

@@ -1,7 +1,7 @@
 /** All HTTP routes of the application API. */
 import type { AppRoutes } from "../http/app-server.ts";
 import { batchRoute } from "../work/http/batch-route.ts";
-import { takeBytes, takeJson, takePayloads } from "../http/body-parsers.ts";
+import { acceptBytes, acceptJson, acceptPayloads } from "../http/body-parsers.ts";
 import { parseBatchBody, parseSettleBody } from "../http/json-body.ts";
 import { capabilityRoutes, pullRoute } from "../work/http/capability-routes.ts";
 import { contractRoutes } from "../work/http/contract-routes.ts";
@@ -24,30 +24,30 @@ export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
     const presences = new PresenceRegistry(context.node);
     const settler = new Settler(context.node, presences);
     await app.register(async (payloads) => {
-      takePayloads(payloads, context);
+      acceptPayloads(payloads, context);
       addRoute(payloads, context);
       completeRoute(payloads, settler);
     });
     await app.register(async (batches) => {
-      takeJson(batches, context, parseBatchBody);
+      acceptJson(batches, context, parseBatchBody);
       batchRoute(batches, context);
     });
     await app.register(async (settlements) => {
-      takeJson(settlements, context, parseSettleBody);
+      acceptJson(settlements, context, parseSettleBody);
       pullRoute(settlements, context, presences, settler);
       settleRoute(settlements, settler);
     });
     await app.register(async (sessions) => {
-      takeBytes(sessions, context);
+      acceptBytes(sessions, context);
       writeSessionRoute(sessions, context);
     });
     await app.register(async (sessions) => {
       // These have no body, but clients still send a content type. That must not fail a sign-out.
-      takeBytes(sessions, context);
+      acceptBytes(sessions, context);
       sessionRoutes(sessions, context);
     });
     await app.register(async (others) => {
-      takeJson(others, context);
+      acceptJson(others, context);
       itemRoutes(others, context);
       demandRoutes(others, context);
       redriveItemsRoute(others, context, "demand");

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from "fastify";
-import { takeJson, takePayloads } from "../http/body-parsers.ts";
+import { acceptJson, acceptPayloads } from "../http/body-parsers.ts";
 import { listCapabilitiesRoute } from "../work/http/capability-routes.ts";
 import { redriveItemsRoute } from "../work/http/dead-item-routes.ts";
 import { listDemandsRoute } from "../work/http/demand-routes.ts";
@@ -8,7 +8,7 @@ import { addRoute, explainRoute } from "../work/http/item-routes.ts";
 import { refuseUnconfigured, sendProblem } from "../http/problem.ts";
 import type { BudgetContext } from "../http/program-budget.ts";
 import { apiLimits } from "../http/limits.ts";
-import { pageOf, type PageQuery } from "../http/page.ts";
+import { paginate, type PageQuery } from "../http/page.ts";
 import type { NodeService } from "../node/ports.ts";
 import { pageQuerySchema } from "../http/schemas.ts";
 import { explainSessionRoute } from "../sessions/http/explain-session-route.ts";
@@ -59,7 +59,7 @@ export class OpsServer {
       listDemandsRoute(items, components);
       listCapabilitiesRoute(items, components);
       listSessionsRoute(items, components, false);
-      takeJson(items, components);
+      acceptJson(items, components);
       // `spillway redrive` calls each pod itself, and adds up what they report.
       redriveItemsRoute(items, components, "pod");
       tierRoutes(items, components);
@@ -67,7 +67,7 @@ export class OpsServer {
     });
     void this.app.register(async (payloads) => {
       refuseUnconfigured(payloads, components.node);
-      takePayloads(payloads, components);
+      acceptPayloads(payloads, components);
       refuseIdempotencyKeys(payloads);
       addRoute(payloads, components);
     });
@@ -99,7 +99,7 @@ export class OpsServer {
       { schema: { querystring: pageQuerySchema } },
       async (request) => {
         const peers = this.#components.node.peers();
-        const { entries, next } = pageOf(peers, ({ id }) => id, request.query);
+        const { entries, next } = paginate(peers, ({ id }) => id, request.query);
         return { peers: entries, next };
       },
     );

@@ -11,8 +11,8 @@ import { resolveSettings } from "./demand-options.ts";
 import { capabilitySettings } from "../../resources/settings/index.ts";
 import { thisProgram, type BackendHold, type Host } from "./program.ts";
 import { startSpan } from "./tracing.ts";
-import { sizeFault } from "./work-backend.ts";
-import { cut, failureOf, RejectError, RetryableError } from "./work-error.ts";
+import { validatePayloadSize } from "./work-backend.ts";
+import { truncate, toApplicationError, RejectError, RetryableError } from "./work-error.ts";
 import { type Attempt, type Settlement, Worker } from "./worker.ts";
 
 /** Does work for every Demand with the same contract. It starts at once. */
@@ -26,7 +26,7 @@ export class Capability<Req = unknown, Res = unknown> {
   readonly #hold: BackendHold;
   readonly #worker: Worker;
   #closed: Promise<void> | undefined;
-  #unreadableTold = false;
+  #hasWarnedOfMismatch = false;
 
   /**
    * @param work does one item. Up to `concurrency` calls run at once.
@@ -103,9 +103,9 @@ export class Capability<Req = unknown, Res = unknown> {
     try {
       const result = this.#response.create(await this.#function(item, contextOf(attempt)));
       const value = this.#response.toBinary(result);
-      const fault = sizeFault(value);
+      const sizeError = validatePayloadSize(value);
       // Another attempt would give the same result.
-      if (fault !== undefined) throw new RejectError("PAYLOAD_TOO_LARGE", fault);
+      if (sizeError !== undefined) throw new RejectError("PAYLOAD_TOO_LARGE", sizeError);
       return { case: "complete", value };
     } catch (error) {
       return this.#failed(attempt, error);
@@ -116,18 +116,18 @@ export class Capability<Req = unknown, Res = unknown> {
   #unreadable(cause: unknown): RetryableError {
     const message =
       `A worker of the Capability ${this.name} cannot read an item as ` +
-      `${this.#request.typeName} (${failureOf(cause).message}), because its generated code ` +
+      `${this.#request.typeName} (${toApplicationError(cause).message}), because its generated code ` +
       "does not match the contract. Generate the code again from the .proto files of the " +
       "contract.";
-    if (!this.#unreadableTold) this.#host.warn({ code: "CONTRACT_MISMATCH", message, cause });
-    this.#unreadableTold = true;
+    if (!this.#hasWarnedOfMismatch) this.#host.warn({ code: "CONTRACT_MISMATCH", message, cause });
+    this.#hasWarnedOfMismatch = true;
     return new RetryableError("CONTRACT_MISMATCH", message);
   }
 
   #failed(attempt: Attempt, thrown: unknown): Settlement {
     const error: ApplicationError = {
       $typeName: "spillway.app.v1.ApplicationError",
-      ...failureOf(thrown),
+      ...toApplicationError(thrown),
     };
     if (thrown instanceof RejectError) return { case: "reject", value: error };
     const isExpected = thrown instanceof RetryableError;
@@ -136,7 +136,7 @@ export class Capability<Req = unknown, Res = unknown> {
       const message = `Attempt ${number} at item ${ticket} of the Capability ${this.name} failed.`;
       this.#host.warn({ code: "ATTEMPT_FAILED", message, cause: thrown });
     }
-    const delayMs = isExpected ? uint32Of(thrown.delayMs) : undefined;
+    const delayMs = isExpected ? clampToUint32(thrown.delayMs) : undefined;
     return { case: "fail", value: { $typeName: "spillway.app.v1.Fail", error, delayMs } };
   }
 }
@@ -151,7 +151,8 @@ function contextOf(attempt: Attempt): WorkContext {
     ticket,
     deadlineMs,
     traceparent,
-    heartbeat: (progress) => attempt.heartbeat(progress && cut(progress, apiLimits.progressLength)),
+    heartbeat: (progress) =>
+      attempt.heartbeat(progress && truncate(progress, apiLimits.progressLength)),
   };
 }
 
@@ -160,7 +161,7 @@ function errorCodeOf(settlement: Settlement): string | undefined {
   return settlement.case === "fail" ? settlement.value.error?.code : undefined;
 }
 
-function uint32Of(value: number | undefined): number | undefined {
+function clampToUint32(value: number | undefined): number | undefined {
   return value === undefined
     ? undefined
     : Math.min(Math.max(0, Math.ceil(value) || 0), 2 ** 32 - 1);

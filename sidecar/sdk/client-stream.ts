@@ -63,7 +63,7 @@ export class Reconnector<Command, Event> {
   #isOpen = false;
   #wasEverOpen = false;
   /** Identifies the last warning since a stream was open. */
-  #warned: string | undefined;
+  #lastWarning: string | undefined;
 
   constructor(options: ReconnectorOptions<Command, Event>) {
     this.#options = options;
@@ -121,7 +121,7 @@ export class Reconnector<Command, Event> {
   #opened(): void {
     this.#isOpen = true;
     this.#wasEverOpen = true;
-    this.#warned = undefined;
+    this.#lastWarning = undefined;
     this.#retry.reset();
   }
 
@@ -130,8 +130,8 @@ export class Reconnector<Command, Event> {
     const isRefusal = kind === "refused" || kind === "failed";
     const isEarly = !this.#wasEverOpen && performance.now() - this.#startedAtMs < firstContactMs;
     const key = isRefusal ? reason : "unavailable";
-    if (key === this.#warned || (isEarly && !isRefusal)) return;
-    this.#warned = key;
+    if (key === this.#lastWarning || (isEarly && !isRefusal)) return;
+    this.#lastWarning = key;
     if (kind === "failed") {
       warn({ code: "NODE", message: `The ${subject} could not start: ${reason}` });
     } else if (isRefusal) {

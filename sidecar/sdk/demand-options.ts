@@ -24,14 +24,14 @@ export function resolveDemandSettings<Req, Res>({
   request: _request,
   response: _response,
   name: _name,
-  ...written
+  ...given
 }: DemandOptions<Req, Res>): DemandSettings {
-  return resolveSettings(demandSettings, written);
+  return resolveSettings(demandSettings, given);
 }
 
 /** Validates settings and applies their defaults. @throws {SdkError} `INVALID_OPTION`. */
-export function resolveSettings<T>(settings: Settings<T>, written: Optional<T>): T {
-  const read = readSettings(settings, written, "options");
+export function resolveSettings<T>(settings: Settings<T>, given: Optional<T>): T {
+  const read = readSettings(settings, given, "options");
   if (!read.ok) throw new SdkError("INVALID_OPTION", `${read.problem}.`);
   const [unknown] = read.ignored;
   if (unknown === undefined) return read.value;

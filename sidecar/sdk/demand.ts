@@ -1,7 +1,7 @@
 /** The producer's API. It adds items and delivers their outcomes. */
 import { RecentMap } from "../../runtime/pure/recent-map.ts";
 import type { MessageCodec, MessageInput } from "../contract/message-codec.ts";
-import { Activity } from "./activity.ts";
+import { WaitGroup } from "./wait-group.ts";
 import { resolveGraceMs, type CloseOptions } from "./close-options.ts";
 import { resolveProgramContract } from "./contract-options.ts";
 import { resolveDemandSettings, type DemandOptions } from "./demand-options.ts";
@@ -60,7 +60,7 @@ export class Demand<Req = unknown, Res = unknown> {
   readonly #producer: Producer<TicketEntry<Req, Res>>;
   /** The last run that the handler has seen, by ticket. */
   readonly #handledRuns = new RecentMap<string, number>(maxHandledKeyed);
-  readonly #activity = new Activity();
+  readonly #inFlight = new WaitGroup();
   #handler: OutcomeHandler<Req, Res> | undefined;
   #hold: BackendHold | undefined;
   #accepting = true;
@@ -84,7 +84,7 @@ export class Demand<Req = unknown, Res = unknown> {
     this.#host = host;
     this.#producer = new Producer(this.#spec, {
       onOpened: this.#announced.resolve,
-      onAccepted: (entry, ticket) => entry.taken(ticket),
+      onAccepted: (entry, ticket) => entry.accept(ticket),
       onOutcome: (entry, outcome) => {
         this.#settle(entry, decodeOutcome(this.#response, outcome), outcome.ticket);
       },
@@ -122,12 +122,12 @@ export class Demand<Req = unknown, Res = unknown> {
    * @returns a ticket, at once. If the item is refused, its outcome has the kind `system`.
    */
   addWorkItem(request: MessageInput<Req>, options: WorkItemOptions = {}): Ticket<Res> {
-    if (this.#hold === undefined) this.#remindOfAnnounce();
+    if (this.#hold === undefined) this.#scheduleAnnounceReminder();
     const isKeyed = options.idempotencyKey !== undefined;
     const entry = new TicketEntry<Req, Res>(this.#request.create(request), isKeyed, () => {
       if (typeof added === "number") this.#producer.cancel(added);
     });
-    this.#activity.begin();
+    this.#inFlight.add();
     const span = startSpan("send", this.name, options.traceparent);
     if (span !== undefined) {
       entry.ticket.id.then(
@@ -163,7 +163,7 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /** The timer also keeps an otherwise idle program alive, so that it does not exit silently. */
-  #remindOfAnnounce(): void {
+  #scheduleAnnounceReminder(): void {
     if (!this.#accepting) return;
     this.#reminder ??= setTimeout(() => {
       const message = `The Demand ${this.name} has items, but sends them to nobody yet. Call its announce().`;
@@ -173,11 +173,11 @@ export class Demand<Req = unknown, Res = unknown> {
 
   async #close(graceMs: number): Promise<void> {
     clearTimeout(this.#reminder);
-    if (this.#hold !== undefined) await this.#activity.whenIdle(graceMs);
+    if (this.#hold !== undefined) await this.#inFlight.wait(graceMs);
     this.#announced.reject(new SdkError("CLOSED", closedError.message));
     await this.#producer.close(closedError);
     // Wait for the handlers of the items that were just settled.
-    await this.#activity.whenIdle(handlerGraceMs);
+    await this.#inFlight.wait(handlerGraceMs);
     await this.#hold?.release();
   }
 
@@ -197,8 +197,8 @@ export class Demand<Req = unknown, Res = unknown> {
   #settle(entry: TicketEntry<Req, Res>, outcome: Outcome<Res>, ticket: string | undefined): void {
     entry.settle(outcome);
     if (this.#handler === undefined || this.#wasHandled(entry, outcome, ticket)) {
-      this.#activity.end();
-    } else void this.#tell(entry.request, outcome, ticket);
+      this.#inFlight.done();
+    } else void this.#callHandler(entry.request, outcome, ticket);
   }
 
   /** Two calls with one idempotency key are one item, and the handler sees each run of it once. */
@@ -213,13 +213,13 @@ export class Demand<Req = unknown, Res = unknown> {
     return run <= handledRun;
   }
 
-  async #tell(item: Req, outcome: Outcome<Res>, ticket: string | undefined): Promise<void> {
+  async #callHandler(item: Req, outcome: Outcome<Res>, ticket: string | undefined): Promise<void> {
     try {
       await this.#handler?.(item, outcome, { ticket });
     } catch (error) {
       const message = `The handler of the Demand ${this.name} threw an error for item ${ticket ?? "(refused)"}.`;
       this.#host.warn({ code: "HANDLER_FAILED", message, cause: error });
     }
-    this.#activity.end();
+    this.#inFlight.done();
   }
 }

@@ -36,7 +36,7 @@ import type { AddOptions } from "../work/work-service.ts";
 import { type ClientStreamEnd, type Endpoint, Reconnector } from "./client-stream.ts";
 import type { SystemError } from "./outcome.ts";
 import type { WarningListener } from "./warning.ts";
-import { contractMessage, type DemandSpec, sizeFault } from "./work-backend.ts";
+import { contractMessage, type DemandSpec, validatePayloadSize } from "./work-backend.ts";
 
 /** Options of an item. All durations are in ms from now. */
 export type WorkItemOptions = Omit<AddOptions, "submitter" | "origin">;
@@ -65,7 +65,7 @@ interface Add<Item> {
 }
 
 /** An add fails after this long without a stream. The queue retains its receipt for 10 minutes. */
-const unreachableLimitMs = 60_000;
+const unreachableTimeoutMs = 60_000;
 
 const maxUint32 = 2 ** 32 - 1;
 const noBytes = new Uint8Array(0);
@@ -116,7 +116,7 @@ export class Producer<Item> {
 
   /** @returns the add's number, or why it is refused at once. The listener is called later. */
   add(item: Item, request: Uint8Array, options: WorkItemOptions): number | SystemError {
-    const refusal = this.#refusal ?? refusalOf(request, options) ?? this.#overflow(request);
+    const refusal = this.#refusal ?? validateAdd(request, options) ?? this.#checkCapacity(request);
     if (refusal !== undefined) return refusal;
     this.#lastNumber += 1;
     const add: Add<Item> = {
@@ -159,7 +159,7 @@ export class Producer<Item> {
     await this.#reconnector?.close();
   }
 
-  #overflow(request: Uint8Array): SystemError | undefined {
+  #checkCapacity(request: Uint8Array): SystemError | undefined {
     const { maxItems, maxBytes } = this.#spec.settings.queue;
     const count = this.#unaccepted.count + 1;
     const bytes = this.#unaccepted.bytes + request.length;
@@ -205,8 +205,8 @@ export class Producer<Item> {
       idempotencyKey: options.idempotencyKey,
       orderingKey: options.orderingKey,
       priority: options.priority,
-      delayMs: wholeMs(options.delayMs),
-      deadlineMs: wholeMs(options.deadlineMs),
+      delayMs: ceilMs(options.delayMs),
+      deadlineMs: ceilMs(options.deadlineMs),
       traceparent: options.traceparent?.slice(0, 512),
     } as const;
     add.wasSent = true;
@@ -288,16 +288,16 @@ export class Producer<Item> {
     if (kind === "failed") this.#listener.onFailed({ code, message });
     const unreachable = {
       code: "SIDECAR_UNREACHABLE",
-      message: `The sidecar could not be reached for ${unreachableLimitMs / 1_000} s (${message}).`,
+      message: `The sidecar could not be reached for ${unreachableTimeoutMs / 1_000} s (${message}).`,
     };
     for (const add of this.#adds.values()) {
-      const isLate = nowMs - Math.max(add.addedAtMs, this.#lostAtMs) >= unreachableLimitMs;
+      const isTimedOut = nowMs - Math.max(add.addedAtMs, this.#lostAtMs) >= unreachableTimeoutMs;
       // A sent add waits, because only the queue knows whether it was added.
-      const refusal = add.wasSent && !isLate ? undefined : this.#refusal;
-      if (add.ticket !== undefined || (refusal === undefined && !isLate)) continue;
-      const doubt = add.wasSent ? " The item was sent, and may have been added." : "";
+      const refusal = add.wasSent && !isTimedOut ? undefined : this.#refusal;
+      if (add.ticket !== undefined || (refusal === undefined && !isTimedOut)) continue;
+      const caveat = add.wasSent ? " The item was sent, and may have been added." : "";
       const reason = refusal ?? unreachable;
-      this.#refuse(add, { code: reason.code, message: reason.message + doubt });
+      this.#refuse(add, { code: reason.code, message: reason.message + caveat });
     }
     this.#backlog = [];
     this.#backlogStart = 0;
@@ -308,24 +308,28 @@ function command(kind: ProduceCommand["kind"]): ProduceCommand {
   return { $typeName: "spillway.app.v1.ProduceCommand", kind };
 }
 
-function wholeMs(valueMs: number | undefined): number | undefined {
+function ceilMs(valueMs: number | undefined): number | undefined {
   return valueMs === undefined ? undefined : Math.ceil(valueMs);
 }
 
 /** Refuses what the protobuf message cannot represent. The queue validates the rest. */
-function refusalOf(request: Uint8Array, options: WorkItemOptions): SystemError | undefined {
-  const tooLarge = sizeFault(request);
+function validateAdd(request: Uint8Array, options: WorkItemOptions): SystemError | undefined {
+  const tooLarge = validatePayloadSize(request);
   if (tooLarge !== undefined) return { code: "PAYLOAD_TOO_LARGE", message: tooLarge };
   const message =
     validateKey("idempotencyKey", options.idempotencyKey) ??
     validateKey("orderingKey", options.orderingKey) ??
-    numberFault("priority", options.priority, "a whole number from 0 to 9") ??
-    numberFault("delayMs", wholeMs(options.delayMs), "0 to 7 days") ??
-    numberFault("deadlineMs", wholeMs(options.deadlineMs), "1 ms to 7 days");
+    validateUint32("priority", options.priority, "a whole number from 0 to 9") ??
+    validateUint32("delayMs", ceilMs(options.delayMs), "0 to 7 days") ??
+    validateUint32("deadlineMs", ceilMs(options.deadlineMs), "1 ms to 7 days");
   return message === undefined ? undefined : { code: "INVALID_ARGUMENT", message };
 }
 
-function numberFault(name: string, value: number | undefined, allowed: string): string | undefined {
+function validateUint32(
+  name: string,
+  value: number | undefined,
+  allowed: string,
+): string | undefined {
   const fits = value === undefined || (Number.isInteger(value) && value >= 0 && value <= maxUint32);
   return fits ? undefined : `${name} is ${value}. It must be ${allowed}.`;
 }

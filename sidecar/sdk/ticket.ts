@@ -40,7 +40,7 @@ export class TicketEntry<Req, Res> {
   }
 
   /** The queue has accepted the item. */
-  taken(id: string): void {
+  accept(id: string): void {
     this.#id.resolve(id);
   }
 

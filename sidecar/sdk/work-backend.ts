@@ -63,7 +63,7 @@ export function contractMessage(spec: ContractSpec): Contract {
  * Checks a payload's size. An oversized message would end the stream for all its items.
  * @returns an error message, or undefined.
  */
-export function sizeFault({ length }: Uint8Array): string | undefined {
+export function validatePayloadSize({ length }: Uint8Array): string | undefined {
   if (length <= apiLimits.payloadBytes) return undefined;
   return (
     `The payload has ${length} bytes, but at most ${apiLimits.payloadBytes} are allowed. ` +

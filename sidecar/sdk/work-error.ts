@@ -59,20 +59,20 @@ export class RetryableError extends Error {
 }
 
 /** The limits on an error's code, message and JSON details. Source: work.proto. */
-const bounds = { code: 64, message: 4_096, detailsBytes: 16_384, detailsDepth: 100 } as const;
+const errorLimits = { code: 64, message: 4_096, detailsBytes: 16_384, detailsDepth: 100 } as const;
 
 /**
  * Converts a thrown value to the error that is sent to the producer, truncated to the limits and
  * without a stack trace. Never throws, whatever the value's fields contain.
  */
-export function failureOf(thrown: unknown): ApplicationErrorView {
+export function toApplicationError(thrown: unknown): ApplicationErrorView {
   const known = thrown instanceof RejectError || thrown instanceof RetryableError;
   const details = known ? encodeDetails(thrown.details) : { text: "", note: "" };
   const code = known ? thrown.code : codeOf(thrown);
   const message = thrown instanceof Error ? thrown.message : thrown;
   return {
-    code: cut(code, bounds.code),
-    message: cut(message, bounds.message - details.note.length) + details.note,
+    code: truncate(code, errorLimits.code),
+    message: truncate(message, errorLimits.message - details.note.length) + details.note,
     retryable: !(thrown instanceof RejectError),
     details: details.text,
   };
@@ -82,7 +82,7 @@ export function failureOf(thrown: unknown): ApplicationErrorView {
  * Converts any value to a string and truncates it, because untyped programs can throw anything. A
  * split surrogate pair is replaced here, as protobuf would do later.
  */
-export function cut(value: unknown, maxLength: number): string {
+export function truncate(value: unknown, maxLength: number): string {
   try {
     return String(value).slice(0, maxLength).toWellFormed();
   } catch {
@@ -100,27 +100,30 @@ function codeOf(thrown: unknown): string {
 
 /** Serializes details as JSON. If they cannot be sent, `note` says why, for the message. */
 function encodeDetails(details: unknown): { readonly text: string; readonly note: string } {
-  const leftOut = (why: string) => ({ text: "", note: ` (The details were left out: ${why}.)` });
+  const omitted = (reason: string) => ({
+    text: "",
+    note: ` (The details were left out: ${reason}.)`,
+  });
   if (details === undefined) {
     return { text: "", note: "" };
   }
   try {
     const text: unknown = JSON.stringify(details);
     if (typeof text !== "string") {
-      return leftOut("they are not valid JSON");
+      return omitted("they are not valid JSON");
     }
     const sizeBytes = Buffer.byteLength(text);
-    if (sizeBytes > bounds.detailsBytes) {
-      return leftOut(
-        `they have ${sizeBytes} bytes, but at most ${bounds.detailsBytes} are allowed`,
+    if (sizeBytes > errorLimits.detailsBytes) {
+      return omitted(
+        `they have ${sizeBytes} bytes, but at most ${errorLimits.detailsBytes} are allowed`,
       );
     }
-    const limits = { maxDepth: bounds.detailsDepth, maxValues: Infinity };
+    const limits = { maxDepth: errorLimits.detailsDepth, maxValues: Infinity };
     return jsonExcess(Buffer.from(text), limits) !== undefined
-      ? leftOut(`they have more than ${bounds.detailsDepth} levels`)
+      ? omitted(`they have more than ${errorLimits.detailsDepth} levels`)
       : { text, note: "" };
   } catch {
     // Details that cannot be serialized (a cycle, a bigint) must not hide their error.
-    return leftOut("they are not valid JSON");
+    return omitted("they are not valid JSON");
   }
 }

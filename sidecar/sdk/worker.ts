@@ -10,7 +10,7 @@ import type {
   WorkCommand,
   WorkEvent,
 } from "../../proto/gen/spillway/app/v1/work_pb.ts";
-import { Activity } from "./activity.ts";
+import { WaitGroup } from "./wait-group.ts";
 import { type ClientStream, type Endpoint, Reconnector } from "./client-stream.ts";
 import type { WarningListener } from "./warning.ts";
 import { type CapabilitySpec, contractMessage } from "./work-backend.ts";
@@ -86,7 +86,7 @@ export class Worker {
   /** The running attempts of the current stream. */
   readonly #attempts = new Map<bigint, Attempt>();
   /** Counts the functions that run, and a `drain` that has no response. */
-  readonly #activity = new Activity();
+  readonly #inFlight = new WaitGroup();
   /** Resolves when no item can arrive any more. */
   readonly #drained = Promise.withResolvers<void>();
   #running = 0;
@@ -121,9 +121,9 @@ export class Worker {
     reconnector.stream?.send(
       command({ case: "drain", value: { $typeName: "spillway.app.v1.Drain" } }),
     );
-    this.#activity.begin();
-    void this.#drained.promise.then(() => this.#activity.end());
-    await this.#activity.whenIdle(graceMs);
+    this.#inFlight.add();
+    void this.#drained.promise.then(() => this.#inFlight.done());
+    await this.#inFlight.wait(graceMs);
     this.#phase = "releasing";
     for (const attempt of this.#attempts.values()) {
       attempt.settle({ case: "release", value: shuttingDown });
@@ -189,7 +189,7 @@ export class Worker {
     const { delivery } = attempt.item;
     this.#attempts.set(delivery, attempt);
     this.#running += 1;
-    this.#activity.begin();
+    this.#inFlight.add();
     const settlement = await this.#components.run(attempt);
     if (this.#attempts.get(delivery) === attempt) this.#attempts.delete(delivery);
     this.#running -= 1;
@@ -197,9 +197,11 @@ export class Worker {
     if (!this.#isCreditDue) setImmediate(() => this.#grantCredit());
     this.#isCreditDue = true;
     // The queue may still accept a late result. But an error may have been caused by the abort.
-    const isEcho = attempt.isAborted && settlement.case !== "complete";
-    attempt.settle(isEcho ? { case: "release", value: "The work was stopped." } : settlement);
-    this.#activity.end();
+    const isCausedByAbort = attempt.isAborted && settlement.case !== "complete";
+    attempt.settle(
+      isCausedByAbort ? { case: "release", value: "The work was stopped." } : settlement,
+    );
+    this.#inFlight.done();
   }
 
   #grantCredit(): void {

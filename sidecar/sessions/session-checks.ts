@@ -17,7 +17,7 @@ export function validateIdOrTag(text: string, fieldPath: string): Result<string>
     return invalid({ detail, fieldPath });
   }
   const bytes = Buffer.byteLength(text);
-  const bound = apiLimits.sessionTextBytes;
+  const bound = apiLimits.sessionIdBytes;
   if (bytes > 0 && bytes <= bound) return { ok: true, value: text };
   const detail = `${fieldPath} has ${String(bytes)} bytes of UTF-8, not 1 to ${String(bound)}.`;
   return invalid({ detail, fieldPath, bound, value: bytes });

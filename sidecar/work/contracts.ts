@@ -1,6 +1,6 @@
 import type { WorkContract } from "../contract/work-contract.ts";
 import { type PayloadCodec, type ResolvedContract, resolveContract } from "../contract/contract.ts";
-import { invalidPayload, withoutQuotation } from "../http/payload.ts";
+import { invalidPayload, redactedDetail } from "../http/payload.ts";
 import { NodeError } from "../../runtime/node-error.ts";
 import type { ContractSource, WorkResources } from "./work-resource.ts";
 
@@ -45,7 +45,7 @@ export class ContractCache {
 /** Why a payload is invalid. The sentence is shown to people who may not see payloads. */
 export function validatePayload(codec: PayloadCodec, payload: Uint8Array): string | undefined {
   const failure = codec.check(payload);
-  return failure && withoutQuotation(invalidPayload(failure));
+  return failure && redactedDetail(invalidPayload(failure));
 }
 
 function keyOf(contract: ContractSource): string {

@@ -30,7 +30,7 @@ import {
   type Tickets,
   type WorkPeer,
 } from "./engine/index.ts";
-import { judgeContracts } from "../contract/contract-difference.ts";
+import { compareContracts } from "../contract/contract-difference.ts";
 import { SlabAllocator } from "../../runtime/pure/slab-allocator.ts";
 import { decodeToDemand, encodeToProvider } from "./messages/work-messages.ts";
 import type { BatchPump } from "../../runtime/batch-pump.ts";
@@ -100,7 +100,7 @@ export class DemandHost implements ChannelHandler {
         random: components.random,
         // Read on each call, because the contract of a running Demand can change.
         results: { check: (result) => validatePayload(this.contract.resolved.response, result) },
-        judgeContracts,
+        judgeContracts: compareContracts,
         digestOf: (request) => this.#prepared.contract.resolved.request.digest(request),
       },
     );

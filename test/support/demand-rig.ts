@@ -73,7 +73,7 @@ export class DemandRig {
         digestOf: (request) => request.join(),
         ...(extra.results !== undefined && { results: extra.results }),
         judgeContracts:
-          extra.judgeContracts ?? (() => ({ difference: "all of it", isProved: true })),
+          extra.judgeContracts ?? (() => ({ difference: "all of it", isVerified: true })),
       },
     );
   }

@@ -11,12 +11,12 @@ import {
 } from "node:http2";
 import type { Server, Socket } from "node:net";
 import { type ConnectionAdmission, guardListener } from "../../../runtime/listener/index.ts";
-import type { StreamBook } from "../event-stream.ts";
+import type { StreamRegistry } from "../event-stream.ts";
 import { apiLimits } from "../limits.ts";
 import { type Refusal, shuttingDown } from "../refusal.ts";
 import type { CallComponents, StreamRoute } from "./server-call.ts";
-import { StrangerGate } from "./stranger-gate.ts";
-import { maxSessionMemory, trailersOf } from "./wire.ts";
+import { PreAuthThrottle } from "./pre-auth-throttle.ts";
+import { maxSessionMemory, encodeTrailers } from "./wire.ts";
 
 const preface = Buffer.from("PRI ");
 
@@ -28,7 +28,7 @@ const sessionOptions = { settings: { initialWindowSize: windowBytes }, maxSessio
 export interface GrpcServerOptions {
   readonly routes: readonly StreamRoute[];
   /** Counts the calls, and ends them when the listener closes. */
-  readonly streams: StreamBook;
+  readonly streams: StreamRegistry;
   /**
    * Whether untrusted clients can connect. Their connections are limited until a call is
    * authorized.
@@ -45,7 +45,7 @@ export class GrpcServer {
   /** Limits the connections that are unauthenticated, or whose protocol is not known yet. */
   readonly #admission: ConnectionAdmission;
   readonly #undecided = new Set<Socket>();
-  readonly #sessions = new Map<Socket, ServerHttp2Session>();
+  readonly #connections = new Map<Socket, ServerHttp2Session>();
 
   /**
    * @param server must have all its HTTP/1.1 `connection` listeners, and must not be listening yet.
@@ -70,12 +70,12 @@ export class GrpcServer {
 
   /** Stops accepting calls. A connection closes when its calls have ended. */
   close(): void {
-    for (const session of this.#sessions.values()) session.close();
+    for (const session of this.#connections.values()) session.close();
   }
 
   /** Closes every connection now. */
-  cut(): void {
-    for (const socket of [...this.#undecided, ...this.#sessions.keys()]) socket.destroy();
+  destroyAll(): void {
+    for (const socket of [...this.#undecided, ...this.#connections.keys()]) socket.destroy();
   }
 
   #sniff(socket: Socket, serveHttp1: () => void): void {
@@ -100,13 +100,13 @@ export class GrpcServer {
   }
 
   #serveHttp2(socket: Socket): void {
-    const gate = this.#options.isPublic ? new StrangerGate(socket) : undefined;
+    const gate = this.#options.isPublic ? new PreAuthThrottle(socket) : undefined;
     if (gate === undefined) this.#admission.exempt(socket);
     // The HTTP/1.1 server allows half-open sockets. The streams of a dead program would stay open.
     socket.allowHalfOpen = false;
     const session = performServerHandshake(gate ?? socket, sessionOptions);
-    this.#sessions.set(socket, session);
-    socket.once("close", () => this.#sessions.delete(socket));
+    this.#connections.set(socket, session);
+    socket.once("close", () => this.#connections.delete(socket));
     session.setLocalWindowSize(4 * windowBytes);
     session.on("error", () => socket.destroy());
     session.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
@@ -139,7 +139,7 @@ export class GrpcServer {
     }
     const route = this.#options.routes.find(({ path }) => path === headers[":path"]);
     if (refusal !== undefined || route === undefined) {
-      const status = trailersOf(refusal ?? this.#unknownMethod());
+      const status = encodeTrailers(refusal ?? this.#unknownMethod());
       stream.respond({ "content-type": "application/grpc", ...status }, { endStream: true });
       stream.resume();
       return;

@@ -20,7 +20,7 @@ import type { BudgetContext } from "../program-budget.ts";
 import type { Refusal } from "../refusal.ts";
 import { BatchQueue } from "./batch-queue.ts";
 import type { ServerStream, StreamHandler, StreamMethod } from "./stream.ts";
-import { MessageReader, trailersOf, writeMessage } from "./wire.ts";
+import { MessageReader, encodeTrailers, writeMessage } from "./wire.ts";
 
 export type CallComponents = ServerComponents & BudgetContext;
 
@@ -108,7 +108,7 @@ class ServerCall<Command, Event> implements ServerStream<Event> {
         writeMessage(stream, this.#method.events.encode(events));
         last.push(...events);
       }
-      stream.once("wantTrailers", () => stream.sendTrailers(trailersOf(refusal)));
+      stream.once("wantTrailers", () => stream.sendTrailers(encodeTrailers(refusal)));
       stream.end().resume();
     }
     this.#close(last);

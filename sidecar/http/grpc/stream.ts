@@ -56,7 +56,7 @@ export interface StreamMethod<Command, Event> {
 }
 
 /** The path of a generated method. */
-export function pathOf({ parent, name }: Pick<DescMethod, "parent" | "name">): string {
+export function methodPath({ parent, name }: Pick<DescMethod, "parent" | "name">): string {
   return `/${parent.typeName}/${name}`;
 }
 

@@ -81,7 +81,7 @@ function tooLarge(sizeBytes: number): Refusal {
 const statuses = { ok: 0, unimplemented: 12, internal: 13, unavailable: 14 } as const;
 
 /** gRPC's status for each HTTP status of a refusal. Others are `INVALID_ARGUMENT`. */
-const statusOfHttp: Readonly<Record<number, number>> = {
+const grpcStatusByHttp: Readonly<Record<number, number>> = {
   401: 16, // UNAUTHENTICATED
   404: 5, // NOT_FOUND
   408: 4, // DEADLINE_EXCEEDED
@@ -93,12 +93,14 @@ const statusOfHttp: Readonly<Record<number, number>> = {
 };
 
 /** The trailers that end a stream. */
-export function trailersOf(refusal: Refusal | undefined): OutgoingHttpHeaders {
+export function encodeTrailers(refusal: Refusal | undefined): OutgoingHttpHeaders {
   if (refusal === undefined) return { "grpc-status": statuses.ok };
   const { code, detail } = refusal;
   return {
     "grpc-status":
-      code === "UNKNOWN_ROUTE" ? statuses.unimplemented : (statusOfHttp[problemStatus[code]] ?? 3),
+      code === "UNKNOWN_ROUTE"
+        ? statuses.unimplemented
+        : (grpcStatusByHttp[problemStatus[code]] ?? 3),
     // Clients refuse trailers of more than 8 KiB, and a detail may quote a name from the program.
     "grpc-message": encodeURI(detail.slice(0, 800).toWellFormed()).replaceAll("%20", " ").trim(),
     "spillway-code": code,
@@ -118,15 +120,15 @@ export interface StreamEnd {
 }
 
 /** Parses what `encodeTrailers` wrote. @returns undefined if the headers have no status. */
-export function endOf(trailers: IncomingHttpHeaders): StreamEnd | undefined {
+export function decodeTrailers(trailers: IncomingHttpHeaders): StreamEnd | undefined {
   if (trailers["grpc-status"] === undefined) return undefined;
   const status = Number(trailers["grpc-status"]);
   const code = String(trailers["spillway-code"] ?? "INTERNAL");
   const message = unescape(String(trailers["grpc-message"] ?? `gRPC status ${status}`));
   if (status === statuses.ok) return { kind: "ok", code, message };
-  const isLasting = status !== statuses.unavailable && status !== statuses.internal;
+  const isPermanent = status !== statuses.unavailable && status !== statuses.internal;
   return {
-    kind: isLasting && code !== "REQUEST_TIMEOUT" ? "refused" : "unavailable",
+    kind: isPermanent && code !== "REQUEST_TIMEOUT" ? "refused" : "unavailable",
     code,
     message,
   };

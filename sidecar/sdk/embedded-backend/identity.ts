@@ -7,7 +7,7 @@ import { SdkError } from "../sdk-error.ts";
 export interface EmbeddedIdentity {
   readonly name: CertificateName;
   /** PEM; absent in the development mode. */
-  readonly authority?: string;
+  readonly ca?: string;
   /** The MAC key for announcements, 32 bytes. Absent in the development mode. */
   readonly clusterKey?: Uint8Array;
 }
@@ -33,9 +33,9 @@ export function identityOf(
     return { name: { clusterId: "development", namespace: "default", nodeId } };
   }
   const [leaf, ...chain] = certificatesIn(credentials.certificate);
-  const authorities = credentials.ca === undefined ? chain : certificatesIn(credentials.ca);
-  const [authority] = authorities;
-  if (leaf === undefined || authority === undefined) {
+  const caCertificates = credentials.ca === undefined ? chain : certificatesIn(credentials.ca);
+  const [ca] = caCertificates;
+  if (leaf === undefined || ca === undefined) {
     const message =
       "setCredentials: there is no certificate authority to check other programs. Pass `ca`, or a certificate with its chain.";
     throw new SdkError("INVALID_OPTION", message);
@@ -49,8 +49,8 @@ export function identityOf(
   }
   return {
     name: { ...name, clusterId: clusterIdOf(credentials, name) },
-    authority: authorities.join("\n"),
-    clusterKey: clusterKeyOf(credentials.clusterKey, authority),
+    ca: caCertificates.join("\n"),
+    clusterKey: clusterKeyOf(credentials.clusterKey, ca),
   };
 }
 
@@ -64,9 +64,9 @@ function clusterIdOf(credentials: Credentials, name: CertificateName): string {
   return clusterId;
 }
 
-function clusterKeyOf(text: string | undefined, authority: string): Uint8Array {
+function clusterKeyOf(text: string | undefined, ca: string): Uint8Array {
   if (text === undefined) {
-    const { raw } = new X509Certificate(authority);
+    const { raw } = new X509Certificate(ca);
     return createHash("sha256").update("spillway announcements\n").update(raw).digest();
   }
   const key = Buffer.from(text.trim(), "base64");

@@ -39,7 +39,7 @@ export class EmbeddedBackend implements WorkBackend {
     };
     return {
       open: (listener) => new LocalStream(ready(), listener),
-      close: () => this.#left(this.#demands, spec),
+      close: () => this.#unregister(this.#demands, spec),
     };
   }
 
@@ -52,7 +52,7 @@ export class EmbeddedBackend implements WorkBackend {
     };
     return {
       open: (listener) => new LocalStream(ready(), listener),
-      close: () => this.#left(this.#capabilities, spec),
+      close: () => this.#unregister(this.#capabilities, spec),
     };
   }
 
@@ -79,7 +79,10 @@ export class EmbeddedBackend implements WorkBackend {
     return node.service.work;
   }
 
-  async #left<S extends { readonly name: string }>(specs: Map<string, S>, spec: S): Promise<void> {
+  async #unregister<S extends { readonly name: string }>(
+    specs: Map<string, S>,
+    spec: S,
+  ): Promise<void> {
     specs.delete(spec.name);
     if (this.#node !== undefined && this.#demands.size + this.#capabilities.size > 0) {
       await this.#configured();

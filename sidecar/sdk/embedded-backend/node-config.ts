@@ -16,7 +16,7 @@ import type { EmbeddedIdentity } from "./identity.ts";
 export function nodeConfigOf(identity: EmbeddedIdentity, multicast: MulticastSettings): NodeConfig {
   return create(NodeConfigSchema, {
     ...identity.name,
-    identity: { noCa: identity.authority === undefined },
+    identity: { noCa: identity.ca === undefined },
     listeners: { peer: { host: "0.0.0.0", port: 0 } },
     discovery: {
       multicast: {
@@ -32,7 +32,7 @@ export function nodeConfigOf(identity: EmbeddedIdentity, multicast: MulticastSet
 export function nodeResourcesOf({ demands, capabilities }: EmbeddedSpecs): NodeResources {
   const contracts = [...demands, ...capabilities].map(({ contract }) => contract);
   const sets = new Map(contracts.map((contract) => hashed(contract.descriptorSet())));
-  const told = <S>({
+  const toResource = <S>({
     name,
     contract,
     settings,
@@ -42,8 +42,8 @@ export function nodeResourcesOf({ demands, capabilities }: EmbeddedSpecs): NodeR
     readonly settings: S;
   }) => ({ name, contract: sourceOf(contract), settings });
   return {
-    demands: demands.map(told),
-    capabilities: capabilities.map(told),
+    demands: demands.map(toResource),
+    capabilities: capabilities.map(toResource),
     tiers: [],
     descriptorSets: [...sets].map(([hash, content]) => ({ hash, content })),
   };

@@ -28,7 +28,7 @@ export async function openNode(
   const resources = nodeResourcesOf({ demands: [], capabilities: [] });
   try {
     const node = await startNode(nodeConfig, resources, {
-      logger: createLogger({ level: "error", destination: { write: errorLine(warn) } }),
+      logger: createLogger({ level: "error", destination: { write: logToWarning(warn) } }),
       metrics: createMetrics(),
       health: new Health(),
       onIncompatible: (incompatible) => warn(incompatibleWarning(incompatible)),
@@ -52,14 +52,14 @@ function ownCredentials(
   identity: EmbeddedIdentity,
 ): Pick<StartNodeComponents, "credentials" | "clusterKey"> {
   const { credentials } = config;
-  if (credentials === undefined || identity.authority === undefined) {
+  if (credentials === undefined || identity.ca === undefined) {
     return {};
   }
   return {
     credentials: {
       certificate: { pem: credentials.certificate },
       privateKey: { pem: credentials.privateKey },
-      authorities: [{ pem: identity.authority }],
+      authorities: [{ pem: identity.ca }],
     },
     clusterKey: identity.clusterKey,
   };
@@ -75,7 +75,7 @@ function incompatibleWarning(it: Incompatible): SdkWarning {
 }
 
 /** Turns the node's error logs into warnings, because the SDK has no log. */
-function errorLine(warn: WarningListener): (line: string) => void {
+function logToWarning(warn: WarningListener): (line: string) => void {
   return (line) => {
     const entry: unknown = JSON.parse(line);
     const text =

@@ -2,14 +2,14 @@ import { setImmediate } from "node:timers/promises";
 import { SdkError, type SessionCacheManager, type SetOptions } from "../index.ts";
 import { markAsRead, type Origin, originOf } from "./origin.ts";
 import {
-  type EndRead,
-  expiresOf,
-  lifeOf,
-  seenCookieOf,
-  seenOf,
+  type ExpiryAtRead,
+  currentExpiry,
+  cookieTtl,
+  snapshotCookie,
+  snapshotSession,
   type SessionCookie,
   type SessionData,
-  sessionOf,
+  parseSession,
 } from "./session-data.ts";
 
 /** Options of a `SpillwayStore`. */
@@ -33,7 +33,7 @@ export interface SpillwayStoreOptions<Data> {
 export type Done = (error?: unknown) => void;
 
 /** The default callback, because frameworks allow callers to omit theirs. */
-const nobody = (): void => undefined;
+const noop = (): void => undefined;
 
 /**
  * A store with the callback API of express-session and @fastify/session, on top of a
@@ -43,14 +43,14 @@ export class CallbackStore<Data extends SessionData> {
   readonly #options: SpillwayStoreOptions<Data>;
   readonly #sessions: SessionCacheManager;
   readonly #isStrict: boolean;
-  readonly #endOfNew: EndRead | undefined;
+  readonly #newCookieExpiry: ExpiryAtRead | undefined;
   #tickEnd: Promise<void> | undefined;
 
   /**
    * @param newCookieExpiry how the cookie of a new session is interpreted; see `cookieTtl`.
    * @throws {SdkError} `INVALID_OPTION`.
    */
-  constructor(options: SpillwayStoreOptions<Data>, endOfNew?: EndRead) {
+  constructor(options: SpillwayStoreOptions<Data>, newCookieExpiry?: ExpiryAtRead) {
     // Untyped programs may pass the options of another store.
     const given: Partial<SpillwayStoreOptions<Data>> | undefined = options;
     if (typeof given?.sessions?.getEntry !== "function") {
@@ -60,7 +60,7 @@ export class CallbackStore<Data extends SessionData> {
     this.#options = options;
     this.#sessions = options.sessions;
     this.#isStrict = options.compareAndSet === true;
-    this.#endOfNew = endOfNew;
+    this.#newCookieExpiry = newCookieExpiry;
   }
 
   /** Reads a session. The callback gets undefined if there is none. */
@@ -72,17 +72,17 @@ export class CallbackStore<Data extends SessionData> {
    * Writes a session. If it was deleted since the request read it, it stays deleted, without an
    * error.
    */
-  set(id: string, session: Data, callback: Done = nobody): void {
+  set(id: string, session: Data, callback: Done = noop): void {
     callBack(this.#save(id, session), callback);
   }
 
   /** Extends a session's lifetime, if the session still exists. */
-  touch(id: string, session: Data, callback: Done = nobody): void {
+  touch(id: string, session: Data, callback: Done = noop): void {
     callBack(this.#touch(id, session), callback);
   }
 
   /** Deletes a session. */
-  destroy(id: string, callback: Done = nobody): void {
+  destroy(id: string, callback: Done = noop): void {
     callBack(
       this.#sessions.delete(id).then(() => undefined),
       callback,
@@ -96,13 +96,13 @@ export class CallbackStore<Data extends SessionData> {
   async #read(id: string): Promise<Data | undefined> {
     await (this.#tickEnd ??= setImmediate().then(() => (this.#tickEnd = undefined)));
     const entry = await this.#sessions.getEntry(id);
-    const session = entry && sessionOf<Data>(entry.value);
+    const session = entry && parseSession<Data>(entry.value);
     if (entry === undefined || session === undefined) return undefined;
-    session.cookie.expires = expiresOf(session.cookie, entry.ttlMs);
+    session.cookie.expires = currentExpiry(session.cookie, entry.ttlMs);
     const origin = markAsRead(session, id);
-    origin.end = { readMs: Date.now(), endMs: session.cookie.expires?.getTime() };
+    origin.expiry = { readAtMs: Date.now(), expiresAtMs: session.cookie.expires?.getTime() };
     origin.version = entry.version;
-    origin.seen = seenOf(session);
+    origin.snapshot = snapshotSession(session);
     return session;
   }
 
@@ -111,22 +111,22 @@ export class CallbackStore<Data extends SessionData> {
     if (origin.isCopied) throw copiedId();
     // Serialize it now, because the request may continue to change it.
     const value = JSON.stringify(session);
-    const seen = seenOf(session);
+    const snapshot = snapshotSession(session);
     const tags = this.#options.tagsOf?.(session);
     const options = {
-      ...lifeOf(session.cookie, origin.end ?? this.#endOfNew),
+      ...cookieTtl(session.cookie, origin.expiry ?? this.#newCookieExpiry),
       tags,
     };
-    await origin.inTurn(async () => {
-      const isSameCookie = origin.seen?.cookie === seen.cookie;
+    await origin.runInOrder(async () => {
+      const isSameCookie = origin.snapshot?.cookie === snapshot.cookie;
       // Frameworks also save sessions that were only read. Writing those would undo others'
       // changes.
-      if (origin.seen?.members === seen.members && (isSameCookie || !this.#isStrict)) {
-        await this.#prolong(origin, session.cookie, isSameCookie);
+      if (origin.snapshot?.members === snapshot.members && (isSameCookie || !this.#isStrict)) {
+        await this.#extend(origin, session.cookie, isSameCookie);
       } else {
         await this.#write(origin, value, options);
       }
-      origin.seen = seen;
+      origin.snapshot = snapshot;
     });
   }
 
@@ -145,23 +145,23 @@ export class CallbackStore<Data extends SessionData> {
 
   async #touch(id: string, session: Data): Promise<void> {
     const origin = originOf(session, id);
-    const isSameCookie = origin.seen?.cookie === seenCookieOf(session.cookie);
-    await this.#prolong(origin, session.cookie, isSameCookie);
+    const isSameCookie = origin.snapshot?.cookie === snapshotCookie(session.cookie);
+    await this.#extend(origin, session.cookie, isSameCookie);
   }
 
   /** Also stores a changed cookie, for which express-session only calls `touch`. */
-  async #prolong(origin: Origin, cookie: SessionCookie, isSameCookie: boolean): Promise<void> {
-    const { id, end = this.#endOfNew } = origin;
-    const life = lifeOf(cookie, end);
+  async #extend(origin: Origin, cookie: SessionCookie, isSameCookie: boolean): Promise<void> {
+    const { id, expiry = this.#newCookieExpiry } = origin;
+    const ttl = cookieTtl(cookie, expiry);
     if (isSameCookie) {
-      await this.#sessions.touch(id, life);
+      await this.#sessions.touch(id, ttl);
       return;
     }
     const withCookie = (value: Buffer | undefined): string | undefined => {
-      const there = value && sessionOf(value);
-      return there && JSON.stringify({ ...there, cookie });
+      const stored = value && parseSession(value);
+      return stored && JSON.stringify({ ...stored, cookie });
     };
-    await this.#sessions.update(id, withCookie, life);
+    await this.#sessions.update(id, withCookie, ttl);
   }
 }
 

@@ -21,7 +21,7 @@ export class SpillwayStore extends Store {
   constructor(options: SpillwayStoreOptions<SessionData>) {
     super();
     // express-session updates `originalMaxAge` whenever a program sets `expires`.
-    this.#store = new CallbackStore(options, { readMs: 0, endMs: undefined });
+    this.#store = new CallbackStore(options, { readAtMs: 0, expiresAtMs: undefined });
   }
 
   /** Creates a new session for a request. express-session assigns this function to its store. */

@@ -8,9 +8,9 @@
  * frameworks do not see it as a change.
  */
 import type { SessionVersion } from "../index.ts";
-import type { EndRead, SeenSession } from "./session-data.ts";
+import type { ExpiryAtRead, SessionSnapshot } from "./session-data.ts";
 
-const member = "spillwayOrigin";
+const originKey = "spillwayOrigin";
 
 /** The state of one request's session. */
 export class Origin {
@@ -18,14 +18,14 @@ export class Origin {
   /** The version that this request last read or wrote. Undefined for a new session. */
   version: SessionVersion | undefined;
   /** The session's contents at that time. */
-  seen: SeenSession | undefined;
+  snapshot: SessionSnapshot | undefined;
   /**
    * Whether the program copied all properties of this session into another one, including the
    * framework's hidden id.
    */
   isCopied = false;
   /** The cookie's expiry when this request read the session. */
-  end: EndRead | undefined;
+  expiry: ExpiryAtRead | undefined;
   /** The last operation, while it is in flight. */
   #last: Promise<void> | undefined;
 
@@ -41,13 +41,13 @@ export class Origin {
    * Runs operations in order, because a request may save twice without waiting. If none is in
    * flight, `act` starts synchronously, so that a save precedes the `destroy` that follows it.
    */
-  async inTurn(act: () => Promise<void>): Promise<void> {
-    const turn = this.#last === undefined ? act() : this.#last.then(act, act);
-    this.#last = turn;
+  async runInOrder(act: () => Promise<void>): Promise<void> {
+    const operation = this.#last === undefined ? act() : this.#last.then(act, act);
+    this.#last = operation;
     try {
-      await turn;
+      await operation;
     } finally {
-      if (this.#last === turn) this.#last = undefined;
+      if (this.#last === operation) this.#last = undefined;
     }
   }
 }
@@ -55,7 +55,7 @@ export class Origin {
 /** Attaches an origin to a freshly parsed session, which the framework will copy. */
 export function markAsRead(session: object, id: string): Origin {
   const origin = new Origin(id);
-  Reflect.set(session, member, origin);
+  Reflect.set(session, originKey, origin);
   return origin;
 }
 
@@ -64,13 +64,13 @@ export function markAsRead(session: object, id: string): Origin {
  * a session with another id, as programs do at sign-in, is ignored.
  */
 export function originOf(session: object, id: string): Origin {
-  const found: unknown = Reflect.get(session, member);
+  const found: unknown = Reflect.get(session, originKey);
   if (found instanceof Origin && found.id === id) return found;
   const origin = new Origin(id);
   // Copying another session overwrites this property, which is the only sign that its id was copied
   // too.
   let current: unknown = origin;
-  Reflect.defineProperty(session, member, {
+  Reflect.defineProperty(session, originKey, {
     configurable: true,
     enumerable: true,
     get: () => current,

@@ -15,7 +15,7 @@ export interface SessionData {
 }
 
 /** @returns undefined if the value is not a session, because another program wrote it. */
-export function sessionOf<Data extends SessionData>(value: Buffer): Data | undefined {
+export function parseSession<Data extends SessionData>(value: Buffer): Data | undefined {
   try {
     const found: unknown = JSON.parse(value.toString("utf8"));
     return isSession<Data>(found) ? found : undefined;
@@ -30,45 +30,55 @@ function isSession<Data extends SessionData>(value: unknown): value is Data {
 }
 
 /** The longest TTL that the SDK accepts. Permanent cookies often expire in the year 9999. */
-const longestMs = 100 * 365 * 24 * 3_600_000;
+const maxTtlMs = 100 * 365 * 24 * 3_600_000;
 
 /** When a request read a session, and when its cookie was then due to expire, in ms since 1970. */
-export interface EndRead {
-  readonly readMs: number;
-  readonly endMs: number | undefined;
+export interface ExpiryAtRead {
+  readonly readAtMs: number;
+  readonly expiresAtMs: number | undefined;
 }
 
 /**
  * The write option for the lifetime that a cookie specifies. It is empty if the cookie has none.
  * @param read undefined for a new session.
  */
-export function lifeOf(
+export function cookieTtl(
   { originalMaxAge, expires }: SessionCookie,
-  read?: EndRead,
+  read?: ExpiryAtRead,
 ): { readonly ttlMs?: number } {
-  const endMs = expires instanceof Date ? expires.getTime() : undefined;
-  const isOwnEnd = endMs !== undefined && !isMadeOf(originalMaxAge, endMs, read);
-  const ttlMs = isOwnEnd ? endMs - Date.now() : originalMaxAge;
+  const expiresAtMs = expires instanceof Date ? expires.getTime() : undefined;
+  const isExplicit =
+    expiresAtMs !== undefined && !isDerivedExpiry(originalMaxAge, expiresAtMs, read);
+  const ttlMs = isExplicit ? expiresAtMs - Date.now() : originalMaxAge;
   if (typeof ttlMs !== "number" || !Number.isFinite(ttlMs)) return {};
   // If the cookie has expired, the session expires in a millisecond.
-  return { ttlMs: Math.min(Math.max(ttlMs, 1), longestMs) };
+  return { ttlMs: Math.min(Math.max(ttlMs, 1), maxTtlMs) };
 }
 
 /**
  * Whether the framework derived this expiry from `originalMaxAge`, rather than the program setting
  * it. Frameworks do so at some point in the request, which may be long before the request ends.
  */
-function isMadeOf(originalMaxAge: number | null, endMs: number, read?: EndRead): boolean {
+function isDerivedExpiry(
+  originalMaxAge: number | null,
+  expiresAtMs: number,
+  read?: ExpiryAtRead,
+): boolean {
   if (read === undefined || !isRolling(originalMaxAge)) return false;
-  const madeMs = endMs - originalMaxAge;
-  return endMs === read.endMs || (madeMs >= read.readMs && madeMs <= Date.now());
+  const derivedAtMs = expiresAtMs - originalMaxAge;
+  return (
+    expiresAtMs === read.expiresAtMs || (derivedAtMs >= read.readAtMs && derivedAtMs <= Date.now())
+  );
 }
 
 /**
  * The current expiry of a stored cookie. The stored date does not reflect later touches.
  * @param ttlMs the session's remaining lifetime.
  */
-export function expiresOf({ originalMaxAge, expires }: SessionCookie, ttlMs: number): Date | null {
+export function currentExpiry(
+  { originalMaxAge, expires }: SessionCookie,
+  ttlMs: number,
+): Date | null {
   if (!expires) return null;
   if (!isRolling(originalMaxAge)) return new Date(expires);
   return new Date(Date.now() + Math.min(originalMaxAge, ttlMs));
@@ -80,27 +90,27 @@ function isRolling(originalMaxAge: number | null): originalMaxAge is number {
 }
 
 /** A snapshot of a session, to detect whether a request has changed it. */
-export interface SeenSession {
+export interface SessionSnapshot {
   readonly members: string;
   /** Omits a rolling expiry, which changes with every request. */
   readonly cookie: string;
 }
 
-export function seenOf(session: SessionData): SeenSession {
+export function snapshotSession(session: SessionData): SessionSnapshot {
   const members = JSON.stringify({ ...session, cookie: undefined });
-  return { members, cookie: seenCookieOf(session.cookie) };
+  return { members, cookie: snapshotCookie(session.cookie) };
 }
 
 /** The `cookie` of a `SessionSnapshot`. */
-export function seenCookieOf(cookie: SessionCookie): string {
+export function snapshotCookie(cookie: SessionCookie): string {
   const { originalMaxAge, expires } = cookie;
-  const hasOwnEnd = !isRolling(originalMaxAge);
+  const hasFixedExpiry = !isRolling(originalMaxAge);
   return JSON.stringify({
     ...(typeof cookie.toJSON === "function" ? cookie.toJSON() : cookie),
     // Rounded to seconds, because express-session sometimes loses a millisecond.
-    originalMaxAge: hasOwnEnd ? originalMaxAge : Math.round(originalMaxAge / 1_000),
+    originalMaxAge: hasFixedExpiry ? originalMaxAge : Math.round(originalMaxAge / 1_000),
     // "No expiry" can be false, null or an absent property.
-    expires: hasOwnEnd && expires ? expires : undefined,
+    expires: hasFixedExpiry && expires ? expires : undefined,
     originalExpires: undefined,
   });
 }

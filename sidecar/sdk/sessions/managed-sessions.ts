@@ -25,7 +25,7 @@ export interface SessionEntry {
 }
 
 /** A value to write, with an optional precondition. */
-export interface ToWrite {
+export interface SessionWrite {
   readonly value: Uint8Array;
   /** The required version. `anyStamp`: the session must exist. `noStamp`: it must not. */
   readonly expected?: SessionVersion;
@@ -44,7 +44,11 @@ export interface ManagedSessions {
   getLocal(id: string, isView: boolean): Buffer | undefined | typeof busy;
   get(id: string): Promise<SessionEntry | undefined>;
   /** @returns `conflict` if the precondition does not hold. */
-  set(id: string, entry: ToWrite, options: SetOptions): Promise<WrittenSession | typeof conflict>;
+  set(
+    id: string,
+    entry: SessionWrite,
+    options: SetOptions,
+  ): Promise<WrittenSession | typeof conflict>;
   /**
    * One attempt at a read-modify-write. If `next` returns undefined, nothing is written.
    * @returns `conflict` if another writer came between, and nothing was written.
@@ -62,6 +66,6 @@ export interface ManagedSessions {
   list(which: SessionsToList): Promise<SessionsPage>;
   revoke(which: SessionsToRevoke): Promise<RevokedSessions>;
   /** Sets or clears the listener for sessions that this process removes. */
-  tellDepartures(listener: RemovalListener | undefined): void;
+  setRemovalListener(listener: RemovalListener | undefined): void;
   close(): Promise<void>;
 }

@@ -2,7 +2,7 @@ import { emitNodeWarning } from "../warning.ts";
 import type { ManagedSessions } from "./managed-sessions.ts";
 import type { ResolvedSessionOptions } from "./session-options.ts";
 import { SharedSessions } from "./shared-sessions.ts";
-import { findTier, followTier } from "./sidecar-tier.ts";
+import { findTier, pollTier } from "./sidecar-tier.ts";
 import { TableSessions } from "./table-sessions.ts";
 
 /**
@@ -16,11 +16,11 @@ export async function openSessions(
   signal: AbortSignal,
   onReplaced: () => void,
 ): Promise<ManagedSessions> {
-  const { place, create, readOnly, request, hashSeed, waitMs } = options;
+  const { location, create, readOnly, request, hashSeed, waitMs } = options;
   const tier =
-    "table" in place
-      ? { ...options, file: place.table, isShared: false }
-      : await findTier(place, { waitMs, signal });
+    "table" in location
+      ? { ...options, file: location.table, isShared: false }
+      : await findTier(location, { waitMs, signal });
   // Loaded lazily, so that programs without sessions run on platforms without the native addon.
   const shm = await import("../../sessions/shm/index.ts");
   const table = await shm.SharedTable.open({
@@ -38,9 +38,9 @@ export async function openSessions(
   }
   const { ttlMs, maxAgeMs } = tier;
   const opened = { table, life: { ttlMs, maxAgeMs }, whenFree: shm.retryWhileBusy };
-  if (!("tier" in place)) return new TableSessions(opened);
+  if (!("tier" in location)) return new TableSessions(opened);
   const replaced = new AbortController();
-  followTier(place, AbortSignal.any([signal, replaced.signal]), (current) => {
+  pollTier(location, AbortSignal.any([signal, replaced.signal]), (current) => {
     if (current.file === tier.file) opened.life = current;
     else {
       replaced.abort();
@@ -48,6 +48,6 @@ export async function openSessions(
     }
   });
   return tier.isShared
-    ? new SharedSessions(table, place, { life: () => opened.life, readOnly })
+    ? new SharedSessions(table, location, { life: () => opened.life, readOnly })
     : new TableSessions(opened);
 }

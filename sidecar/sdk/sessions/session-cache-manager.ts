@@ -13,7 +13,12 @@ import type {
   SessionsToRevoke,
 } from "../../sessions/session-service.ts";
 import { SdkError } from "../sdk-error.ts";
-import type { ManagedSessions, SessionEntry, SessionVersion, ToWrite } from "./managed-sessions.ts";
+import type {
+  ManagedSessions,
+  SessionEntry,
+  SessionVersion,
+  SessionWrite,
+} from "./managed-sessions.ts";
 import { openSessions } from "./open-sessions.ts";
 import { sessionError } from "./session-errors.ts";
 import { type SessionEvent, SessionEvents, type SessionListener } from "./session-events.ts";
@@ -26,21 +31,21 @@ import {
   resolveSessionOptions,
   type SessionCacheOptions,
 } from "./session-options.ts";
-import { bytesOf } from "./session-value.ts";
+import { encodeValue } from "./session-value.ts";
 import {
   checkListOptions,
   checkSetOptions,
   type ListOptions,
   type SetOptions,
-  whichToRevoke,
+  checkRevokeSelector,
 } from "./set-options.ts";
 
 export type { SessionEntry, SessionVersion };
 
 /** The page size of `list`. */
-const sessionsOfPage = 1_000;
+const listPageSize = 1_000;
 /** How often `update` retries after a conflict. */
-const maxUpdates = 100;
+const maxUpdateAttempts = 100;
 
 /**
  * Keeps sessions in shared memory, so that every process of a pod can read and write them. Ids and
@@ -111,7 +116,7 @@ export class SessionCacheManager {
     value: Uint8Array | string,
     options: SetOptions = {},
   ): Promise<SessionVersion> {
-    const written = await this.#set(id, { value: bytesOf(value) }, options);
+    const written = await this.#set(id, { value: encodeValue(value) }, options);
     if (written === undefined) throw new Error("nothing was written");
     return written;
   }
@@ -127,7 +132,7 @@ export class SessionCacheManager {
     value: Uint8Array | string,
     options: SetOptions = {},
   ): Promise<SessionVersion | undefined> {
-    return this.#set(id, { value: bytesOf(value), expected: expected ?? noStamp }, options);
+    return this.#set(id, { value: encodeValue(value), expected: expected ?? noStamp }, options);
   }
 
   /**
@@ -139,7 +144,7 @@ export class SessionCacheManager {
     value: Uint8Array | string,
     options: SetOptions = {},
   ): Promise<SessionVersion | undefined> {
-    return this.#set(id, { value: bytesOf(value), expected: anyStamp }, options);
+    return this.#set(id, { value: encodeValue(value), expected: anyStamp }, options);
   }
 
   /**
@@ -155,23 +160,23 @@ export class SessionCacheManager {
   ): Promise<Buffer | undefined> {
     checkSetOptions(options);
     const sessions = await this.#opened();
-    for (let tries = 0; tries < maxUpdates; tries += 1) {
-      let left: Buffer | undefined;
+    for (let tries = 0; tries < maxUpdateAttempts; tries += 1) {
+      let result: Buffer | undefined;
       const next = (found: Buffer | undefined): Buffer | undefined => {
-        left = found;
+        result = found;
         const value = change(found);
         if (value === undefined) return undefined;
-        left = Buffer.from(bytesOf(value));
-        return left;
+        result = Buffer.from(encodeValue(value));
+        return result;
       };
       const written = await sessions.change(id, next, options);
       if (written === conflict) continue;
-      if (written?.isNew === true) this.#events.tell("arrive", { id });
-      return left;
+      if (written?.isNew === true) this.#events.emit("arrive", { id });
+      return result;
     }
     throw new SdkError(
       "SESSION_CONFLICT",
-      `sessions: \`update\` gave up after ${String(maxUpdates)} tries, because others kept changing the session. Write it less often`,
+      `sessions: \`update\` gave up after ${String(maxUpdateAttempts)} tries, because others kept changing the session. Write it less often`,
     );
   }
 
@@ -199,7 +204,7 @@ export class SessionCacheManager {
     const found: ListedSession[] = [];
     let cursor: string | undefined;
     do {
-      const page = await sessions.list({ tag, withValues, cursor, limit: sessionsOfPage });
+      const page = await sessions.list({ tag, withValues, cursor, limit: listPageSize });
       found.push(...page.sessions);
       cursor = page.next;
       // A large table is scanned in pages. Yield to the event loop between them.
@@ -213,9 +218,9 @@ export class SessionCacheManager {
    * used again until the session would have ended.
    */
   async revoke(sessions: SessionsToRevoke): Promise<RevokedSessions> {
-    const which = whichToRevoke(sessions);
+    const which = checkRevokeSelector(sessions);
     const revoked = await (await this.#opened()).revoke(which);
-    if ("tag" in which) this.#events.tell("revoke", which);
+    if ("tag" in which) this.#events.emit("revoke", which);
     return revoked;
   }
 
@@ -225,10 +230,10 @@ export class SessionCacheManager {
    */
   on(event: SessionEvent, listener: SessionListener): () => void {
     const stop = this.#events.add(event, listener);
-    this.#noteDepartures();
+    this.#updateRemovalListener();
     return () => {
       stop();
-      this.#noteDepartures();
+      this.#updateRemovalListener();
     };
   }
 
@@ -267,7 +272,7 @@ export class SessionCacheManager {
         this.#reopen(),
       );
       this.#sessions = sessions;
-      this.#noteDepartures();
+      this.#updateRemovalListener();
       return sessions;
     } catch (error) {
       this.#opening = undefined;
@@ -283,18 +288,22 @@ export class SessionCacheManager {
   }
 
   /** The table reports removals only while there is a listener, because that slows each write. */
-  #noteDepartures(): void {
-    const tell = (id: string, reason: RemovalReason): void => {
-      this.#events.left(id, reason);
+  #updateRemovalListener(): void {
+    const onRemoved = (id: string, reason: RemovalReason): void => {
+      this.#events.emitRemoval(id, reason);
     };
-    this.#sessions?.tellDepartures(this.#events.hasListeners ? tell : undefined);
+    this.#sessions?.setRemovalListener(this.#events.hasListeners ? onRemoved : undefined);
   }
 
-  async #set(id: string, entry: ToWrite, options: SetOptions): Promise<SessionVersion | undefined> {
+  async #set(
+    id: string,
+    entry: SessionWrite,
+    options: SetOptions,
+  ): Promise<SessionVersion | undefined> {
     checkSetOptions(options);
     const written = await (await this.#opened()).set(id, entry, options);
     if (written === conflict) return undefined;
-    if (written.isNew) this.#events.tell("arrive", { id });
+    if (written.isNew) this.#events.emit("arrive", { id });
     return written.version;
   }
 }

@@ -38,18 +38,18 @@ export class SessionEvents {
     return [...this.#listeners.values()].some((all) => all.size > 0);
   }
 
-  left(id: string, reason: RemovalReason): void {
+  emitRemoval(id: string, reason: RemovalReason): void {
     const event = events[reason];
-    if (event !== undefined) this.tell(event, { id });
+    if (event !== undefined) this.emit(event, { id });
   }
 
-  tell(event: SessionEvent, subject: SessionSubject): void {
+  emit(event: SessionEvent, subject: SessionSubject): void {
     for (const listener of this.#listeners.get(event) ?? []) {
       // The listener runs synchronously. The promise catches both exceptions and rejections.
-      const told = new Promise<void>((resolve) => {
+      const called = new Promise<void>((resolve) => {
         resolve(listener(subject));
       });
-      told.catch((cause: unknown) => {
+      called.catch((cause: unknown) => {
         this.#warn(event, listener, cause);
       });
     }

@@ -82,7 +82,7 @@ type Complete = Required<
 /** The options with their defaults applied. */
 export interface ResolvedSessionOptions extends Complete {
   /** The table's path, or the sidecar that knows it. */
-  readonly place: { readonly table: string } | TierPlace;
+  readonly location: { readonly table: string } | TierPlace;
   /** The requested geometry. Undefined parts are taken from the existing table. */
   readonly request: SharedTableOptions["request"];
   /** If undefined, that of the existing table, or a random one. */
@@ -163,12 +163,12 @@ export function resolveSessionOptions(options: SessionCacheOptions): ResolvedSes
   checkDuration("maxAgeMs", maxAgeMs);
   checkDuration("waitMs", waitMs);
   const { entryCount, entrySizeBytes } = options;
-  const isAsked = entryCount !== undefined || entrySizeBytes !== undefined;
+  const hasGeometry = entryCount !== undefined || entrySizeBytes !== undefined;
   return {
-    place: sidecar ?? { table: table ?? "" },
+    location: sidecar ?? { table: table ?? "" },
     create,
-    request: isAsked ? { entryCount, entrySizeBytes } : undefined,
-    hashSeed: options.hashSeed === undefined ? undefined : seedOf(options.hashSeed),
+    request: hasGeometry ? { entryCount, entrySizeBytes } : undefined,
+    hashSeed: options.hashSeed === undefined ? undefined : parseSeed(options.hashSeed),
     ttlMs,
     maxAgeMs,
     readOnly,
@@ -181,9 +181,9 @@ export function resolveSessionOptions(options: SessionCacheOptions): ResolvedSes
  * @throws {SdkError} `INVALID_OPTION`.
  */
 export function checkNames(options: object, known: Readonly<Record<string, true>>): void {
-  const wrong = Object.keys(options).find((name) => !Object.hasOwn(known, name));
-  if (wrong === undefined) return;
-  throw invalid(`\`${wrong}\` is not an option. Use one of ${Object.keys(known).join(", ")}`);
+  const unknown = Object.keys(options).find((name) => !Object.hasOwn(known, name));
+  if (unknown === undefined) return;
+  throw invalid(`\`${unknown}\` is not an option. Use one of ${Object.keys(known).join(", ")}`);
 }
 
 /** Validates an optional duration. @throws {SdkError} `INVALID_OPTION`. */
@@ -195,7 +195,7 @@ export function checkDuration(name: string, value: number | undefined): void {
   );
 }
 
-function seedOf(text: string): HashSeed {
+function parseSeed(text: string): HashSeed {
   if (!/^[0-9a-fA-F]{16}$/.test(text)) {
     throw invalid("hashSeed must have 16 hex digits");
   }

@@ -2,7 +2,7 @@ import { types } from "node:util";
 import { SdkError } from "../sdk-error.ts";
 
 /** Converts a session's value to bytes. @throws {SdkError} `INVALID_OPTION` for other types. */
-export function bytesOf(value: unknown): Uint8Array {
+export function encodeValue(value: unknown): Uint8Array {
   if (typeof value === "string") return Buffer.from(value);
   if (types.isUint8Array(value)) return value;
   const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);

@@ -113,7 +113,7 @@ export class SessionsClient {
   ): Promise<SessionResponse> {
     return new Promise((resolve) => {
       // Whole milliseconds, because Node keeps a list of timers for each duration.
-      const restMs = Math.max(0, Math.ceil(startedAtMs + timeoutMs - performance.now()));
+      const remainingMs = Math.max(0, Math.ceil(startedAtMs + timeoutMs - performance.now()));
       this.#lastNumber += 1n;
       const call: Call = {
         command: create(SessionCommandSchema, { number: this.#lastNumber, kind }),
@@ -121,10 +121,10 @@ export class SessionsClient {
         share: kind.case === "write" || kind.case === "touch" ? this.#writes : this.#lookups,
         startedAtMs,
         resolve,
-        timer: setTimeout(() => fail(call, away(timedOut(timeoutMs))), restMs),
+        timer: setTimeout(() => fail(call, unavailable(timedOut(timeoutMs))), remainingMs),
       };
       call.share.waiting.add(call);
-      if (this.#isClosed) fail(call, away(closedMessage));
+      if (this.#isClosed) fail(call, unavailable(closedMessage));
       else if (this.#stream !== undefined) this.#sendWaiting(call.share);
       else if (this.#retryTimer === undefined) this.#connect();
     });
@@ -135,7 +135,7 @@ export class SessionsClient {
     this.#isClosed = true;
     clearTimeout(this.#retryTimer);
     for (const call of [...this.#pending.values(), ...this.#waiting()])
-      fail(call, away(closedMessage));
+      fail(call, unavailable(closedMessage));
     this.#stream?.cancel();
     return this.#endpoint.close();
   }
@@ -191,28 +191,28 @@ export class SessionsClient {
   #onEnd(end: ClientStreamEnd): void {
     this.#stream = undefined;
     this.#window = undefined;
-    const isLasting = end.kind === "refused" || end.kind === "failed";
-    const why = isLasting ? end : away(unreachable(end.message));
+    const isPermanent = end.kind === "refused" || end.kind === "failed";
+    const failure = isPermanent ? end : unavailable(unreachable(end.message));
     for (const call of this.#pending.values()) {
       this.#release(call);
       const isRepeated = call.command.kind.case === "read" && call.timer !== undefined;
       if (isRepeated) call.share.waiting.add(call);
-      else fail(call, why);
+      else fail(call, failure);
     }
     const nowMs = performance.now();
     for (const call of this.#waiting()) {
-      if (isLasting || nowMs - call.startedAtMs >= restart.waitMs) fail(call, why);
+      if (isPermanent || nowMs - call.startedAtMs >= restart.waitMs) fail(call, failure);
     }
     if (this.#waiting().length === 0) return;
     this.#retryTimer = setTimeout(() => this.#connect(), restart.retryMs);
   }
 }
 
-function away(message: string): { readonly code: string; readonly message: string } {
+function unavailable(message: string): { readonly code: string; readonly message: string } {
   return { code: "SESSIONS_AWAY", message };
 }
 
-function fail(call: Call, value: ReturnType<typeof away>): void {
+function fail(call: Call, value: ReturnType<typeof unavailable>): void {
   settle(call, { case: "failed", value, isSent: !call.share.waiting.delete(call) });
 }
 

@@ -46,7 +46,7 @@ export function checkSetOptions(options: SetOptions): void {
  * Extracts the one selector, and drops any other properties.
  * @throws {SdkError} `INVALID_OPTION`.
  */
-export function whichToRevoke(which: SessionsToRevoke | undefined): SessionsToRevoke {
+export function checkRevokeSelector(which: SessionsToRevoke | undefined): SessionsToRevoke {
   const given: { readonly id?: string; readonly handle?: string; readonly tag?: string } =
     which ?? {};
   const { id, handle, tag } = given;

@@ -30,7 +30,12 @@ import { sessionsMethod } from "../../sessions/streams/method.ts";
 import { pause } from "../retry.ts";
 import { SdkError, type SdkErrorCode } from "../sdk-error.ts";
 import { grpcEndpoint } from "../sidecar-backend/grpc-stream.ts";
-import type { ManagedSessions, SessionEntry, ToWrite, WrittenSession } from "./managed-sessions.ts";
+import type {
+  ManagedSessions,
+  SessionEntry,
+  SessionWrite,
+  WrittenSession,
+} from "./managed-sessions.ts";
 import { sessionError } from "./session-errors.ts";
 import type { TierPlace } from "./session-options.ts";
 import {
@@ -42,8 +47,8 @@ import {
   unreachable,
 } from "./sessions-client.ts";
 import type { SetOptions } from "./set-options.ts";
-import { getJson, listOf, reasonOf, text } from "./sidecar-get.ts";
-import { writtenRevoked } from "./table-sessions.ts";
+import { getJson, arrayField, reasonOf, stringField } from "./sidecar-get.ts";
+import { revokedWriteResult } from "./table-sessions.ts";
 
 /** The SDK's code for each refusal of the sidecar. All others become `SESSIONS_AWAY`. */
 const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
@@ -56,13 +61,13 @@ const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
 };
 
 /** The timeout of a call about one session. The sidecar gives up after 6 s, with a reason. */
-const callMs = 7_000;
+const callTimeoutMs = 7_000;
 /** The timeout of a call about many sessions. */
-const longCallMs = 30_000;
+const bulkTimeoutMs = 30_000;
 
 const staleUpdate = "the relief pods do not respond. Nothing was changed. Try again in a second.";
 
-interface SharedRules {
+interface SharedSettings {
   /** The tier's current lifetimes. */
   readonly life: () => SessionLifetime;
   /** Writes are refused. */
@@ -72,23 +77,23 @@ interface SharedRules {
 /** The sessions of a shared tier. */
 export class SharedSessions implements ManagedSessions {
   readonly #table: SharedTable;
-  readonly #place: TierPlace;
+  readonly #location: TierPlace;
   readonly #client: SessionsClient;
   readonly #closing = new AbortController();
-  readonly #rules: SharedRules;
-  #departed: RemovalListener | undefined;
+  readonly #settings: SharedSettings;
+  #onRemoved: RemovalListener | undefined;
 
-  constructor(table: SharedTable, place: TierPlace, rules: SharedRules) {
+  constructor(table: SharedTable, location: TierPlace, settings: SharedSettings) {
     this.#table = table;
-    this.#place = place;
-    const endpoint = grpcEndpoint(place.socketPath, sessionsMethod, { unref: true });
-    this.#client = new SessionsClient(endpoint, place.tier);
-    this.#rules = rules;
+    this.#location = location;
+    const endpoint = grpcEndpoint(location.socketPath, sessionsMethod, { unref: true });
+    this.#client = new SessionsClient(endpoint, location.tier);
+    this.#settings = settings;
   }
 
   /** A cache miss is `busy`, because only the relief pods know that a session does not exist. */
   getLocal(id: string, isView: boolean): Buffer | undefined | typeof busy {
-    return this.#look((table) => table.getCached(id, isView)) ?? busy;
+    return this.#withTable((table) => table.getCached(id, isView)) ?? busy;
   }
 
   async get(id: string): Promise<SessionEntry | undefined> {
@@ -97,7 +102,7 @@ export class SharedSessions implements ManagedSessions {
       return { value, version: this.#table.readVersion, ttlMs: this.#table.readCachedTtlMs };
     }
     this.#checkId(id);
-    const response = await this.#client.call({ case: "read", value: id }, callMs);
+    const response = await this.#client.call({ case: "read", value: id }, callTimeoutMs);
     if (isGone(response)) return undefined;
     if (response.case !== "found") throw errorOf(response, "read");
     const found = response.value;
@@ -112,11 +117,11 @@ export class SharedSessions implements ManagedSessions {
 
   async set(
     id: string,
-    { value, expected }: ToWrite,
+    { value, expected }: SessionWrite,
     { ttlMs, maxAgeMs, tags }: SetOptions,
   ): Promise<WrittenSession | typeof conflict> {
-    this.#refuseReader();
-    this.#look((table) => {
+    this.#checkWritable();
+    this.#withTable((table) => {
       table.checkSession(id, value, tags ?? []);
     });
     const write = {
@@ -128,9 +133,9 @@ export class SharedSessions implements ManagedSessions {
       tags: tags ? { tags: [...tags] } : undefined,
       condition: conditionOf(expected),
     };
-    const response = await this.#client.change(id, { case: "write", value: write }, callMs);
+    const response = await this.#client.change(id, { case: "write", value: write }, callTimeoutMs);
     if (codeOf(response) === "VERSION_CONFLICT") return conflict;
-    if (codeOf(response) === "ID_REVOKED") return writtenRevoked(expected);
+    if (codeOf(response) === "ID_REVOKED") return revokedWriteResult(expected);
     if (response.case !== "written") throw errorOf(response, "change");
     return { version: parseHex64(response.value.version), isNew: response.value.created };
   }
@@ -148,51 +153,51 @@ export class SharedSessions implements ManagedSessions {
 
   /** A touch that would add less than a tenth to the life of a cached session is not sent. */
   async touch(id: string, ttlMs: number | undefined): Promise<boolean> {
-    this.#refuseReader();
-    const touch = { ttlMs, tierTtlMs: this.#rules.life().ttlMs };
-    if (this.#look((table) => table.isSmallTouch(id, touch))) return true;
+    this.#checkWritable();
+    const touch = { ttlMs, tierTtlMs: this.#settings.life().ttlMs };
+    if (this.#withTable((table) => table.isSmallTouch(id, touch))) return true;
     this.#checkId(id);
     const value = { id, ttlMs: uint64Of(ttlMs) };
-    const response = await this.#client.call({ case: "touch", value }, callMs);
+    const response = await this.#client.call({ case: "touch", value }, callTimeoutMs);
     if (isGone(response)) return false;
     if (response.case !== "done") throw errorOf(response, "change");
     return true;
   }
 
   async delete(id: string): Promise<boolean> {
-    this.#refuseReader();
+    this.#checkWritable();
     this.#checkId(id);
-    const response = await this.#client.change(id, { case: "delete", value: id }, callMs);
+    const response = await this.#client.change(id, { case: "delete", value: id }, callTimeoutMs);
     if (response.case !== "done") throw errorOf(response, "change");
-    if (response.value.existed) this.#departed?.(id, "delete");
+    if (response.value.existed) this.#onRemoved?.(id, "delete");
     return response.value.existed;
   }
 
   async list({ tag, limit, cursor, withValues }: SessionsToList): Promise<SessionsPage> {
-    this.#look((table) => {
+    this.#withTable((table) => {
       table.checkTag(tag);
     });
     const query = new URLSearchParams({ tag, limit: String(limit), values: String(withValues) });
     if (cursor !== undefined) query.set("cursor", cursor);
-    const tier = encodeURIComponent(this.#place.tier);
+    const tier = encodeURIComponent(this.#location.tier);
     const json = await this.#getPage(`/v1/tiers/${tier}/sessions?${String(query)}`);
-    const sessions = listOf(json, "sessions").map(listedSession);
-    const next = text(json, "next");
+    const sessions = arrayField(json, "sessions").map(listedSession);
+    const next = stringField(json, "next");
     return next === undefined ? { sessions } : { sessions, next };
   }
 
   async revoke(which: SessionsToRevoke): Promise<RevokedSessions> {
-    this.#refuseReader();
-    this.#look((table) => {
+    this.#checkWritable();
+    this.#withTable((table) => {
       if ("tag" in which) table.checkTag(which.tag);
       else if ("id" in which) table.checkId(which.id);
     });
     const command = { case: "revoke", value: { which: oneofOf(which) } } as const;
     const response = await ("id" in which
-      ? this.#client.change(which.id, command, callMs)
-      : this.#client.call(command, "tag" in which ? longCallMs : callMs));
+      ? this.#client.change(which.id, command, callTimeoutMs)
+      : this.#client.call(command, "tag" in which ? bulkTimeoutMs : callTimeoutMs));
     if (response.case !== "revoked") throw errorOf(response, "change");
-    if ("id" in which) this.#departed?.(which.id, "revoke");
+    if ("id" in which) this.#onRemoved?.(which.id, "revoke");
     const { revokedAtMs, count } = response.value;
     return {
       revokedAtMs: Number(revokedAtMs),
@@ -200,8 +205,8 @@ export class SharedSessions implements ManagedSessions {
     };
   }
 
-  tellDepartures(listener: RemovalListener | undefined): void {
-    this.#departed = listener;
+  setRemovalListener(listener: RemovalListener | undefined): void {
+    this.#onRemoved = listener;
   }
 
   async close(): Promise<void> {
@@ -210,15 +215,15 @@ export class SharedSessions implements ManagedSessions {
   }
 
   /** Enforced here, because the sidecar would perform the write. */
-  #refuseReader(): void {
-    if (!this.#rules.readOnly) return;
+  #checkWritable(): void {
+    if (!this.#settings.readOnly) return;
     const message =
       "sessions: the SessionCacheManager was created with `readOnly`. Leave it out to write";
     throw new SdkError("READ_ONLY", message);
   }
 
   /** Converts the table's errors, so that a shared tier refuses the same input as a local one. */
-  #look<T>(act: (table: SharedTable) => T): T {
+  #withTable<T>(act: (table: SharedTable) => T): T {
     try {
       return act(this.#table);
     } catch (error) {
@@ -227,26 +232,27 @@ export class SharedSessions implements ManagedSessions {
   }
 
   #checkId(id: string): void {
-    this.#look((table) => {
+    this.#withTable((table) => {
       table.checkId(id);
     });
   }
 
   /** Waits for a sidecar that restarts, as the calls on the stream do. */
   async #getPage(path: string): Promise<unknown> {
-    const late = AbortSignal.timeout(longCallMs);
-    const signal = AbortSignal.any([this.#closing.signal, late]);
-    const endMs = performance.now() + restart.waitMs;
+    const timeout = AbortSignal.timeout(bulkTimeoutMs);
+    const signal = AbortSignal.any([this.#closing.signal, timeout]);
+    const deadlineMs = performance.now() + restart.waitMs;
     for (;;) {
-      const response = await getJson(this.#place.socketPath, path, signal);
+      const response = await getJson(this.#location.socketPath, path, signal);
       if (response.kind === "aborted") {
-        throw sdkError("SESSIONS_AWAY", late.aborted ? timedOut(longCallMs) : closedMessage);
+        throw sdkError("SESSIONS_AWAY", timeout.aborted ? timedOut(bulkTimeoutMs) : closedMessage);
       }
-      if (response.kind === "answered") {
+      if (response.kind === "response") {
         if (response.status < 400) return response.json;
-        throw sdkError(text(response.json, "code") ?? "", reasonOf(response));
+        throw sdkError(stringField(response.json, "code") ?? "", reasonOf(response));
       }
-      if (performance.now() > endMs) throw sdkError("SESSIONS_AWAY", unreachable(response.reason));
+      if (performance.now() > deadlineMs)
+        throw sdkError("SESSIONS_AWAY", unreachable(response.reason));
       await pause(restart.retryMs, signal);
     }
   }
@@ -263,16 +269,16 @@ function errorOf(response: SessionResponse, command: "read" | "change"): SdkErro
       ? response.value
       : { code: "INTERNAL", message: "the sidecar's response does not match the command." };
   // The sidecar's own SESSIONS_AWAY says whether the change may take effect.
-  const isOpen = response.case === "failed" ? response.isSent : code !== "SESSIONS_AWAY";
-  const isUncertain = command === "change" && isOpen && errorCodes[code] === undefined;
+  const mayHaveApplied = response.case === "failed" ? response.isSent : code !== "SESSIONS_AWAY";
+  const isUncertain = command === "change" && mayHaveApplied && errorCodes[code] === undefined;
   return sdkError(code, isUncertain ? `${message} The write may have been saved.` : message);
 }
 
 function listedSession(json: unknown): ListedSession {
-  const timeOf = (name: string): number => Date.parse(text(json, name) ?? "");
-  const value = text(json, "value");
+  const timeOf = (name: string): number => Date.parse(stringField(json, name) ?? "");
+  const value = stringField(json, "value");
   return {
-    handle: text(json, "handle") ?? "",
+    handle: stringField(json, "handle") ?? "",
     createdAtMs: timeOf("createdAt"),
     lastUsedAtMs: timeOf("lastUsedAt"),
     expiresAtMs: timeOf("expiresAt"),
@@ -290,7 +296,7 @@ function isGone(response: SessionResponse): boolean {
   return code === "UNKNOWN_SESSION" || code === "SESSION_REVOKED";
 }
 
-function conditionOf(expected: ToWrite["expected"]): WriteSession["condition"] {
+function conditionOf(expected: SessionWrite["expected"]): WriteSession["condition"] {
   if (expected === undefined) return { case: undefined };
   if (expected === noStamp) return { case: "ifExists", value: false };
   if (expected === anyStamp) return { case: "ifExists", value: true };

@@ -8,7 +8,7 @@ import { errorMessage } from "../../../runtime/error-message.ts";
 
 /** A response, or why there is none. `aborted`: by the call's own signal. */
 export type JsonResponse =
-  | { readonly kind: "answered"; readonly status: number; readonly json: unknown }
+  | { readonly kind: "response"; readonly status: number; readonly json: unknown }
   | { readonly kind: "unreachable"; readonly reason: string }
   | { readonly kind: "aborted" };
 
@@ -22,7 +22,7 @@ export async function getJson(
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       get({ socketPath, path, signal, agent: false }, resolve).on("error", reject);
     });
-    return { kind: "answered", status: response.statusCode ?? 0, json: await readJson(response) };
+    return { kind: "response", status: response.statusCode ?? 0, json: await readJson(response) };
   } catch (error) {
     return signal.aborted
       ? { kind: "aborted" }
@@ -33,17 +33,17 @@ export async function getJson(
 /** Why a response is not the expected one. */
 export function reasonOf(response: Exclude<JsonResponse, { kind: "aborted" }>): string {
   if (response.kind === "unreachable") return response.reason;
-  return text(response.json, "detail") ?? `HTTP status ${response.status}`;
+  return stringField(response.json, "detail") ?? `HTTP status ${response.status}`;
 }
 
 /** A field that is a string. */
-export function text(value: unknown, name: string): string | undefined {
+export function stringField(value: unknown, name: string): string | undefined {
   const found = field(value, name);
   return typeof found === "string" ? found : undefined;
 }
 
 /** A field that is a list. Anything else counts as an empty one. */
-export function listOf(value: unknown, name: string): readonly unknown[] {
+export function arrayField(value: unknown, name: string): readonly unknown[] {
   const found = field(value, name);
   return Array.isArray(found) ? found : [];
 }

@@ -4,7 +4,7 @@ import { parseDuration } from "../../../runtime/duration.ts";
 import { Retry } from "../retry.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { TierPlace } from "./session-options.ts";
-import { getJson, type JsonResponse, reasonOf, text } from "./sidecar-get.ts";
+import { getJson, type JsonResponse, reasonOf, stringField } from "./sidecar-get.ts";
 
 /** A tier as the sidecar describes it. Its table may not exist yet. */
 export interface SidecarTier extends SessionLifetime {
@@ -15,9 +15,9 @@ export interface SidecarTier extends SessionLifetime {
 }
 
 /** How often a program polls the tier, whose settings may change. */
-const lifePeriodMs = 10_000;
+const pollIntervalMs = 10_000;
 /** Less than the period, so that one call is over before the next. */
-const lifeTimeoutMs = 5_000;
+const pollTimeoutMs = 5_000;
 
 /**
  * Waits until a sidecar has the tier. The sidecar may start after the program, and get its
@@ -26,25 +26,25 @@ const lifeTimeoutMs = 5_000;
  * @throws {SdkError} `TABLE_UNUSABLE`.
  */
 export async function findTier(
-  place: TierPlace,
+  location: TierPlace,
   { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal },
 ): Promise<SidecarTier> {
-  const late = AbortSignal.timeout(waitMs);
-  const ended = AbortSignal.any([signal, late]);
-  const retry = new Retry(ended);
-  let why = "it does not answer";
+  const timeout = AbortSignal.timeout(waitMs);
+  const aborted = AbortSignal.any([signal, timeout]);
+  const retry = new Retry(aborted);
+  let reason = "it does not answer";
   for (;;) {
-    const answer = await ask(place, ended);
-    const tier = tierOf(answer);
+    const response = await fetchTier(location, aborted);
+    const tier = parseTier(response);
     if (tier !== undefined) return tier;
     // The deadline aborts the last call, so report the reason from the one before.
-    if (answer.kind !== "aborted") why = reasonOf(answer);
+    if (response.kind !== "aborted") reason = reasonOf(response);
     // Check `timeout` itself. An unreferenced timeout signal is collected, and would never fire.
-    if (signal.aborted || late.aborted) {
+    if (signal.aborted || timeout.aborted) {
       throw new SdkError(
         "TABLE_UNUSABLE",
-        `sessions: the sidecar at ${place.socketPath} has no table for the SessionTier ` +
-          `${place.tier} after ${String(waitMs)} ms: ${why}`,
+        `sessions: the sidecar at ${location.socketPath} has no table for the SessionTier ` +
+          `${location.tier} after ${String(waitMs)} ms: ${reason}`,
       );
     }
     await retry.wait();
@@ -52,35 +52,35 @@ export async function findTier(
 }
 
 /** Polls the tier until the signal aborts. */
-export function followTier(
-  place: TierPlace,
+export function pollTier(
+  location: TierPlace,
   signal: AbortSignal,
   use: (tier: SidecarTier) => void,
 ): void {
   if (signal.aborted) return;
-  const askAgain = async (): Promise<void> => {
-    const tier = tierOf(await ask(place, AbortSignal.timeout(lifeTimeoutMs)));
+  const poll = async (): Promise<void> => {
+    const tier = parseTier(await fetchTier(location, AbortSignal.timeout(pollTimeoutMs)));
     // While the sidecar is unavailable, the last settings stay valid.
     if (tier !== undefined && !signal.aborted) use(tier);
   };
-  const timer = setInterval(() => void askAgain(), lifePeriodMs);
+  const timer = setInterval(() => void poll(), pollIntervalMs);
   timer.unref();
   signal.addEventListener("abort", () => {
     clearInterval(timer);
   });
 }
 
-function ask({ socketPath, tier }: TierPlace, signal: AbortSignal): Promise<JsonResponse> {
+function fetchTier({ socketPath, tier }: TierPlace, signal: AbortSignal): Promise<JsonResponse> {
   return getJson(socketPath, `/v1/tiers/${encodeURIComponent(tier)}`, signal);
 }
 
-function tierOf(answer: JsonResponse): SidecarTier | undefined {
-  const json = answer.kind === "answered" ? answer.json : undefined;
-  const shared = text(json, "sharedTable");
-  const file = shared ?? text(json, "table");
-  const [ttlMs, maxAgeMs] = [text(json, "ttl"), text(json, "maxAge")].map(durationMs);
-  const isWhole = file !== undefined && ttlMs !== undefined && maxAgeMs !== undefined;
-  return isWhole ? { file, ttlMs, maxAgeMs, isShared: shared !== undefined } : undefined;
+function parseTier(response: JsonResponse): SidecarTier | undefined {
+  const json = response.kind === "response" ? response.json : undefined;
+  const shared = stringField(json, "sharedTable");
+  const file = shared ?? stringField(json, "table");
+  const [ttlMs, maxAgeMs] = [stringField(json, "ttl"), stringField(json, "maxAge")].map(durationMs);
+  const isComplete = file !== undefined && ttlMs !== undefined && maxAgeMs !== undefined;
+  return isComplete ? { file, ttlMs, maxAgeMs, isShared: shared !== undefined } : undefined;
 }
 
 function durationMs(value: string | undefined): number | undefined {

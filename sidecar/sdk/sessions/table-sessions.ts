@@ -21,7 +21,7 @@ import type {
   ManagedSessions,
   SessionEntry,
   SessionVersion,
-  ToWrite,
+  SessionWrite,
   WrittenSession,
 } from "./managed-sessions.ts";
 import { sessionError } from "./session-errors.ts";
@@ -40,7 +40,7 @@ type Attempt<T> = (table: SharedTable, life: SessionLifetime) => T | typeof busy
 /** The sessions of a local table, which this process reads and writes directly. */
 export class TableSessions implements ManagedSessions {
   readonly #opened: OpenTable;
-  #hasToldOfEnd = false;
+  #hasWarnedOfMaxAge = false;
 
   constructor(opened: OpenTable) {
     this.#opened = opened;
@@ -56,12 +56,12 @@ export class TableSessions implements ManagedSessions {
   }
 
   get(id: string): Promise<SessionEntry | undefined> {
-    return this.#do((table) => entryOf(table, id));
+    return this.#retryWhileBusy((table) => entryOf(table, id));
   }
 
   async set(
     id: string,
-    entry: ToWrite,
+    entry: SessionWrite,
     options: SetOptions,
   ): Promise<WrittenSession | typeof conflict> {
     const written = await this.#write(id, options, () => entry);
@@ -89,14 +89,14 @@ export class TableSessions implements ManagedSessions {
   async #write(
     id: string,
     options: SetOptions,
-    next: (table: SharedTable) => ToWrite | undefined | typeof busy,
+    next: (table: SharedTable) => SessionWrite | undefined | typeof busy,
   ): Promise<WrittenSession | typeof conflict | undefined> {
     let isNew = false;
     let expected: SessionVersion | undefined;
-    const written = await this.#do((table, life) => {
+    const written = await this.#retryWhileBusy((table, life) => {
       const entry = next(table);
       if (entry === busy || entry === undefined) return entry;
-      this.#tellOfEnd(options, life);
+      this.#warnIfBeyondMaxAge(options, life);
       ({ expected } = entry);
       const outcome = table.set(id, {
         ...resolveLifetime(options, life),
@@ -107,30 +107,32 @@ export class TableSessions implements ManagedSessions {
       return outcome;
     });
     if (written === undefined || written === conflict) return written;
-    return written === revoked ? writtenRevoked(expected) : { version: written, isNew };
+    return written === revoked ? revokedWriteResult(expected) : { version: written, isNew };
   }
 
   touch(id: string, ttlMs: number | undefined): Promise<boolean> {
-    return this.#do((table, life) => table.touch(id, ttlMs ?? life.ttlMs, ttlMs === undefined));
+    return this.#retryWhileBusy((table, life) =>
+      table.touch(id, ttlMs ?? life.ttlMs, ttlMs === undefined),
+    );
   }
 
   delete(id: string): Promise<boolean> {
-    return this.#do((table) => table.delete(id));
+    return this.#retryWhileBusy((table) => table.delete(id));
   }
 
   list(which: SessionsToList): Promise<SessionsPage> {
-    return this.#do((table, life) => listTable(table, life, which));
+    return this.#retryWhileBusy((table, life) => listTable(table, life, which));
   }
 
   async revoke(which: SessionsToRevoke): Promise<RevokedSessions> {
-    const revokedAtMs = await this.#do((table, { maxAgeMs }) =>
+    const revokedAtMs = await this.#retryWhileBusy((table, { maxAgeMs }) =>
       revokeInTable(table, which, maxAgeMs),
     );
-    if (revokedAtMs === full) throw tooFull();
+    if (revokedAtMs === full) throw tableFull();
     return { revokedAtMs };
   }
 
-  tellDepartures(listener: RemovalListener | undefined): void {
+  setRemovalListener(listener: RemovalListener | undefined): void {
     this.#opened.table.setRemovalListener(listener);
   }
 
@@ -139,17 +141,17 @@ export class TableSessions implements ManagedSessions {
   }
 
   /** Warns once if a TTL exceeds the maximum age, which would sign users out unexpectedly early. */
-  #tellOfEnd({ ttlMs = 0 }: SetOptions, { maxAgeMs }: SessionLifetime): void {
-    if (ttlMs <= maxAgeMs || this.#hasToldOfEnd) return;
-    this.#hasToldOfEnd = true;
+  #warnIfBeyondMaxAge({ ttlMs = 0 }: SetOptions, { maxAgeMs }: SessionLifetime): void {
+    if (ttlMs <= maxAgeMs || this.#hasWarnedOfMaxAge) return;
+    this.#hasWarnedOfMaxAge = true;
     const message =
-      `sessions: a session should last ${daysText(ttlMs)}, but every session ends after ` +
-      `${daysText(maxAgeMs)}. Raise \`maxAgeMs\` of the SessionCacheManager, or ` +
+      `sessions: a session should last ${formatDays(ttlMs)}, but every session ends after ` +
+      `${formatDays(maxAgeMs)}. Raise \`maxAgeMs\` of the SessionCacheManager, or ` +
       "`spec.ttl.absolute` of the SessionTier.";
     emitNodeWarning({ code: "SESSION_ENDS_EARLY", message });
   }
 
-  async #do<T>(attempt: Attempt<T>): Promise<T> {
+  async #retryWhileBusy<T>(attempt: Attempt<T>): Promise<T> {
     const { table, whenFree } = this.#opened;
     try {
       return await whenFree(
@@ -170,7 +172,7 @@ function entryOf(table: SharedTable, id: string): SessionEntry | undefined | typ
   return { value: found, version: table.readVersion, ttlMs: table.readTtlMs };
 }
 
-function daysText(ms: number): string {
+function formatDays(ms: number): string {
   const days = Math.round((ms / 86_400_000) * 10) / 10;
   return `${String(days)} ${days === 1 ? "day" : "days"}`;
 }
@@ -180,12 +182,12 @@ function daysText(ms: number): string {
  * session had been deleted.
  * @throws {SdkError} `ID_REVOKED` for any other write.
  */
-export function writtenRevoked(expected: SessionVersion | undefined): typeof conflict {
+export function revokedWriteResult(expected: SessionVersion | undefined): typeof conflict {
   if (expected !== undefined && expected !== noStamp) return conflict;
   throw new SdkError("ID_REVOKED", "sessions: the id was revoked. Use a new id for the session");
 }
 
-function tooFull(): SdkError {
+function tableFull(): SdkError {
   return new SdkError(
     "TABLE_FULL",
     "sessions: the table has no room for another revocation. Make it larger, or try again later",

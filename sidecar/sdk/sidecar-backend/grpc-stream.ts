@@ -10,7 +10,7 @@ import { errorMessage } from "../../../runtime/error-message.ts";
 import { BatchQueue } from "../../http/grpc/batch-queue.ts";
 import type { StreamMethod } from "../../http/grpc/stream.ts";
 import {
-  endOf,
+  decodeTrailers,
   maxSessionMemory,
   MessageReader,
   type StreamEnd,
@@ -74,7 +74,7 @@ class GrpcStream<Command, Event> implements ClientStream<Command> {
     const headers = { ":method": "POST", ":path": method.path, te: "trailers" };
     this.#stream = this.#session.request({ ...headers, "content-type": "application/grpc" });
     const readStatus = (received: IncomingHttpHeaders): void => {
-      this.#status ??= endOf(received);
+      this.#status ??= decodeTrailers(received);
     };
     const closed = (): void => this.#end(this.#status ?? unavailable("the connection was closed"));
     this.#stream.on("response", readStatus).on("trailers", readStatus);

@@ -3,7 +3,7 @@
  * value.
  */
 import type { FastifyInstance } from "fastify";
-import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
+import { responseObject, jsonResponse, problemResponses } from "../../http/response-schemas.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
 import type { SessionContext, SessionView } from "../session-service.ts";
@@ -34,11 +34,11 @@ export function explainSessionRoute(app: FastifyInstance, { node }: SessionConte
       params: closedObject({ tier: nameSchema }, ["tier"]),
       body: closedObject({ id: text }, ["id"]),
       response: {
-        200: jsonAnswer(
+        200: jsonResponse(
           "Whether the session is there, and why.",
-          answerObject({ isThere: { type: "boolean" }, message: text, scope: scopeSchema }),
+          responseObject({ isThere: { type: "boolean" }, message: text, scope: scopeSchema }),
         ),
-        ...problemAnswers("INVALID_ARGUMENT", "UNKNOWN_TIER", "UNSUPPORTED_MEDIA_TYPE"),
+        ...problemResponses("INVALID_ARGUMENT", "UNKNOWN_TIER", "UNSUPPORTED_MEDIA_TYPE"),
       },
     },
     handler: async ({ params, body: { id } }, reply) => {

@@ -1,6 +1,6 @@
 /** The route that lists the sessions with a tag, such as those of one user. */
 import type { FastifyInstance } from "fastify";
-import { jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
+import { jsonResponse, problemResponses } from "../../http/response-schemas.ts";
 import { untilClientGone } from "../../http/client-gone.ts";
 import { apiLimits } from "../../http/limits.ts";
 import type { PageQuery } from "../../http/page.ts";
@@ -77,7 +77,7 @@ export function listSessionsRoute(
         },
       },
       response: {
-        200: jsonAnswer("One page of the list.", {
+        200: jsonResponse("One page of the list.", {
           type: "object",
           required: ["sessions", "scope"],
           properties: {
@@ -86,7 +86,7 @@ export function listSessionsRoute(
             next: text,
           },
         }),
-        ...problemAnswers("UNKNOWN_TIER", "TABLE_BUSY", "TABLE_UNUSABLE", "SESSIONS_AWAY"),
+        ...problemResponses("UNKNOWN_TIER", "TABLE_BUSY", "TABLE_UNUSABLE", "SESSIONS_AWAY"),
       },
     },
     handler: async (request, reply) => {

@@ -1,5 +1,5 @@
 /** Validates the headers of session requests. */
-import { durationOf } from "../../http/duration-field.ts";
+import { parseDurationField } from "../../http/duration-field.ts";
 import type { Result, Refusal } from "../../http/refusal.ts";
 import { validateVersion, validateTimeout, validateTags } from "../session-checks.ts";
 import type { SessionToWrite } from "../session-service.ts";
@@ -102,7 +102,7 @@ export function parseTimeout(
   text: string | undefined,
   fieldPath: string,
 ): Result<number | undefined> {
-  const parsed = durationOf(text, fieldPath);
+  const parsed = parseDurationField(text, fieldPath);
   return parsed.ok ? validateTimeout(parsed.value, fieldPath, text) : parsed;
 }
 

@@ -1,9 +1,9 @@
 /** The routes that write, read, touch and delete a session. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
-import { emptyAnswer, problemAnswers } from "../../http/answer-schemas.ts";
+import { emptyResponse, problemResponses } from "../../http/response-schemas.ts";
 import type { SessionContext, SessionView, TierSessions } from "../session-service.ts";
-import { refusalOfError } from "../../http/error-refusal.ts";
+import { errorToRefusal } from "../../http/error-refusal.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { bytesMediaType } from "../../http/media-type.ts";
 import type { Result } from "../../http/refusal.ts";
@@ -52,7 +52,7 @@ function resolveSession(
 
 /** Reports a body that is too large as SESSION_TOO_LARGE. */
 function refuseTooLarge(error: Error, request: FastifyRequest, reply: FastifyReply): void {
-  const refusal = refusalOfError(error, request);
+  const refusal = errorToRefusal(error, request);
   if (refusal.code !== "PAYLOAD_TOO_LARGE") throw error;
   const bound = apiLimits.sessionBytes;
   // The length of a compressed body is not the size of the session.
@@ -84,9 +84,9 @@ export function writeSessionRoute(app: FastifyInstance, context: SessionContext)
       querystring: writeQuerySchema,
       body: { content: session },
       response: {
-        201: emptyAnswer("The session is new.", { ETag: etag }),
-        204: emptyAnswer("The session was replaced.", { ETag: etag }),
-        ...problemAnswers(
+        201: emptyResponse("The session is new.", { ETag: etag }),
+        204: emptyResponse("The session was replaced.", { ETag: etag }),
+        ...problemResponses(
           ...commonRefusals,
           "ID_REVOKED",
           "VERSION_CONFLICT",
@@ -159,7 +159,7 @@ function readRoute(app: FastifyInstance, context: SessionContext): void {
           },
           content: session,
         },
-        ...problemAnswers(...commonRefusals, "UNKNOWN_SESSION", "SESSION_REVOKED"),
+        ...problemResponses(...commonRefusals, "UNKNOWN_SESSION", "SESSION_REVOKED"),
       },
     },
     handler: async (request, reply) => {
@@ -193,8 +193,8 @@ function touchRoute(app: FastifyInstance, context: SessionContext): void {
       params,
       headers: touchHeadersSchema,
       response: {
-        204: emptyAnswer("The session was extended. Its version is the same."),
-        ...problemAnswers(...commonRefusals, "UNKNOWN_SESSION", "SESSION_REVOKED"),
+        204: emptyResponse("The session was extended. Its version is the same."),
+        ...problemResponses(...commonRefusals, "UNKNOWN_SESSION", "SESSION_REVOKED"),
       },
     },
     handler: async (request, reply) => {
@@ -219,8 +219,8 @@ function deleteRoute(app: FastifyInstance, context: SessionContext): void {
       summary: "Deletes a session. You may repeat the call.",
       params,
       response: {
-        204: emptyAnswer("The session no longer exists."),
-        ...problemAnswers(...commonRefusals),
+        204: emptyResponse("The session no longer exists."),
+        ...problemResponses(...commonRefusals),
       },
     },
     handler: async (request, reply) => {

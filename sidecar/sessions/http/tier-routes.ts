@@ -1,9 +1,9 @@
 /** The routes that show this pod's tiers and revoke their sessions. */
 import type { FastifyInstance } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
-import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
+import { responseObject, jsonResponse, problemResponses } from "../../http/response-schemas.ts";
 import type { SessionContext, TierView } from "../session-service.ts";
-import { pageOf, type PageQuery } from "../../http/page.ts";
+import { paginate, type PageQuery } from "../../http/page.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
 import { handlePattern } from "../session-handles.ts";
@@ -44,7 +44,7 @@ const tierSchema = {
     },
     ttl: { ...text, description: "How long a session lasts without use." },
     maxAge: { ...text, description: "How long a session lasts at most." },
-    hits: answerObject({ front: count }),
+    hits: responseObject({ front: count }),
     misses: count,
     evictions: {
       ...count,
@@ -71,17 +71,17 @@ export function listTiersRoute(app: FastifyInstance, context: SessionContext): v
       summary: "Lists the SessionTiers that select your program, by name.",
       querystring: pageQuerySchema,
       response: {
-        200: jsonAnswer("One page of the list.", {
+        200: jsonResponse("One page of the list.", {
           type: "object",
           required: ["tiers"],
           properties: { tiers: { type: "array", items: tierSchema }, next: text },
         }),
-        ...problemAnswers(),
+        ...problemResponses(),
       },
     },
     handler: async (request, reply) => {
       const tiers = context.node.sessions.tiers();
-      const { entries, next } = pageOf(tiers, ({ name }) => name, request.query);
+      const { entries, next } = paginate(tiers, ({ name }) => name, request.query);
       return reply.send({ tiers: entries.map(tierJson), next });
     },
   });
@@ -97,8 +97,8 @@ function getTierRoute(app: FastifyInstance, context: SessionContext): void {
       summary: "Shows a SessionTier: how full its table is, and its hits and misses.",
       params,
       response: {
-        200: jsonAnswer("The SessionTier.", tierSchema),
-        ...problemAnswers("UNKNOWN_TIER"),
+        200: jsonResponse("The SessionTier.", tierSchema),
+        ...problemResponses("UNKNOWN_TIER"),
       },
     },
     handler: async (request, reply) => {
@@ -139,7 +139,7 @@ function revokeRoute(app: FastifyInstance, context: SessionContext): void {
         },
       }),
       response: {
-        200: jsonAnswer("Revoked.", {
+        200: jsonResponse("Revoked.", {
           type: "object",
           required: ["revokedAt", "scope"],
           properties: {
@@ -151,7 +151,7 @@ function revokeRoute(app: FastifyInstance, context: SessionContext): void {
             },
           },
         }),
-        ...problemAnswers(
+        ...problemResponses(
           "UNKNOWN_TIER",
           "TABLE_BUSY",
           "TABLE_UNUSABLE",

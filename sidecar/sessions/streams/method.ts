@@ -6,11 +6,11 @@ import {
   SessionsRequestSchema,
   SessionsResponseSchema,
 } from "../../../proto/gen/spillway/app/v1/sessions_pb.ts";
-import { batchCodec, pathOf, type StreamMethod } from "../../http/grpc/stream.ts";
+import { batchCodec, methodPath, type StreamMethod } from "../../http/grpc/stream.ts";
 
 /** Reads and changes sessions. */
 export const sessionsMethod: StreamMethod<SessionCommand, SessionEvent> = {
-  path: pathOf(SessionService.method.sessions),
+  path: methodPath(SessionService.method.sessions),
   commands: batchCodec(
     SessionsRequestSchema,
     (commands) => ({ commands }),

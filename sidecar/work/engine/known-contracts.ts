@@ -36,8 +36,8 @@ export class KnownContracts {
     if (this.#differences.has(hash)) return compatibility(this.#differences.get(hash));
     if (theirs.descriptorSet.length === 0)
       return { kind: "unknown", reason: bothNamed(own, theirs) };
-    const { difference, isProved } = this.#judge(own, theirs);
-    if (isProved) this.#differences.set(hash, difference);
+    const { difference, isVerified } = this.#judge(own, theirs);
+    if (isVerified) this.#differences.set(hash, difference);
     return compatibility(difference);
   }
 

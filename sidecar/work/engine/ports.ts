@@ -1,6 +1,6 @@
 /** The dependencies of the engines. */
 import type { Incarnation, NodeId, Random } from "../../../runtime/pure/ports.ts";
-import type { ContractVerdict, WorkContract } from "../../contract/work-contract.ts";
+import type { ContractComparison, WorkContract } from "../../contract/work-contract.ts";
 import type { Tickets } from "./ticket.ts";
 
 /** Checks a payload against the engine's current contract. */
@@ -12,7 +12,7 @@ export interface PayloadCheck {
 }
 
 /** Decides whether a capability's contract is compatible with the demand's. */
-export type ContractJudge = (demand: WorkContract, capability: WorkContract) => ContractVerdict;
+export type ContractJudge = (demand: WorkContract, capability: WorkContract) => ContractComparison;
 
 export interface DemandComponents {
   readonly self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };

@@ -5,7 +5,7 @@ import { validateKey, maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import { formatDuration, type Timers } from "../../../runtime/index.ts";
 import { longPoll } from "../../http/connection-queue.ts";
-import { durationOf } from "../../http/duration-field.ts";
+import { parseDurationField } from "../../http/duration-field.ts";
 import { apiLimits } from "../../http/limits.ts";
 import type { Result, Refusal } from "../../http/refusal.ts";
 import type { AddOptions } from "../work-service.ts";
@@ -165,9 +165,9 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
       refusal: { code: "INVALID_ARGUMENT", detail, fieldPath, bound: maxKeyLength },
     };
   }
-  const delayMs = durationOf(input.delay, pathOf("delay"));
+  const delayMs = parseDurationField(input.delay, pathOf("delay"));
   if (!delayMs.ok) return delayMs;
-  const deadlineMs = durationOf(input.deadline, pathOf("deadline"));
+  const deadlineMs = parseDurationField(input.deadline, pathOf("deadline"));
   if (!deadlineMs.ok) return deadlineMs;
   const options: AddOptions = {
     idempotencyKey: input.idempotencyKey,
@@ -189,7 +189,7 @@ export function parseWait(text: string | undefined, fieldPath: string): Result<n
   const seconds = text !== undefined && /^[0-9]{1,9}(\.[0-9]{1,9})?$/.test(text);
   const parsed: Result<number | undefined> = seconds
     ? { ok: true, value: Math.round(Number(text) * 1_000) }
-    : durationOf(text, fieldPath);
+    : parseDurationField(text, fieldPath);
   if (!parsed.ok || parsed.value === undefined || parsed.value <= apiLimits.waitMs) return parsed;
   const bound = formatDuration(apiLimits.waitMs);
   const detail = `${fieldPath} is longer than ${bound}; ask again when the time is over.`;

@@ -10,9 +10,9 @@ import {
 } from "./add-options.ts";
 import { onClientGone } from "../../http/client-gone.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { payloadOfJson } from "../../http/payload.ts";
+import { payloadFromJson } from "../../http/payload.ts";
 import { problemBody, type ProblemBody, sendProblem } from "../../http/problem.ts";
-import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
+import { responseObject, jsonResponse, problemResponses } from "../../http/response-schemas.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
 import { itemStateSchema } from "./item-schemas.ts";
 
@@ -52,9 +52,9 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
         ["items"],
       ),
       response: {
-        200: jsonAnswer(
+        200: jsonResponse(
           "One entry for each item, in order.",
-          answerObject({
+          responseObject({
             items: {
               type: "array",
               items: {
@@ -69,7 +69,7 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
             },
           }),
         ),
-        ...problemAnswers("UNKNOWN_DEMAND", "PAYLOAD_TOO_LARGE", "UNSUPPORTED_MEDIA_TYPE"),
+        ...problemResponses("UNKNOWN_DEMAND", "PAYLOAD_TOO_LARGE", "UNSUPPORTED_MEDIA_TYPE"),
       },
     },
     handler: async (request, reply) => {
@@ -122,7 +122,7 @@ async function addEntry(
   const { demand, codec, at, wait, socket } = entryContext;
   const options = addOptionsOfJson(entry.options ?? {}, `${at}.options`);
   if (!options.ok) return { problem: problemBody(options.refusal) };
-  const payload = payloadOfJson(codec, entry.request, `${at}.request`);
+  const payload = payloadFromJson(codec, entry.request, `${at}.request`);
   if (!payload.ok) return { problem: problemBody(payload.refusal) };
   const added = await addWithTimeout(context, socket, wait, (signal) =>
     context.node.work.add(demand, payload.value, options.value, signal),

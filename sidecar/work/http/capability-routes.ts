@@ -4,14 +4,14 @@ import { formatDuration } from "../../../runtime/index.ts";
 import type { PayloadFailure, ResolvedContract } from "../../contract/contract.ts";
 import { parseWait } from "./add-options.ts";
 import { type StreamingContext, type WorkContext, contractOf } from "./work-context.ts";
-import { onClientGone, UnreadAnswers, untilClientGone } from "../../http/client-gone.ts";
+import { onClientGone, UnreadResponses, untilClientGone } from "../../http/client-gone.ts";
 import { longPoll } from "../../http/connection-queue.ts";
 import { versionOf } from "./contract-routes.ts";
-import { jsonBytes } from "../../http/json-bytes.ts";
+import { encodeJson } from "../../http/json-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { pageOf, type PageQuery } from "../../http/page.ts";
+import { paginate, type PageQuery } from "../../http/page.ts";
 import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
-import { invalidPayload, notProtobuf, turnAfter, withoutQuotation } from "../../http/payload.ts";
+import { invalidPayload, notProtobuf, yieldIfLarge, redactedDetail } from "../../http/payload.ts";
 import type { PulledItem } from "../work-service.ts";
 import type { Refusal } from "../../http/refusal.ts";
 import {
@@ -24,7 +24,7 @@ import {
 import type { PresenceRegistry } from "./presence-registry.ts";
 import { type RenderBody, sendWithinBudget } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
-import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
+import { responseObject, jsonResponse, problemResponses } from "../../http/response-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
 
 const tag = { tags: ["Work, provider side"] } as const;
@@ -75,17 +75,17 @@ export function listCapabilitiesRoute(app: FastifyInstance, context: WorkContext
       summary: "Lists the Capabilities that select your program, by name.",
       querystring: pageQuerySchema,
       response: {
-        200: jsonAnswer("One page of the list.", {
+        200: jsonResponse("One page of the list.", {
           type: "object",
           required: ["capabilities"],
           properties: { capabilities: { type: "array", items: capabilitySchema }, next: text },
         }),
-        ...problemAnswers(),
+        ...problemResponses(),
       },
     },
     handler: async (request, reply) => {
       const all = context.node.work.capabilities();
-      const { entries, next } = pageOf(all, ({ name }) => name, request.query);
+      const { entries, next } = paginate(all, ({ name }) => name, request.query);
       return reply.send({ capabilities: entries, next });
     },
   });
@@ -102,8 +102,8 @@ function getCapabilityRoute(app: FastifyInstance, context: WorkContext): void {
         "Shows a Capability: its contract, how busy it is, and the Demands it is connected to.",
       params: capabilityParams,
       response: {
-        200: jsonAnswer("The Capability.", capabilitySchema),
-        ...problemAnswers("UNKNOWN_CAPABILITY"),
+        200: jsonResponse("The Capability.", capabilitySchema),
+        ...problemResponses("UNKNOWN_CAPABILITY"),
       },
     },
     handler: async (request, reply) => {
@@ -157,7 +157,7 @@ const pullSchema = {
   },
   body: pullBody.schema,
   response: {
-    200: jsonAnswer("The items. The list is empty if none came in time.", {
+    200: jsonResponse("The items. The list is empty if none came in time.", {
       type: "object",
       required: ["items"],
       properties: {
@@ -180,7 +180,7 @@ const pullSchema = {
       },
     }),
     204: { description: "No item came in time. Only with `Accept: application/x-protobuf`." },
-    ...problemAnswers(
+    ...problemResponses(
       "UNKNOWN_CAPABILITY",
       "UNKNOWN_PRESENCE",
       "PAYLOAD_TOO_LARGE",
@@ -198,7 +198,7 @@ export function pullRoute(
   presences: PresenceRegistry,
   settler: Settler,
 ): void {
-  const unread = new UnreadAnswers();
+  const unread = new UnreadResponses();
   app.route<PullRoute>({
     method: "POST",
     url: "/v1/capabilities/:capability/pull",
@@ -313,13 +313,13 @@ function pullRenderer(
         continue;
       }
       for (const json of pulledJson(context, contract, item)) {
-        const text = jsonBytes(json);
+        const text = encodeJson(json);
         if (sizeBytes + text.length > maxBytes) return undefined;
         chunks.push(text);
         sizeBytes += text.length;
       }
       doneCount += 1;
-      await turnAfter(item.request);
+      await yieldIfLarge(item.request);
     }
     const listed = chunks
       .splice(0)
@@ -362,7 +362,7 @@ async function sendPulled(
 /** Rejects an item that has no JSON form. */
 function rejectPayload(context: WorkContext, item: PulledItem, failure: PayloadFailure): void {
   const refusal = invalidPayload(failure);
-  const message = withoutQuotation(refusal);
+  const message = redactedDetail(refusal);
   const error = { code: refusal.code, message, retryable: false, details: "" };
   void context.node.work.settle(item.lease, { verb: "reject", error }).catch((err: unknown) => {
     context.logger.error({ ticket: item.ticket, err }, "an item could not be rejected");
@@ -407,9 +407,9 @@ function presenceRoute(
       response: {
         200: {
           description: "Events, until you close the connection. A comment comes every 15 s.",
-          content: { "text/event-stream": { schema: answerObject({}) } },
+          content: { "text/event-stream": { schema: responseObject({}) } },
         },
-        ...problemAnswers("UNKNOWN_CAPABILITY", "DRAINING"),
+        ...problemResponses("UNKNOWN_CAPABILITY", "DRAINING"),
       },
     },
     handler: async (request, reply) => {

@@ -1,14 +1,14 @@
 /** The routes that show a contract, so that programs can compare their generated code with it. */
 import type { FastifyInstance } from "fastify";
 import type { ResolvedContract } from "../../contract/contract.ts";
-import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
+import { responseObject, jsonResponse, problemResponses } from "../../http/response-schemas.ts";
 import { type WorkContext, contractOf } from "./work-context.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
 
 const text = { type: "string" } as const;
 
-const contractSchema = answerObject({
+const contractSchema = responseObject({
   request: { ...text, description: "Full name of the request message, or `json:NAME`." },
   response: { ...text, description: "Full name of the response message, or `json:NAME`." },
   version: { ...text, description: "Changes when the messages change." },
@@ -39,8 +39,8 @@ function contractRoute(
       summary: `The message types of a ${isDemand ? "Demand" : "Capability"}. Compare your generated code with them.`,
       params: closedObject({ [owner]: nameSchema }, [owner]),
       response: {
-        200: jsonAnswer("The contract.", contractSchema),
-        ...problemAnswers(isDemand ? "UNKNOWN_DEMAND" : "UNKNOWN_CAPABILITY"),
+        200: jsonResponse("The contract.", contractSchema),
+        ...problemResponses(isDemand ? "UNKNOWN_DEMAND" : "UNKNOWN_CAPABILITY"),
       },
     },
     handler: async (request, reply) => {

@@ -1,7 +1,7 @@
 /** The routes that redrive or discard many dead items of a Demand in one call. */
 import type { FastifyInstance } from "fastify";
-import { durationOf } from "../../http/duration-field.ts";
-import { jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
+import { parseDurationField } from "../../http/duration-field.ts";
+import { jsonResponse, problemResponses } from "../../http/response-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { sendProblem } from "../../http/problem.ts";
@@ -76,12 +76,12 @@ function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadIt
       // A discard cannot be undone, so an empty body is refused.
       body: action === "discard" ? { ...bodySchema, minProperties: 1 } : bodySchema,
       response: {
-        200: jsonAnswer(`How many items were ${done}, and how many matching ones are left.`, {
+        200: jsonResponse(`How many items were ${done}, and how many matching ones are left.`, {
           type: "object",
           required: [done, "left"],
           properties: { [done]: count, left: count, unavailablePods: unavailablePodsSchema },
         }),
-        ...problemAnswers(
+        ...problemResponses(
           "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
           ...(action === "redrive" ? (["DRAINING"] as const) : []),
@@ -90,7 +90,7 @@ function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadIt
     },
     handler: async (request, reply) => {
       const { tickets, code, olderThan, limit } = request.body;
-      const olderThanMs = durationOf(olderThan, "olderThan");
+      const olderThanMs = parseDurationField(olderThan, "olderThan");
       if (!olderThanMs.ok) return sendProblem(reply, olderThanMs.refusal);
       const query = {
         limit: limit ?? tickets?.length ?? apiLimits.defaultPageItems,

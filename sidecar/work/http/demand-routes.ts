@@ -5,12 +5,12 @@ import { OutcomeFeed } from "./outcome-feed.ts";
 import { resultOf } from "../item-pages.ts";
 import { encodeItemJson } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { pageOf, type PageQuery } from "../../http/page.ts";
+import { paginate, type PageQuery } from "../../http/page.ts";
 import type { ItemState, ItemsPage } from "../work-service.ts";
 import { jsonMediaType } from "../../http/media-type.ts";
 import { sendWithinBudget } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
-import { answerObject, jsonAnswer, problemAnswers } from "../../http/answer-schemas.ts";
+import { responseObject, jsonResponse, problemResponses } from "../../http/response-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
 import { itemSchema, itemStateSchema, unavailablePodsSchema } from "./item-schemas.ts";
 
@@ -98,16 +98,16 @@ export function listDemandsRoute(app: FastifyInstance, context: WorkContext): vo
       summary: "Lists the Demands that select your program, by name.",
       querystring: pageQuerySchema,
       response: {
-        200: jsonAnswer("One page of the list.", {
+        200: jsonResponse("One page of the list.", {
           type: "object",
           required: ["demands"],
           properties: { demands: { type: "array", items: demandSchema }, next: text },
         }),
-        ...problemAnswers(),
+        ...problemResponses(),
       },
     },
     handler: async (request, reply) => {
-      const { entries, next } = pageOf(
+      const { entries, next } = paginate(
         context.node.work.demands(),
         ({ name }) => name,
         request.query,
@@ -128,8 +128,8 @@ function getDemandRoute(app: FastifyInstance, context: WorkContext): void {
         "Shows a Demand: its contract, the number of items in each state, and its providers.",
       params: demandParams,
       response: {
-        200: jsonAnswer("The Demand.", demandSchema),
-        ...problemAnswers("UNKNOWN_DEMAND"),
+        200: jsonResponse("The Demand.", demandSchema),
+        ...problemResponses("UNKNOWN_DEMAND"),
       },
     },
     handler: async (request, reply) => {
@@ -161,7 +161,7 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       params: demandParams,
       querystring: closedObject({ ...pageQuerySchema.properties, state: itemStateSchema }),
       response: {
-        200: jsonAnswer("One page of the list.", {
+        200: jsonResponse("One page of the list.", {
           type: "object",
           required: ["items"],
           properties: {
@@ -170,7 +170,7 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
             unavailablePods: unavailablePodsSchema,
           },
         }),
-        ...problemAnswers("UNKNOWN_DEMAND"),
+        ...problemResponses("UNKNOWN_DEMAND"),
       },
     },
     handler: async (request, reply) => {
@@ -249,9 +249,9 @@ function outcomesRoute(app: FastifyInstance, context: StreamingContext): void {
       response: {
         200: {
           description: "Events, until you close the connection. A comment comes every 15 s.",
-          content: { "text/event-stream": { schema: answerObject({}) } },
+          content: { "text/event-stream": { schema: responseObject({}) } },
         },
-        ...problemAnswers("UNKNOWN_DEMAND"),
+        ...problemResponses("UNKNOWN_DEMAND"),
       },
     },
     handler: async (request, reply) => {

@@ -1,8 +1,8 @@
 /** Encodes items and outcomes as JSON. Payloads are converted with the contract of their Demand. */
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
-import { jsonBytes } from "../../http/json-bytes.ts";
+import { encodeJson } from "../../http/json-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { exactJsonText, parseExactJson } from "../../contract/exact-json.ts";
+import { formatExactJson, parseExactJson } from "../../contract/exact-json.ts";
 import type {
   ApplicationErrorView,
   DeadLetterView,
@@ -78,9 +78,9 @@ export function encodeItemJson(item: ItemView, contracts: Contracts): Buffer {
 }
 
 function encodeUncached(item: ItemView, contracts: Contracts): Buffer {
-  const json = jsonBytes(itemJson(item, contracts));
+  const json = encodeJson(itemJson(item, contracts));
   if (json.length <= maxJsonBytes) return json;
-  return jsonBytes(itemJson(item, { contractOf: () => undefined }));
+  return encodeJson(itemJson(item, { contractOf: () => undefined }));
 }
 
 /** The size of the item's binary payloads, which is an estimate of its size in JSON. */
@@ -156,7 +156,7 @@ const detailsLimits = { maxDepth: 100, maxValues: Infinity };
 function jsonOrString(details: string): unknown {
   if (jsonExcess(Buffer.from(details), detailsLimits) !== undefined) return details;
   try {
-    return Buffer.from(exactJsonText(parseExactJson(details)));
+    return Buffer.from(formatExactJson(parseExactJson(details)));
   } catch {
     return details;
   }

@@ -14,17 +14,17 @@ import { longPoll } from "../../http/connection-queue.ts";
 import { encodeItemJson, payloadBytesOf } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
-import { payloadOfBody } from "../../http/payload.ts";
+import { payloadFromBody } from "../../http/payload.ts";
 import type { ItemState, ItemView } from "../work-service.ts";
 import { sendWithinBudget } from "../../http/program-budget.ts";
 import { afterOtherRequests } from "../../http/request-batching.ts";
 import { sendProblem } from "../../http/problem.ts";
 import {
-  answerObject,
-  jsonAnswer,
+  responseObject,
+  jsonResponse,
   payloadContent,
-  problemAnswers,
-} from "../../http/answer-schemas.ts";
+  problemResponses,
+} from "../../http/response-schemas.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
 import { explanationSchema, itemSchema, itemStateSchema, ticketSchema } from "./item-schemas.ts";
 
@@ -92,12 +92,12 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       body: { content: payloadContent },
       response: {
         200: itemResponse,
-        202: jsonAnswer(
+        202: jsonResponse(
           "Added.",
-          answerObject({ ticket: { type: "string" }, state: itemStateSchema }),
+          responseObject({ ticket: { type: "string" }, state: itemStateSchema }),
           { Location: { type: "string", description: "/v1/items/{ticket}" } },
         ),
-        ...problemAnswers(
+        ...problemResponses(
           "UNKNOWN_DEMAND",
           "REQUEST_TIMEOUT",
           "IDEMPOTENCY_CONFLICT",
@@ -118,7 +118,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
       if (!options.ok) return sendProblem(reply, options.refusal);
       const wait = parsePreferWait(request.headers.prefer);
       if (!wait.ok) return sendProblem(reply, wait.refusal);
-      const payload = payloadOfBody(contract.value.request, request);
+      const payload = payloadFromBody(contract.value.request, request);
       if (!payload.ok) return sendProblem(reply, payload.refusal);
       // The wait may last minutes, and the body need not stay in memory for it.
       request.body = undefined;
@@ -164,7 +164,7 @@ function getItemRoute(app: FastifyInstance, context: WorkContext): void {
       }),
       response: {
         200: itemResponse,
-        ...problemAnswers(
+        ...problemResponses(
           "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
           "QUEUE_LOST",
@@ -204,8 +204,8 @@ export function explainRoute(app: FastifyInstance, context: WorkContext): void {
       description: "errors.md lists the codes.",
       params: ticketParams,
       response: {
-        200: jsonAnswer("The state and the reasons.", explanationSchema),
-        ...problemAnswers(
+        200: jsonResponse("The state and the reasons.", explanationSchema),
+        ...problemResponses(
           "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
           "QUEUE_LOST",
@@ -233,7 +233,7 @@ function cancelRoute(app: FastifyInstance, context: WorkContext): void {
       params: ticketParams,
       response: {
         200: itemResponse,
-        ...problemAnswers(
+        ...problemResponses(
           "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
           "ALREADY_ENDED",
@@ -263,7 +263,7 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
       params: ticketParams,
       response: {
         200: itemResponse,
-        ...problemAnswers(
+        ...problemResponses(
           "UNKNOWN_DEMAND",
           "UNKNOWN_TICKET",
           "QUEUE_LOST",

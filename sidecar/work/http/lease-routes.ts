@@ -1,13 +1,13 @@
 /** The routes that settle one lease or many. `settlements.ts` explains what they share. */
 import type { FastifyInstance, FastifyReply } from "fastify";
 import {
-  answerObject,
-  jsonAnswer,
+  responseObject,
+  jsonResponse,
   payloadContent,
-  problemAnswers,
-} from "../../http/answer-schemas.ts";
+  problemResponses,
+} from "../../http/response-schemas.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { payloadOfBody } from "../../http/payload.ts";
+import { payloadFromBody } from "../../http/payload.ts";
 import { sendProblem } from "../../http/problem.ts";
 import type { Result } from "../../http/refusal.ts";
 import { closedObject } from "../../http/schemas.ts";
@@ -28,8 +28,8 @@ const tag = { tags: ["Work, provider side"] } as const;
 const leaseParams = closedObject({ lease: leaseSchema }, ["lease"]);
 
 const responses = {
-  200: jsonAnswer("It worked. If you repeat a call, it takes effect once.", settledSchema),
-  ...problemAnswers(
+  200: jsonResponse("It worked. If you repeat a call, it takes effect once.", settledSchema),
+  ...problemResponses(
     "UNKNOWN_LEASE",
     "STALE_LEASE",
     "UNSUPPORTED_MEDIA_TYPE",
@@ -58,7 +58,7 @@ export function completeRoute(app: FastifyInstance, settler: Settler): void {
     },
     handler: async (request, reply) => {
       const { lease } = request.params;
-      const settled = await settler.complete(lease, (codec) => payloadOfBody(codec, request));
+      const settled = await settler.complete(lease, (codec) => payloadFromBody(codec, request));
       return sendSettled(reply, settled);
     },
   });
@@ -111,11 +111,11 @@ export function settleRoute(app: FastifyInstance, settler: Settler): void {
         "other entries take effect. If you repeat the call, each entry takes effect once.",
       body: body.schema,
       response: {
-        200: jsonAnswer(
+        200: jsonResponse(
           "`settled` has one entry for each entry of `settle`, in order.",
-          answerObject({ settled: settledListSchema }),
+          responseObject({ settled: settledListSchema }),
         ),
-        ...problemAnswers("PAYLOAD_TOO_LARGE", "UNSUPPORTED_MEDIA_TYPE"),
+        ...problemResponses("PAYLOAD_TOO_LARGE", "UNSUPPORTED_MEDIA_TYPE"),
       },
     },
     handler: async (request, reply) =>

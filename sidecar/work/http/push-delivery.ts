@@ -37,7 +37,7 @@ import type { ApiMetrics } from "../../http/metrics.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { jsonMediaType, protobufMediaType } from "../../http/media-type.ts";
-import { invalidPayload, turnAfter, withoutQuotation } from "../../http/payload.ts";
+import { invalidPayload, yieldIfLarge, redactedDetail } from "../../http/payload.ts";
 import type { NotReadyReason, Settlement, PulledItem } from "../work-service.ts";
 import { exchange, type PushResponse, type PushMemory, type PushRequest } from "./push-exchange.ts";
 import { noRoute, notListening, notReady, probePort } from "./push-probe.ts";
@@ -267,7 +267,7 @@ export class PushDelivery {
     if (pulled.ok) {
       for (const item of pulled.value) {
         this.#startDelivery(item);
-        await turnAfter(item.request);
+        await yieldIfLarge(item.request);
       }
       return;
     }
@@ -350,7 +350,7 @@ export class PushDelivery {
     if (body === undefined) return { verb: "release", reason: "the sidecar is ending" };
     if (!body.ok) {
       const refusal = invalidPayload(body.failure);
-      const message = withoutQuotation(refusal);
+      const message = redactedDetail(refusal);
       const { code } = refusal;
       return { verb: "reject", error: { code, message, retryable: false, details: "" } };
     }

@@ -7,9 +7,9 @@
  */
 import type { PayloadCodec } from "../../contract/contract.ts";
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
-import { exactJsonText, parseExactJson } from "../../contract/exact-json.ts";
+import { formatExactJson, parseExactJson } from "../../contract/exact-json.ts";
 import { jsonMediaType, mediaTypeOf } from "../../http/media-type.ts";
-import { payloadOfBytes, withoutQuotation } from "../../http/payload.ts";
+import { payloadFromBytes, redactedDetail } from "../../http/payload.ts";
 import type { ApplicationErrorView, Settlement } from "../work-service.ts";
 import type { PushResponse } from "./push-exchange.ts";
 
@@ -86,10 +86,10 @@ function settlementOfResult({ contentType, body }: HttpResponse, codec: PayloadC
     return { verb: "complete", result: new TextEncoder().encode("null") };
   }
   const type = body.length === 0 ? "application/x-protobuf" : contentType;
-  const result = payloadOfBytes(codec, body, type);
+  const result = payloadFromBytes(codec, body, type);
   if (result.ok) return { verb: "complete", result: result.value };
   // `explain` shows this message, also to people who may not see results.
-  const message = withoutQuotation(result.refusal);
+  const message = redactedDetail(result.refusal);
   return { verb: "fail", error: errorOf(result.refusal.code, message, true) };
 }
 
@@ -120,7 +120,7 @@ function errorOfBody(
   const code = stringField(source, "code") ?? `HTTP_${String(status)}`;
   const message = stringField(source, "message") ?? stringField(source, "detail") ?? fallback;
   const details = field(source, "details");
-  const detailsText = details === undefined ? "" : exactJsonText(details);
+  const detailsText = details === undefined ? "" : formatExactJson(details);
   if (detailsText.length <= maxDetailsLength) {
     return { ...errorOf(code, message, retryable), details: detailsText };
   }

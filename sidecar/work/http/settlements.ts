@@ -12,11 +12,11 @@
  */
 import type { FastifyContextConfig, FastifyRequest } from "fastify";
 import type { PayloadCodec } from "../../contract/contract.ts";
-import { exactJsonText } from "../../contract/exact-json.ts";
-import { durationOf } from "../../http/duration-field.ts";
+import { formatExactJson } from "../../contract/exact-json.ts";
+import { parseDurationField } from "../../http/duration-field.ts";
 import { checkBodyPart } from "../../http/error-refusal.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { payloadOfJson, withoutQuotation } from "../../http/payload.ts";
+import { payloadFromJson, redactedDetail } from "../../http/payload.ts";
 import { problemBody, type ProblemBody } from "../../http/problem.ts";
 import type { Result } from "../../http/refusal.ts";
 import { afterOtherRequests } from "../../http/request-batching.ts";
@@ -159,7 +159,7 @@ export class Settler {
     if (!contract.ok) return Promise.resolve(contract);
     const result = encode(contract.value.response);
     if (result.ok) return this.#send(lease, { verb: "complete", result: result.value });
-    work.reportRefusedResult(lease, withoutQuotation(result.refusal));
+    work.reportRefusedResult(lease, redactedDetail(result.refusal));
     return Promise.resolve(result);
   }
 
@@ -204,7 +204,7 @@ export class Settler {
     }
     const { lease, complete = new Uint8Array() } = entry;
     return name === "complete"
-      ? this.complete(lease, (codec) => payloadOfJson(codec, complete, `${at}.complete`))
+      ? this.complete(lease, (codec) => payloadFromJson(codec, complete, `${at}.complete`))
       : this.settle(lease, name, entry[name] ?? {}, `${at}.${name}.`);
   }
 
@@ -227,7 +227,7 @@ function parseSettlement(
   const error = errorOf(body, verb === "fail" && retryable, at);
   if (!error.ok) return error;
   if (verb === "reject") return { ok: true, value: { verb, error: error.value } };
-  const delayMs = durationOf(body.delay, `${at}delay`);
+  const delayMs = parseDurationField(body.delay, `${at}delay`);
   if (!delayMs.ok) return delayMs;
   return { ok: true, value: { verb, error: error.value, delayMs: delayMs.value } };
 }
@@ -241,7 +241,7 @@ function errorOf(
   at: string,
 ): Result<ApplicationErrorView> {
   const { code = "", message = "", details } = error ?? {};
-  const text = details === undefined ? "" : exactJsonText(details);
+  const text = details === undefined ? "" : formatExactJson(details);
   if (text.length > maxDetailsLength) {
     const fieldPath = `${at}error.details`;
     const detail = `${fieldPath} is longer than its bound; keep the long part where it is logged.`;

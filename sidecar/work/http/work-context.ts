@@ -1,6 +1,6 @@
 import type { BudgetContext } from "../../http/program-budget.ts";
 import type { Logger } from "../../../runtime/index.ts";
-import type { StreamBook } from "../../http/event-stream.ts";
+import type { StreamRegistry } from "../../http/event-stream.ts";
 import type { WorkService } from "../work-service.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
 import type { Result } from "../../http/refusal.ts";
@@ -14,7 +14,7 @@ export interface WorkContext extends BudgetContext {
 
 /** The dependencies of the routes that respond with an event stream. */
 export interface StreamingContext extends WorkContext {
-  readonly streams: StreamBook;
+  readonly streams: StreamRegistry;
 }
 
 /** Refusals: UNKNOWN_DEMAND, UNKNOWN_CAPABILITY. */

@@ -10,7 +10,7 @@ import {
   WorkResponseSchema,
   WorkService,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { batchCodec, pathOf, type StreamMethod } from "../../http/grpc/stream.ts";
+import { batchCodec, methodPath, type StreamMethod } from "../../http/grpc/stream.ts";
 import {
   produceCommands,
   produceEvents,
@@ -21,7 +21,7 @@ import {
 
 /** Adds items and receives their outcomes. */
 export const produceMethod: StreamMethod<ProduceCommand, ProduceEvent> = {
-  path: pathOf(WorkService.method.produce),
+  path: methodPath(WorkService.method.produce),
   commands: withFastPath(
     produceCommands,
     batchCodec(
@@ -42,7 +42,7 @@ export const produceMethod: StreamMethod<ProduceCommand, ProduceEvent> = {
 
 /** Takes items and settles them. */
 export const workMethod: StreamMethod<WorkCommand, WorkEvent> = {
-  path: pathOf(WorkService.method.work),
+  path: methodPath(WorkService.method.work),
   commands: withFastPath(
     workCommands,
     batchCodec(

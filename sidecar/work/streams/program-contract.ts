@@ -7,7 +7,7 @@ import {
 import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import { programDifference } from "../../contract/contract-difference.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
-import { checkedPayload } from "../../http/payload.ts";
+import { validatePayload } from "../../http/payload.ts";
 import { refusal, type Result } from "../../http/refusal.ts";
 import { contractOf } from "../http/work-context.ts";
 import type { WorkService } from "../work-service.ts";
@@ -58,7 +58,7 @@ export class ProgramContract {
    */
   accept(contract: ResolvedContract, bytes: Uint8Array): Result<Uint8Array> {
     const codec = this.#owner === "demand" ? contract.request : contract.response;
-    const checked = checkedPayload(codec, bytes);
+    const checked = validatePayload(codec, bytes);
     if (!checked.ok || bytes.length >= 0.9 * bytes.buffer.byteLength) return checked;
     return { ok: true, value: this.#slabs.copy(bytes, 0, bytes.length) };
   }

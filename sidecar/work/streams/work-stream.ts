@@ -40,7 +40,7 @@ import {
 } from "../../http/grpc/opening-handler.ts";
 import type { ServerStream, StreamHandler } from "../../http/grpc/stream.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { withoutQuotation } from "../../http/payload.ts";
+import { redactedDetail } from "../../http/payload.ts";
 import type { Refusal, Result } from "../../http/refusal.ts";
 import { contractOf } from "../http/work-context.ts";
 import type {
@@ -285,7 +285,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
       this.#submit(delivery, { verb: "complete", result: result.value });
       return;
     }
-    this.#work.reportRefusedResult(delivery.lease, withoutQuotation(result.refusal));
+    this.#work.reportRefusedResult(delivery.lease, redactedDetail(result.refusal));
     this.#refused(delivery, result.refusal);
   }
 
@@ -306,7 +306,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     });
     if (code !== "INVALID_PAYLOAD" && code !== "PAYLOAD_TOO_LARGE") return;
     // Another attempt would give the same result.
-    const error = { code, message: withoutQuotation(refusal), retryable: false, details: "" };
+    const error = { code, message: redactedDetail(refusal), retryable: false, details: "" };
     this.#submit({ ...delivery, isCancelled: true }, { verb: "reject", error });
   }
 

@@ -42,7 +42,7 @@ function contractOf({ incarnation }: WorkPeer): WorkContract {
   };
 }
 
-const judgeContracts: ContractJudge = () => ({ difference: undefined, isProved: true });
+const judgeContracts: ContractJudge = () => ({ difference: undefined, isVerified: true });
 
 /** What one start of a node is made of. */
 export interface NodeSpec {

@@ -18,7 +18,7 @@ import {
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { WorkContract } from "../../../../sidecar/contract/work-contract.ts";
-import { judgeContracts } from "../../../../sidecar/contract/contract-difference.ts";
+import { compareContracts } from "../../../../sidecar/contract/contract-difference.ts";
 import { resolveContract } from "../../../../sidecar/contract/contract.ts";
 import { compileProto } from "../../../support/compile-proto.ts";
 
@@ -45,8 +45,8 @@ describe("two versions of a contract", () => {
     ["another name under the same number", "string code = 1; repeated Part parts = 2;"],
   ])("understand each other with %s", (_, order) => {
     const other = shop(order, part);
-    expect(judgeContracts(base, other)).toEqual({ difference: undefined, isProved: true });
-    expect(judgeContracts(other, base)).toEqual({ difference: undefined, isProved: true });
+    expect(compareContracts(base, other)).toEqual({ difference: undefined, isVerified: true });
+    expect(compareContracts(other, base)).toEqual({ difference: undefined, isVerified: true });
   });
 
   test.each([
@@ -73,14 +73,14 @@ describe("two versions of a contract", () => {
       "shop.Order.id is required by the capability and not by the demand",
     ],
   ])("do not with %s, which is named", (_, order, difference) => {
-    expect(judgeContracts(base, shop(order, part))).toEqual({ difference, isProved: true });
+    expect(compareContracts(base, shop(order, part))).toEqual({ difference, isVerified: true });
   });
 
   test("are judged by the fields of nested messages, also of those that contain themselves", () => {
     const tree = (leaf: string): WorkContract =>
       shop("Node root = 1;", `message Node { repeated Node children = 1; ${leaf} leaf = 2; }`);
-    expect(judgeContracts(tree("string"), tree("string")).difference).toBeUndefined();
-    expect(judgeContracts(tree("string"), tree("bytes")).difference).toBe(
+    expect(compareContracts(tree("string"), tree("string")).difference).toBeUndefined();
+    expect(compareContracts(tree("string"), tree("bytes")).difference).toBe(
       "shop.Node.leaf (2) is string in the demand, bytes in the capability",
     );
   });
@@ -88,17 +88,17 @@ describe("two versions of a contract", () => {
 
 test("a descriptor set of another contract than the hash names proves nothing", () => {
   const lie = { ...shop("string id = 1;"), contractHash: new Uint8Array(32) };
-  expect(judgeContracts(base, lie)).toEqual({
+  expect(compareContracts(base, lie)).toEqual({
     difference: "the capability's descriptor set is not that of its contract",
-    isProved: false,
+    isVerified: false,
   });
 });
 
 test("no descriptor set that a peer sends throws", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (descriptorSet) => {
-      const verdict = judgeContracts(base, { ...base, descriptorSet });
-      expect(verdict.isProved).toBe(false);
+      const verdict = compareContracts(base, { ...base, descriptorSet });
+      expect(verdict.isVerified).toBe(false);
     }),
   );
 });
@@ -166,7 +166,7 @@ test("a message of all fields is not compared with each of a long chain", () => 
   const demand = shop(next(0), chain.join("\n"));
   const capability = shop(next(0), `message M0 { ${next(0)} ${fields.join("\n")} }`);
   const difference = "they have more than 100000 pairs of fields";
-  expect(judgeContracts(demand, capability)).toEqual({ difference, isProved: true });
+  expect(compareContracts(demand, capability)).toEqual({ difference, isVerified: true });
 });
 
 test("what passes through a side with a contract that fits comes back whole", () => {
@@ -174,7 +174,7 @@ test("what passes through a side with a contract that fits comes back whole", ()
   fc.assert(
     fc.property(someFields, someFields, (ours, theirs) => {
       const [demand, capability] = [orderOf(ours), orderOf(theirs)];
-      const { difference } = judgeContracts(contractOf(demand), contractOf(capability));
+      const { difference } = compareContracts(contractOf(demand), contractOf(capability));
       if (difference !== undefined) return;
       fitting += 1;
       const json: JsonObject = {};

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { exactJsonText, parseExactJson } from "../../../../sidecar/contract/exact-json.ts";
+import { formatExactJson, parseExactJson } from "../../../../sidecar/contract/exact-json.ts";
 
 const id = "1234567890123456789";
 
 test("what was parsed is written with the same digits", () => {
   const text = `{"a":[${id},1.5,"${id}"],"b":{"__proto__":-${id}}}`;
-  expect(exactJsonText(parseExactJson(text))).toBe(text);
+  expect(formatExactJson(parseExactJson(text))).toBe(text);
 });
 
 test("what is parsed is what JSON.parse gives, but for long whole numbers", () => {

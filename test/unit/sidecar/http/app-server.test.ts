@@ -172,7 +172,7 @@ describe("clients that misbehave", () => {
     const { response } = open(socketPath, { path: "/v1/items/t1" });
     (await response).on("error", () => undefined).pause();
     await eventually(() => time.timerCount > 0);
-    await time.elapse(apiLimits.answerTimeoutMs);
+    await time.elapse(apiLimits.responseTimeoutMs);
     await eventually(async () =>
       (await metrics.expose()).includes('spillway_api_clients_cut_off_total{kind="answer"} 1'),
     );

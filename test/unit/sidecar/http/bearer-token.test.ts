@@ -1,15 +1,15 @@
 import { describe, expect, it } from "vitest";
-import { holdsToken } from "../../../../sidecar/http/bearer-token.ts";
+import { hasBearerToken } from "../../../../sidecar/http/bearer-token.ts";
 
 describe("a bearer token", () => {
   it.each(["Bearer secret", "bearer secret"])("is held by %s", (header) => {
-    expect(holdsToken(header, "secret")).toBe(true);
+    expect(hasBearerToken(header, "secret")).toBe(true);
   });
 
   it.each([undefined, "", "Bearer", "Bearer ", "Bearer secre", "Bearer secrets", "Basic secret"])(
     "is not held by %s",
     (header) => {
-      expect(holdsToken(header, "secret")).toBe(false);
+      expect(hasBearerToken(header, "secret")).toBe(false);
     },
   );
 });

@@ -1,7 +1,7 @@
 import { Writable } from "node:stream";
 import { describe, expect, test } from "vitest";
 import type { FastifyReply } from "fastify";
-import { EventStream, StreamBook } from "../../../../sidecar/http/event-stream.ts";
+import { EventStream, StreamRegistry } from "../../../../sidecar/http/event-stream.ts";
 import { apiLimits } from "../../../../sidecar/http/limits.ts";
 import { apiMetrics } from "../../../../sidecar/http/metrics.ts";
 import { ByteBudget } from "../../../../runtime/byte-budget.ts";
@@ -77,7 +77,7 @@ describe("an event stream", () => {
 
   test("says every 15 s that it is there", async () => {
     const { time, response } = fixture();
-    await time.elapse(3 * apiLimits.streamCommentMs);
+    await time.elapse(3 * apiLimits.streamKeepAliveMs);
     expect(response.written).toEqual(Array.from({ length: 3 }, () => ": still here\n\n"));
   });
 
@@ -165,7 +165,7 @@ describe("an event stream", () => {
 describe("the book of streams", () => {
   test("counts those open, ends them all", async () => {
     const { components, exposition } = fixture();
-    const book = new StreamBook(components);
+    const book = new StreamRegistry(components);
     let closed = 0;
     for (let n = 0; n < 3; n++) {
       const reply = { hijack: () => undefined, raw: new FakeResponse() } as unknown as FastifyReply;

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { pageOf } from "../../../../sidecar/http/page.ts";
+import { paginate } from "../../../../sidecar/http/page.ts";
 
 const itself = (entry: string): string => entry;
 
@@ -17,7 +17,7 @@ test("pages in order have all that stays, whatever comes or goes between them", 
         for (let turn = 0; turn === 0 || cursor !== undefined; turn += 1) {
           const all = new Set([...(passing[turn % passing.length] ?? []), ...staying]);
           const query = { limit, ...(cursor === undefined ? {} : { cursor }) };
-          const { entries, next } = pageOf([...all], itself, query);
+          const { entries, next } = paginate([...all], itself, query);
           expect(entries.length).toBeLessThanOrEqual(limit);
           seen.push(...entries);
           expect(seen).toEqual([...new Set(seen)].sort());
@@ -30,9 +30,9 @@ test("pages in order have all that stays, whatever comes or goes between them", 
 });
 
 test("an entry that was removed neither hides nor repeats another", () => {
-  const first = pageOf(["a", "b", "c", "d"], itself, { limit: 2 });
+  const first = paginate(["a", "b", "c", "d"], itself, { limit: 2 });
   expect(first).toEqual({ entries: ["a", "b"], next: "b" });
-  expect(pageOf(["a", "c", "d"], itself, { limit: 2, cursor: "b" })).toEqual({
+  expect(paginate(["a", "c", "d"], itself, { limit: 2, cursor: "b" })).toEqual({
     entries: ["c", "d"],
   });
 });

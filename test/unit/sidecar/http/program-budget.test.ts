@@ -117,7 +117,7 @@ test("a response that is never read holds up others only until its timeout", asy
   await addResult();
   await askWithoutReading({ path: "/v1/items/t1" });
   const waiting = socketCall(socketPath, { path: "/v1/items/t1" });
-  await time.elapse(apiLimits.answerTimeoutMs);
+  await time.elapse(apiLimits.responseTimeoutMs);
   expect(JSON.parse((await waiting).text)).toMatchObject({ state: "done" });
 });
 

@@ -1,5 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { failureOf, RejectError, RetryableError } from "../../../../sidecar/sdk/work-error.ts";
+import {
+  toApplicationError,
+  RejectError,
+  RetryableError,
+} from "../../../../sidecar/sdk/work-error.ts";
 
 describe("failureOf", () => {
   test.each([
@@ -9,18 +13,18 @@ describe("failureOf", () => {
     ["text", { code: "Error", message: "text", retryable: true }],
     [undefined, { code: "Error", message: "undefined", retryable: true }],
   ])("of %s", (thrown, expected) => {
-    expect(failureOf(thrown)).toEqual({ ...expected, details: "" });
+    expect(toApplicationError(thrown)).toEqual({ ...expected, details: "" });
   });
 
   test("keeps the code of Node's errors", () => {
     const error = Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
-    expect(failureOf(error).code).toBe("ECONNREFUSED");
+    expect(toApplicationError(error).code).toBe("ECONNREFUSED");
   });
 
   test("cuts no character in half, and carries no half ones", () => {
-    const failure = failureOf(new Error(`${"m".repeat(4_095)}😀`));
+    const failure = toApplicationError(new Error(`${"m".repeat(4_095)}😀`));
     expect([failure.message.length, failure.message.isWellFormed()]).toEqual([4_096, true]);
-    expect(failureOf(new RejectError("\ud800", "\udc00"))).toMatchObject({
+    expect(toApplicationError(new RejectError("\ud800", "\udc00"))).toMatchObject({
       code: "\ufffd",
       message: "\ufffd",
     });
@@ -38,9 +42,9 @@ describe("failureOf", () => {
     [() => 1, "they are not valid JSON"],
   ])("leaves out details that cannot be carried, and says so (%#)", (details, why) => {
     const note = ` (The details were left out: ${why}.)`;
-    const failure = failureOf(new RejectError("C", "m", { details }));
+    const failure = toApplicationError(new RejectError("C", "m", { details }));
     expect(failure).toMatchObject({ details: "", message: `m${note}` });
-    const long = failureOf(new RejectError("C", "m".repeat(5_000), { details })).message;
+    const long = toApplicationError(new RejectError("C", "m".repeat(5_000), { details })).message;
     expect([long.length, long.endsWith(`m${note}`)]).toEqual([4_096, true]);
   });
 
@@ -50,7 +54,7 @@ describe("failureOf", () => {
     [Object.assign(new Error("m"), { message: Object.create(null) }), "(no text)"],
     [Object.assign(new Error("m"), { name: undefined }), "m"],
   ])("of what programs without types throw is text all the same (%#)", (thrown, message) => {
-    const failure = failureOf(thrown);
+    const failure = toApplicationError(thrown);
     expect([typeof failure.code, failure.message]).toEqual([
       "string",
       expect.stringContaining(message),

@@ -28,7 +28,7 @@ describe("identityOf", () => {
 
   test("takes the authority from the certificate's chain when none is given", () => {
     const chained = `${certificate.trim()}\n${ca.trim()}\n`;
-    const { authority } = identityOf({ certificate: chained, privateKey }, randomId);
+    const { ca: authority } = identityOf({ certificate: chained, privateKey }, randomId);
     expect(authority?.trim()).toBe(ca.trim());
   });
 

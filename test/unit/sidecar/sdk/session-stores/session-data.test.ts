@@ -1,48 +1,48 @@
 import { expect, test } from "vitest";
 import {
-  lifeOf,
-  seenOf,
-  sessionOf,
+  cookieTtl,
+  snapshotSession,
+  parseSession,
 } from "../../../../../sidecar/sdk/session-stores/session-data.ts";
 
 test("what another program wrote is no session", () => {
   for (const text of ["", "{", "null", "7", "{}", '{"cookie":null}', '{"cookie":"a"}']) {
-    expect(sessionOf(Buffer.from(text)), text).toBeUndefined();
+    expect(parseSession(Buffer.from(text)), text).toBeUndefined();
   }
   const session = { cookie: { originalMaxAge: null }, user: "ann" };
-  expect(sessionOf(Buffer.from(JSON.stringify(session)))).toEqual(session);
+  expect(parseSession(Buffer.from(JSON.stringify(session)))).toEqual(session);
 });
 
 test("a cookie says how long its session lives, or leaves it to the manager", () => {
-  expect(lifeOf({ originalMaxAge: 5, expires: null })).toEqual({ ttlMs: 5 });
+  expect(cookieTtl({ originalMaxAge: 5, expires: null })).toEqual({ ttlMs: 5 });
   // Ended by hand: what each request adds is not asked.
-  expect(lifeOf({ originalMaxAge: 60_000, expires: new Date(0) })).toEqual({ ttlMs: 1 });
-  const { ttlMs } = lifeOf({ originalMaxAge: null, expires: new Date(Date.now() + 60_000) });
+  expect(cookieTtl({ originalMaxAge: 60_000, expires: new Date(0) })).toEqual({ ttlMs: 1 });
+  const { ttlMs } = cookieTtl({ originalMaxAge: null, expires: new Date(Date.now() + 60_000) });
   expect(ttlMs).toBeGreaterThan(50_000);
-  expect(lifeOf({ originalMaxAge: null, expires: null })).toEqual({});
-  expect(lifeOf({ originalMaxAge: null, expires: new Date(0) })).toEqual({ ttlMs: 1 });
-  const ofForever = lifeOf({ originalMaxAge: null, expires: new Date(Date.UTC(9999, 11, 31)) });
+  expect(cookieTtl({ originalMaxAge: null, expires: null })).toEqual({});
+  expect(cookieTtl({ originalMaxAge: null, expires: new Date(0) })).toEqual({ ttlMs: 1 });
+  const ofForever = cookieTtl({ originalMaxAge: null, expires: new Date(Date.UTC(9999, 11, 31)) });
   expect(ofForever).toEqual({ ttlMs: 3_153_600_000_000 });
   // Of a `maxAge` that is no time, such as Infinity, frameworks make these.
-  expect(lifeOf({ originalMaxAge: Number.NaN, expires: new Date(Number.NaN) })).toEqual({});
+  expect(cookieTtl({ originalMaxAge: Number.NaN, expires: new Date(Number.NaN) })).toEqual({});
 });
 
 test("a date that a framework made of the cookie's life is none of the program's, however old", () => {
   const originalMaxAge = 60_000;
-  const readMs = Date.now() - 600_000;
-  const read = { readMs, endMs: readMs + 10_000 };
-  const lifeUntil = (endMs: number): number | undefined =>
-    lifeOf({ originalMaxAge, expires: new Date(endMs) }, read).ttlMs;
-  expect(lifeUntil(read.endMs)).toBe(originalMaxAge);
-  expect(lifeUntil(readMs + originalMaxAge)).toBe(originalMaxAge);
+  const readAtMs = Date.now() - 600_000;
+  const read = { readAtMs, expiresAtMs: readAtMs + 10_000 };
+  const lifeUntil = (expiresAtMs: number): number | undefined =>
+    cookieTtl({ originalMaxAge, expires: new Date(expiresAtMs) }, read).ttlMs;
+  expect(lifeUntil(read.expiresAtMs)).toBe(originalMaxAge);
+  expect(lifeUntil(readAtMs + originalMaxAge)).toBe(originalMaxAge);
   expect(lifeUntil(Date.now() + originalMaxAge)).toBe(originalMaxAge);
-  expect(lifeUntil(readMs + 20_000)).toBe(1);
+  expect(lifeUntil(readAtMs + 20_000)).toBe(1);
   expect(lifeUntil(Date.now() + 600_000)).toBeGreaterThan(500_000);
 });
 
 test("a cookie without an end is the same in each of its forms, one with another end is not", () => {
   const seen = (expires: unknown): string =>
-    seenOf({ cookie: { originalMaxAge: null, expires: expires as Date } }).cookie;
+    snapshotSession({ cookie: { originalMaxAge: null, expires: expires as Date } }).cookie;
   expect(new Set([false, null, undefined].map(seen)).size).toBe(1);
   expect(seen(new Date(1))).not.toBe(seen(new Date(2)));
 });

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ContractJudge } from "../../../../../sidecar/work/engine/index.ts";
-import type { ContractVerdict } from "../../../../../sidecar/contract/work-contract.ts";
+import type { ContractComparison } from "../../../../../sidecar/contract/work-contract.ts";
 import {
   DemandRig,
   type RigProvider,
@@ -250,7 +250,10 @@ describe("a contract with another hash", () => {
   const newer = { ...rigContract, contractHash, descriptorSet: new Uint8Array() };
   const described = { ...newer, descriptorSet: new Uint8Array([1]) };
 
-  function judgedRig(verdict: ContractVerdict): { readonly rig: DemandRig; asked: () => number } {
+  function judgedRig(verdict: ContractComparison): {
+    readonly rig: DemandRig;
+    asked: () => number;
+  } {
     let count = 0;
     const judgeContracts: ContractJudge = () => {
       count += 1;
@@ -260,7 +263,7 @@ describe("a contract with another hash", () => {
   }
 
   test("is asked for once, judged once, and then known by its hash", () => {
-    const { rig, asked } = judgedRig({ difference: undefined, isProved: true });
+    const { rig, asked } = judgedRig({ difference: undefined, isVerified: true });
     expect(rig.open("worker-0").hello({ contract: newer })).toMatchObject({
       case: "incompatible",
       value: { describe: true },
@@ -271,7 +274,7 @@ describe("a contract with another hash", () => {
   });
 
   test("that differs is refused with what differs, and not asked for again", () => {
-    const { rig, asked } = judgedRig({ difference: "size is larger", isProved: true });
+    const { rig, asked } = judgedRig({ difference: "size is larger", isVerified: true });
     for (const contract of [described, newer]) {
       expect(rig.open("worker-0").hello({ contract })).toMatchObject({
         case: "incompatible",
@@ -282,7 +285,7 @@ describe("a contract with another hash", () => {
   });
 
   test("is not judged by a description that is not its own", () => {
-    const { rig, asked } = judgedRig({ difference: "a lie", isProved: false });
+    const { rig, asked } = judgedRig({ difference: "a lie", isVerified: false });
     rig.open("worker-0").hello({ contract: described });
     expect(rig.open("worker-1").hello({ contract: newer })).toMatchObject({
       value: { describe: true },
@@ -291,7 +294,7 @@ describe("a contract with another hash", () => {
   });
 
   test("is judged anew when the demand's own contract changes", () => {
-    const { rig } = judgedRig({ difference: undefined, isProved: true });
+    const { rig } = judgedRig({ difference: undefined, isVerified: true });
     const worker = rig.open("worker-0");
     worker.hello({ contract: described });
     const contract = { ...rigContract, contractHash: new Uint8Array(32).fill(3) };

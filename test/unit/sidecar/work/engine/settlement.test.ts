@@ -243,7 +243,7 @@ describe("each verb is idempotent", () => {
 describe("results", () => {
   test("an invalid result is a failed attempt and says so", () => {
     const results = { check: () => "field width is missing" };
-    const judgeContracts = () => ({ difference: undefined, isProved: true });
+    const judgeContracts = () => ({ difference: undefined, isVerified: true });
     const rig = new DemandRig({}, { results, judgeContracts });
     const worker = rig.open("worker-0");
     worker.hello({ contract: { ...rigContract, contractHash: new Uint8Array(32).fill(2) } });

@@ -1,14 +1,14 @@
 /** Counts operations in flight, like Go's `sync.WaitGroup`. */
-export class Activity {
+export class WaitGroup {
   #count = 0;
   #waiters: (() => void)[] = [];
 
   /** Each call must be matched by one `end`. */
-  begin(): void {
+  add(): void {
     this.#count += 1;
   }
 
-  end(): void {
+  done(): void {
     this.#count -= 1;
     if (this.#count === 0) {
       const waiters = this.#waiters;
@@ -18,7 +18,7 @@ export class Activity {
   }
 
   /** Resolves with true when nothing is in flight, or with false after `graceMs`. */
-  async whenIdle(graceMs: number): Promise<boolean> {
+  async wait(graceMs: number): Promise<boolean> {
     if (this.#count === 0) {
       return true;
     }

@@ -28,7 +28,7 @@ export const payloadContent: ContentSchema = {
   [protobufMediaType]: { schema: { description: "The encoded message." } },
 };
 
-export function jsonAnswer(
+export function jsonResponse(
   description: string,
   schema: object,
   headers?: object,
@@ -38,28 +38,30 @@ export function jsonAnswer(
 }
 
 /** A response without a body. */
-export function emptyAnswer(description: string, headers?: object): object {
+export function emptyResponse(description: string, headers?: object): object {
   return { description, type: "null", ...(headers === undefined ? {} : { headers }) };
 }
 
 /** The problems that every route of the application API can return. */
-const everywhere: readonly ProblemCode[] = ["INVALID_ARGUMENT", "INTERNAL", "NOT_CONFIGURED"];
+const commonProblems: readonly ProblemCode[] = ["INVALID_ARGUMENT", "INTERNAL", "NOT_CONFIGURED"];
 
 /** The error responses by status: the given codes and the common ones. */
-export function problemAnswers(...codes: readonly ProblemCode[]): Record<string, object> {
-  const answers: Record<string, object> = {};
-  for (const code of [...codes, ...everywhere]) {
+export function problemResponses(...codes: readonly ProblemCode[]): Record<string, object> {
+  const responses: Record<string, object> = {};
+  for (const code of [...codes, ...commonProblems]) {
     const status = problemStatus[code];
-    const others = [...codes, ...everywhere].filter((each) => problemStatus[each] === status);
-    answers[String(status)] = {
-      description: [...new Set(others)].join(", "),
+    const sameStatus = [...codes, ...commonProblems].filter(
+      (each) => problemStatus[each] === status,
+    );
+    responses[String(status)] = {
+      description: [...new Set(sameStatus)].join(", "),
       content: { [problemMediaType]: { schema: problemSchema } },
     };
   }
-  return answers;
+  return responses;
 }
 
 /** The schema of a response object whose properties are all required. */
-export function answerObject(properties: Readonly<Record<string, object>>): object {
+export function responseObject(properties: Readonly<Record<string, object>>): object {
   return { type: "object", required: Object.keys(properties), properties };
 }

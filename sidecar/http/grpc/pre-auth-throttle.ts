@@ -13,7 +13,7 @@ import { maxRequests } from "../../../runtime/listener/index.ts";
 const sliceBytes = 256;
 
 /** Wraps a socket in a plain stream that closes with it. */
-export class StrangerGate extends Duplex {
+export class PreAuthThrottle extends Duplex {
   readonly #socket: Socket;
   #isAuthorized = false;
   #unauthorizedCalls = 0;
