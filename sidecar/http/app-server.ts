@@ -1,4 +1,5 @@
-import type { FastifyInstance } from "fastify";
+import { createHash, timingSafeEqual } from "node:crypto";
+import { type FastifyInstance, fastify } from "fastify";
 import type { Clock } from "../../runtime/pure/ports.ts";
 import { StreamRegistry } from "./event-stream.ts";
 import { GrpcServer } from "./grpc/grpc-server.ts";
@@ -8,8 +9,6 @@ import { apiLimits } from "./limits.ts";
 import { sendProblem } from "./problem.ts";
 import { notConfigured, type Refusal, shuttingDown } from "./refusal.ts";
 import type { BudgetContext } from "./program-budget.ts";
-import { renderOpenApi } from "./openapi.ts";
-import { hasBearerToken } from "./bearer-token.ts";
 import { listenOnSocket } from "./unix-socket.ts";
 
 /** Adds routes to a server. Called twice: the second time for the OpenAPI document. */
@@ -138,4 +137,47 @@ export class AppServer {
       return reply.type("application/json").send(await document);
     });
   }
+}
+
+/**
+ * Generates the OpenAPI 3.1 document from the schemas of the routes, which takes about 50 ms and 5
+ * MB. It registers the routes on a second instance that never listens, so that an idle sidecar need
+ * not load the generator.
+ */
+async function renderOpenApi(routes: AppRoutes, streams: StreamRegistry): Promise<string> {
+  const { fastifySwagger } = await import("@fastify/swagger");
+  const app = fastify({ exposeHeadRoutes: false });
+  app.setValidatorCompiler(() => () => true);
+  app.setSerializerCompiler(() => (data) => JSON.stringify(data));
+  await app.register(fastifySwagger, {
+    openapi: {
+      openapi: "3.1.0",
+      info: {
+        title: "The HTTP API of the Spillway sidecar",
+        version: "1",
+        description:
+          "Errors are application/problem+json with a code. Durations look like 250ms, 5s or " +
+          "1h30m. Times are RFC 3339.",
+      },
+      servers: [
+        { url: "http://localhost", description: "Use the unix socket in SPILLWAY_SOCKET." },
+      ],
+    },
+  });
+  await routes(app, streams);
+  await app.ready();
+  const document = JSON.stringify(app.swagger());
+  await app.close();
+  return document;
+}
+
+/**
+ * Checks a bearer token (RFC 6750 §2.1) in constant time.
+ * @param header the value of `Authorization`.
+ */
+export function hasBearerToken(header: string | undefined, token: string): boolean {
+  const [scheme = "", given = ""] = (header ?? "").split(" ", 2);
+  const [digest, expected] = [given, token].map((it) => createHash("sha256").update(it).digest());
+  if (digest === undefined || expected === undefined) return false;
+  return scheme.toLowerCase() === "bearer" && timingSafeEqual(digest, expected);
 }

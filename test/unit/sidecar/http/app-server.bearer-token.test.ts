@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { hasBearerToken } from "../../../../sidecar/http/bearer-token.ts";
+import { hasBearerToken } from "../../../../sidecar/http/app-server.ts";
 
 describe("a bearer token", () => {
   it.each(["Bearer secret", "bearer secret"])("is held by %s", (header) => {
