@@ -1,11 +1,18 @@
 /** Starts the embedded node. Its modules are loaded only here, on demand. */
-import { randomBytes } from "node:crypto";
-import type { Incompatible, StartNodeComponents } from "../../node/index.ts";
+import { randomBytes, createHash } from "node:crypto";
+import { create } from "@bufbuild/protobuf";
+import {
+  type NodeConfig,
+  NodeConfigSchema,
+} from "../../../proto/gen/spillway/control/v1/node_config_pb.ts";
+import type { Incompatible, StartNodeComponents, NodeResources } from "../../node/index.ts";
+import type { ContractSource } from "../../work/work-resource.ts";
+import type { MulticastSettings } from "../config.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { SdkWarning, WarningListener } from "../warning.ts";
-import type { EmbeddedConfig, EmbeddedNode } from "./embedded-node.ts";
+import type { ContractSpec } from "../work-backend.ts";
+import type { EmbeddedConfig, EmbeddedNode, EmbeddedSpecs } from "./embedded-node.ts";
 import { identityOf, type EmbeddedIdentity } from "./identity.ts";
-import { nodeConfigOf, nodeResourcesOf } from "./node-config.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 
 /**
@@ -82,4 +89,49 @@ function logToWarning(warn: WarningListener): (line: string) => void {
       typeof entry === "object" && entry !== null && "msg" in entry ? String(entry.msg) : line;
     warn({ code: "NODE", message: text, cause: entry });
   };
+}
+
+/** The node's identity, listener and discovery settings. */
+export function nodeConfigOf(identity: EmbeddedIdentity, multicast: MulticastSettings): NodeConfig {
+  return create(NodeConfigSchema, {
+    ...identity.name,
+    identity: { noCa: identity.ca === undefined },
+    listeners: { peer: { host: "0.0.0.0", port: 0 } },
+    discovery: {
+      multicast: {
+        group: multicast.group,
+        port: multicast.port,
+        interfaces: [...(multicast.interfaces ?? [])],
+      },
+    },
+  });
+}
+
+/** The node's Demands, Capabilities and descriptor sets. */
+export function nodeResourcesOf({ demands, capabilities }: EmbeddedSpecs): NodeResources {
+  const contracts = [...demands, ...capabilities].map(({ contract }) => contract);
+  const sets = new Map(contracts.map((contract) => hashed(contract.descriptorSet())));
+  const toResource = <S>({
+    name,
+    contract,
+    settings,
+  }: {
+    readonly name: string;
+    readonly contract: ContractSpec;
+    readonly settings: S;
+  }) => ({ name, contract: sourceOf(contract), settings });
+  return {
+    demands: demands.map(toResource),
+    capabilities: capabilities.map(toResource),
+    tiers: [],
+    descriptorSets: [...sets].map(([hash, content]) => ({ hash, content })),
+  };
+}
+
+function sourceOf({ request, response, descriptorSet }: ContractSpec): ContractSource {
+  return { request, response, descriptorSet: hashed(descriptorSet())[0] };
+}
+
+function hashed(content: Uint8Array): readonly [hash: string, content: Uint8Array] {
+  return [createHash("sha256").update(content).digest("hex"), content];
 }

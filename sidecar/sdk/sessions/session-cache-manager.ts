@@ -1,5 +1,6 @@
 /** The session API. All processes of a pod map the same table, and read it without a socket. */
 import { setImmediate } from "node:timers/promises";
+import { types } from "node:util";
 import {
   anyStamp,
   busy,
@@ -13,13 +14,13 @@ import type {
   SessionsToRevoke,
 } from "../../sessions/session-service.ts";
 import { SdkError } from "../sdk-error.ts";
+import { emitNodeWarning } from "../warning.ts";
 import type {
   ManagedSessions,
   SessionEntry,
   SessionVersion,
   SessionWrite,
 } from "./managed-sessions.ts";
-import { openSessions } from "./open-sessions.ts";
 import { sessionError } from "./session-errors.ts";
 import { type SessionEvent, SessionEvents, type SessionListener } from "./session-events.ts";
 import {
@@ -31,7 +32,6 @@ import {
   resolveSessionOptions,
   type SessionCacheOptions,
 } from "./session-options.ts";
-import { encodeValue } from "./session-value.ts";
 import {
   checkListOptions,
   checkSetOptions,
@@ -39,6 +39,9 @@ import {
   type SetOptions,
   checkRevokeSelector,
 } from "./set-options.ts";
+import { SharedSessions } from "./shared-sessions.ts";
+import { findTier, pollTier } from "./sidecar-tier.ts";
+import { TableSessions } from "./table-sessions.ts";
 
 export type { SessionEntry, SessionVersion };
 
@@ -310,4 +313,65 @@ export class SessionCacheManager {
 
 function closed(): SdkError {
   return new SdkError("CLOSED", "sessions: the SessionCacheManager is closed");
+}
+
+/**
+ * Waits for the table and maps it. Its path comes from the options or from the sidecar.
+ * @param signal ends the wait, and later the polling of the sidecar.
+ * @param onReplaced called once if the sidecar replaces the tier with another of the same name.
+ * @throws {SdkError} `TABLE_UNUSABLE`. {ShmError | TableError} like `SharedTable.open`.
+ */
+async function openSessions(
+  options: ResolvedSessionOptions,
+  signal: AbortSignal,
+  onReplaced: () => void,
+): Promise<ManagedSessions> {
+  const { location, create, readOnly, request, hashSeed, waitMs } = options;
+  const tier =
+    "table" in location
+      ? { ...options, file: location.table, isShared: false }
+      : await findTier(location, { waitMs, signal });
+  // Loaded lazily, so that programs without sessions run on platforms without the native addon.
+  const shm = await import("../../sessions/shm/index.ts");
+  const table = await shm.SharedTable.open({
+    file: tier.file,
+    isCreator: create,
+    isReadOnly: readOnly,
+    waitMs,
+    signal,
+    request,
+    hashSeed,
+  });
+  if (table.outdated !== undefined) {
+    const message = `sessions: ${table.outdated.message}`;
+    emitNodeWarning({ code: "VOLUME_TOO_SMALL", message });
+  }
+  const { ttlMs, maxAgeMs } = tier;
+  const opened = { table, life: { ttlMs, maxAgeMs }, whenFree: shm.retryWhileBusy };
+  if (!("tier" in location)) return new TableSessions(opened);
+  const replaced = new AbortController();
+  pollTier(location, AbortSignal.any([signal, replaced.signal]), (current) => {
+    if (current.file === tier.file) opened.life = current;
+    else {
+      replaced.abort();
+      onReplaced();
+    }
+  });
+  return tier.isShared
+    ? new SharedSessions(table, location, { life: () => opened.life, readOnly })
+    : new TableSessions(opened);
+}
+
+/** Converts a session's value to bytes. @throws {SdkError} `INVALID_OPTION` for other types. */
+function encodeValue(value: unknown): Uint8Array {
+  if (typeof value === "string") return Buffer.from(value);
+  if (types.isUint8Array(value)) return value;
+  const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  const remedy = types.isPromise(value)
+    ? "await it first. The function that you pass to `update` must not be async"
+    : "Convert it, for example with JSON.stringify";
+  throw new SdkError(
+    "INVALID_OPTION",
+    `sessions: the value is of the type ${kind}. It must be a string or a Uint8Array. ${remedy}`,
+  );
 }

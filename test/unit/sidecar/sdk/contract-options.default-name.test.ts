@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkName, defaultName } from "../../../../sidecar/sdk/default-name.ts";
+import { checkName, defaultName } from "../../../../sidecar/sdk/contract-options.ts";
 
 test.each([
   ["acme.v1.MyMessage", "my-message"],

@@ -7,7 +7,7 @@ import { resolveDemandSettings } from "../../../../../sidecar/sdk/demand-options
 import {
   nodeConfigOf,
   nodeResourcesOf,
-} from "../../../../../sidecar/sdk/embedded-backend/node-config.ts";
+} from "../../../../../sidecar/sdk/embedded-backend/open-node.ts";
 import { checkWork } from "../../../../../sidecar/node/index.ts";
 import { checkNodeConfig } from "../../../../../sidecar/process/node-config.ts";
 import { descriptorSetOf } from "../../../../../sidecar/contract/message-codec.ts";
