@@ -90,8 +90,16 @@ export interface ResolvedSessionOptions extends Complete {
 }
 
 const optionNames: Readonly<Record<keyof SessionCacheOptions, true>> = {
-  ...{ table: true, sidecar: true, create: true, readOnly: true, waitMs: true },
-  ...{ entryCount: true, entrySizeBytes: true, hashSeed: true, ttlMs: true, maxAgeMs: true },
+  table: true,
+  sidecar: true,
+  create: true,
+  readOnly: true,
+  waitMs: true,
+  entryCount: true,
+  entrySizeBytes: true,
+  hashSeed: true,
+  ttlMs: true,
+  maxAgeMs: true,
 };
 
 /** The folder for tables that are named by `token_path`. */
