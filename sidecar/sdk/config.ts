@@ -24,7 +24,7 @@ export interface Credentials {
   readonly clusterId?: string;
   /**
    * The key that signs announcements: 32 bytes in base64, the same in every program.
-   * @default derived from the first authority, so everybody who has its certificate can announce
+   * @default derived from the first CA, so everybody who has its certificate can announce
    */
   readonly clusterKey?: string;
 }

@@ -43,7 +43,7 @@ export class RetryableError extends Error {
   readonly delayMs: number | undefined;
 
   /**
-   * @param code your own code, at most 64 characters, for example `DATABASE_AWAY`.
+   * @param code your own code, at most 64 characters, for example `DATABASE_UNAVAILABLE`.
    * @param message a sentence for the producer, at most 4,096 characters.
    */
   constructor(
