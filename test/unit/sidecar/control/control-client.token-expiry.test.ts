@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { tokenExpiryMs } from "../../../runtime/token-expiry.ts";
+import { tokenExpiryMs } from "../../../../sidecar/control/control-client.ts";
 
 function jwtOf(claims: unknown): string {
   return `e30.${Buffer.from(JSON.stringify(claims)).toString("base64url")}.c2ln`;
