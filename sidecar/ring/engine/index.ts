@@ -9,8 +9,8 @@ export {
   Coordinator,
   type CoordinatorEffect,
   type CoordinatorInput,
+  mergeSearchResults,
 } from "./coordinator.ts";
-export { mergeSearchResults } from "./found-entries.ts";
 export type { View } from "./membership.ts";
 export type { RingResponse, Entry, Cursor, RingRequest } from "./messages.ts";
 export {

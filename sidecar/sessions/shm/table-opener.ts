@@ -32,7 +32,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { closeSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop, setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import {
   type Geometry,
@@ -45,7 +46,6 @@ import {
   type TableRequest,
 } from "../table/index.ts";
 import { Attachment } from "./attachment.ts";
-import { migrateSessions } from "./migrate-sessions.ts";
 import { ProcessSlot } from "./process-slots.ts";
 import { wrapFileError } from "./open-shared.ts";
 import { NoSpaceError, ShmError } from "./shm-error.ts";
@@ -85,6 +85,10 @@ const defaultWaitMs = 10_000;
 const defaultRequest = { entryCount: 10_000, entrySizeBytes: 1_024 } as const;
 /** How often to look for a missing table. */
 const pollPeriodMs = 20;
+/** How long to wait for a process that is paused in the middle of a write. */
+const drainTimeoutMs = 2_000;
+/** The event loop runs after about this many bytes of slots were copied. */
+const migrationBatchBytes = 1_048_576;
 
 /** Finds or creates the generation that this process is to use. */
 export class TableOpener {
@@ -317,6 +321,46 @@ export class TableOpener {
       hashSeed !== undefined && (hashSeed.low !== seed.low || hashSeed.high !== seed.high);
     const difference = describeMismatch(geometry, this.#resolveRequest(geometry));
     return difference ?? (isOtherSeed ? "the table has another hashSeed" : undefined);
+  }
+}
+
+/**
+ * Freezes the source and copies its sessions. The caller holds the file lock, and then either
+ * retires the source or thaws it. `table/migration.ts` explains the protocol.
+ * @throws {ShmError} `TABLE_BUSY`.
+ */
+async function migrateSessions(source: Attachment, target: Attachment): Promise<void> {
+  source.freeze();
+  await drain(source);
+  if (!source.isReady) return;
+  const into = {
+    migration: target.table.migration,
+    key: target.key,
+    hasSameSeed: isDeepStrictEqual(source.header.seed, target.header.seed),
+  };
+  const { sets, fileBytes } = source.layout;
+  const setsPerBatch = Math.ceil((sets * migrationBatchBytes) / fileBytes);
+  const nowMs = Date.now();
+  for (let set = 0; set < sets; set += 1) {
+    source.table.migration.copySet(set, into, nowMs);
+    if ((set + 1) % setsPerBatch === 0) await yieldToEventLoop();
+  }
+}
+
+async function drain({ table, layout }: Attachment): Promise<void> {
+  const endMs = performance.now() + drainTimeoutMs;
+  for (let set = 0; set <= layout.sets; set += 1) {
+    while (!table.migration.isDrained(set)) {
+      if (performance.now() >= endMs) {
+        throw new ShmError(
+          "TABLE_BUSY",
+          "the sessions cannot move to a table with the new sizes, because another process has " +
+            `held a lock for ${String(drainTimeoutMs)} ms and is paused. The old table stays in use: ` +
+            "try again",
+        );
+      }
+      await sleep(1);
+    }
   }
 }
 

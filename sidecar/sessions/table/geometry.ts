@@ -11,8 +11,7 @@ import {
   revocationBytes,
   revocationWays,
 } from "./sizes.ts";
-import { tableLimits, ways } from "./table-limits.ts";
-import { TableError } from "./table-error.ts";
+import { TableError, tableLimits, ways } from "./table-limits.ts";
 
 /** The requested size of a table. */
 export interface TableRequest {

@@ -64,7 +64,6 @@ export {
   stampMs,
 } from "../../../runtime/pure/stamp.ts";
 export type { TableStats } from "./table-stats.ts";
-export { TableError, type TableErrorCode } from "./table-error.ts";
-export { tableLimits } from "./table-limits.ts";
+export { TableError, type TableErrorCode, tableLimits } from "./table-limits.ts";
 export { maxKeyBytes, TableKey } from "./table-key.ts";
 export { TableMemory } from "./table-memory.ts";

@@ -1,5 +1,5 @@
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
-import { TableError } from "./table-error.ts";
+import { TableError } from "./table-limits.ts";
 
 /** The two timeouts of a session. */
 export interface SessionLifetime {

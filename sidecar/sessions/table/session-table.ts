@@ -21,9 +21,8 @@ import {
 } from "../../../runtime/pure/stamp.ts";
 import { type TableStats, collectStats } from "./table-stats.ts";
 import { Sweep } from "./sweep.ts";
-import { TableError } from "./table-error.ts";
+import { TableError, tableLimits } from "./table-limits.ts";
 import type { TableKey } from "./table-key.ts";
-import { tableLimits } from "./table-limits.ts";
 import type { TableMemory } from "./table-memory.ts";
 
 /**

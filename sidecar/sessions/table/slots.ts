@@ -1,5 +1,4 @@
 import { type Layout } from "./geometry.ts";
-import { packTtl, unpackTtl } from "./packed-ttl.ts";
 import { cacheWords, slotHeaderBytes } from "./sizes.ts";
 import { ways } from "./table-limits.ts";
 import type { Revocations, TagHash } from "./revocations.ts";
@@ -36,6 +35,11 @@ const flag = {
 const hardExpiry = { highMask: 0x7ff, lifetimeShift: 11, maxMs: 2 ** 43 - 1 } as const;
 
 const wordRange = 2 ** 32;
+
+/** The units of a packed TTL. */
+const ttlUnitsMs = [1, 1_000, 60_000, 86_400_000] as const;
+const ttlNumberBits = 16;
+const maxTtlNumber = 2 ** ttlNumberBits - 1;
 
 /** An entry to be written, without its key. */
 export interface EntryToWrite {
@@ -340,4 +344,24 @@ export class Slots {
 
 function tagBytes(lengths: number): number {
   return ((lengths >>> flag.tagShift) & flag.tagMask) * 8;
+}
+
+/**
+ * Packs a session's own TTL into 18 bits: a 16-bit number and its unit. The TTL is rounded up to
+ * whole seconds above one minute, to minutes above 18 hours, and to days above 45 days.
+ * @param ttlMs Greater than 0, or undefined if the session uses the table's TTL.
+ * @returns 0 for undefined.
+ */
+export function packTtl(ttlMs: number | undefined): number {
+  if (ttlMs === undefined) return 0;
+  const fitting = ttlUnitsMs.findIndex((unitMs) => ttlMs <= maxTtlNumber * unitMs);
+  const unit = fitting < 0 ? ttlUnitsMs.length - 1 : fitting;
+  const number = Math.min(Math.ceil(ttlMs / (ttlUnitsMs[unit] ?? 1)), maxTtlNumber);
+  return number | (unit << ttlNumberBits);
+}
+
+/** Returns milliseconds, or undefined for 0. */
+export function unpackTtl(packed: number): number | undefined {
+  if (packed === 0) return undefined;
+  return (packed & maxTtlNumber) * (ttlUnitsMs[packed >>> ttlNumberBits] ?? 1);
 }

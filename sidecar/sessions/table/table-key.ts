@@ -1,6 +1,6 @@
 import { HalfSipHash, type HashSeed } from "./half-sip-hash.ts";
 import type { TagHash } from "./revocations.ts";
-import { TableError } from "./table-error.ts";
+import { TableError } from "./table-limits.ts";
 
 /** In bytes of UTF-8. */
 export const maxKeyBytes = 255;

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { packTtl, unpackTtl } from "../../../../../sidecar/sessions/table/packed-ttl.ts";
+import { packTtl, unpackTtl } from "../../../../../sidecar/sessions/table/slots.ts";
 
 const minuteMs = 60_000;
 const dayMs = 1_440 * minuteMs;
