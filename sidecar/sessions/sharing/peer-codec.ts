@@ -51,8 +51,20 @@ export interface Pong {
 export type WireMessage = PeerMessage | { readonly type: "ping"; readonly sentAtMs: number } | Pong;
 
 const kinds = [
-  ...["ping", "heartbeat", "release", "write", "read", "search", "copy"],
-  ...["pong", "votes", "written", "found", "searched", "copied", "outdated"],
+  "ping",
+  "heartbeat",
+  "release",
+  "write",
+  "read",
+  "search",
+  "copy",
+  "pong",
+  "votes",
+  "written",
+  "found",
+  "searched",
+  "copied",
+  "outdated",
 ] as const;
 const codes = new Map<string, number>(kinds.map((kind, code) => [kind, code]));
 

@@ -125,8 +125,15 @@ export class ReliefHost {
     this.#agreedClock = new AgreedClock(wallClock, clock);
     this.#engine = new ReliefEngine(
       {
-        ...{ self, pod, partitions, maxHeldKeys, ...settingsOf(tier) },
-        ...{ epoch: tier.sharing.epoch, store: file, terms: file.terms, state: file.state },
+        self,
+        pod,
+        partitions,
+        maxHeldKeys,
+        ...settingsOf(tier),
+        epoch: tier.sharing.epoch,
+        store: file,
+        terms: file.terms,
+        state: file.state,
         newGeneration: Math.floor((wallClock.nowEpochMs() + random.next()) * generationsPerMs),
         hasServer: components.openServer !== undefined,
         epochMsOf: () => (this.#server?.clock ?? this.#agreedClock).nowEpochMs(),
@@ -251,7 +258,9 @@ export class ReliefHost {
         finish: () => this.#finishBatch(),
       },
       {
-        ...{ clock, timers, maxInputs },
+        clock,
+        timers,
+        maxInputs,
         afterTick: queueMicrotask,
         perform: () => undefined,
         onWaiting: () => undefined,

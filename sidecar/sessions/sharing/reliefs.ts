@@ -129,7 +129,12 @@ export class Reliefs {
       tier,
       { nodeId, folder },
       {
-        ...{ clock, wallClock, random, timers, logger, health },
+        clock,
+        wallClock,
+        random,
+        timers,
+        logger,
+        health,
         channels: neighbourhood.channels,
         served: this.#served,
         openServer,
