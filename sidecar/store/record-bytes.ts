@@ -3,7 +3,7 @@
  * tag and each former tag, and the value. Numbers are little-endian.
  */
 import { type Stamp, stampMs } from "../../runtime/pure/stamp.ts";
-import { maxFormerTags, type SessionRecord } from "../ring/engine/index.ts";
+import { maxFormerTags, type SessionRecord } from "./records/index.ts";
 
 /** The size of every key. Its last 8 bytes are the hash that tables use. */
 export const keyBytes = 24;

@@ -9,16 +9,16 @@ import { statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Database, open, type RootDatabase } from "lmdb";
 import {
+  type Cursor,
   type Entry,
-  retainedUntilMs,
   partitionCount,
   partitionOf,
-  type Cursor,
   type RecordStore,
+  retainedUntilMs,
   type SessionRecord,
   type StateStore,
   type TermStore,
-} from "../ring/engine/index.ts";
+} from "./records/index.ts";
 import { bootId, flushFile, discardIfTorn } from "./flushed-file.ts";
 import { maxBytesBeforeValue, encodeRecord, decodeRecord } from "./record-bytes.ts";
 import { SavedState } from "./saved-state.ts";
@@ -57,8 +57,8 @@ interface PendingRecord {
   readonly indexed: readonly string[];
 }
 
-/** The store of one owner. */
-export class RecordFile implements RecordStore {
+/** The store of one owner. `State` is what that owner saves beside its records. */
+export class RecordFile<State> implements RecordStore {
   readonly terms: TermStore;
   readonly #file: string;
   readonly #root: RootDatabase<Buffer, Buffer>;
@@ -68,7 +68,7 @@ export class RecordFile implements RecordStore {
   readonly #termDb: Database<Buffer, Buffer>;
   readonly #pending = new Map<string, PendingRecord>();
   readonly #pendingTerms = new Map<number, number>();
-  readonly #state: SavedState;
+  readonly #state: SavedState<State>;
   /** The error of the first commit that failed. */
   #failure: { readonly error: unknown } | undefined;
   #pendingBytes = 0;
@@ -107,7 +107,7 @@ export class RecordFile implements RecordStore {
     };
   }
 
-  get state(): StateStore {
+  get state(): StateStore<State> {
     return this.#state;
   }
 

@@ -8,26 +8,26 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { deserialize, serialize } from "node:v8";
 import type { Database } from "lmdb";
-import type { OwnerState, StateStore } from "../ring/engine/index.ts";
+import type { StateStore } from "./records/index.ts";
 
-/** Change it with `OwnerState`. A state of another release is ignored. */
+/** Change it with the type of the state. A state with another version is ignored. */
 const layoutVersion = 1;
 
-interface Stored {
+interface Stored<State> {
   /** The layout version and the host's boot id. */
   readonly writtenBy: string;
-  readonly state: OwnerState;
+  readonly state: State;
 }
 
 /** Buffers the newest state until `commit`. */
-export class SavedState implements StateStore {
-  readonly saved: OwnerState | undefined;
+export class SavedState<State> implements StateStore<State> {
+  readonly saved: State | undefined;
   readonly #db: Database<Buffer, Buffer>;
   readonly #key = Buffer.from("state");
   readonly #writtenBy: string;
   /** The path of an empty marker file, which needs no space on a full volume. */
   readonly #failureMarker: string;
-  #pending: OwnerState | undefined;
+  #pending: State | undefined;
 
   constructor(db: Database<Buffer, Buffer>, file: string, boot: string) {
     this.#db = db;
@@ -35,10 +35,10 @@ export class SavedState implements StateStore {
     this.#failureMarker = `${file}.failed`;
     const bytes = existsSync(this.#failureMarker) ? undefined : db.getBinary(this.#key);
     const stored: unknown = bytes && deserialize(bytes);
-    this.saved = isWrittenBy(stored, this.#writtenBy) ? stored.state : undefined;
+    this.saved = isWrittenBy<State>(stored, this.#writtenBy) ? stored.state : undefined;
   }
 
-  save(state: OwnerState): void {
+  save(state: State): void {
     this.#pending = state;
   }
 
@@ -47,7 +47,7 @@ export class SavedState implements StateStore {
     const state = this.#pending;
     if (state === undefined) return;
     this.#pending = undefined;
-    const stored: Stored = { writtenBy: this.#writtenBy, state };
+    const stored: Stored<State> = { writtenBy: this.#writtenBy, state };
     try {
       this.#db.putSync(this.#key, serialize(stored));
     } catch {
@@ -65,7 +65,7 @@ export class SavedState implements StateStore {
   }
 }
 
-function isWrittenBy(stored: unknown, writtenBy: string): stored is Stored {
+function isWrittenBy<State>(stored: unknown, writtenBy: string): stored is Stored<State> {
   const isObject = typeof stored === "object" && stored !== null;
   return isObject && "writtenBy" in stored && stored.writtenBy === writtenBy;
 }

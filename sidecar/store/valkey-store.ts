@@ -8,7 +8,7 @@
 import { createHash } from "node:crypto";
 import type { WallClock } from "../../runtime/index.ts";
 import { compareStamps } from "../../runtime/pure/stamp.ts";
-import type { Entry, SessionRecord } from "../ring/engine/index.ts";
+import type { Entry, SessionRecord } from "./records/index.ts";
 import { encodeRecord, decodeRecord } from "./record-bytes.ts";
 import {
   isOutOfMemory,

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { realClock, realTimers, realWallClock } from "../../runtime/index.ts";
-import type { SessionRecord } from "../../sidecar/ring/engine/index.ts";
+import type { SessionRecord } from "../../sidecar/store/records/index.ts";
 import { valkeyOpener, type ValkeySettings } from "../../sidecar/sessions/sharing/valkey-server.ts";
 import type { ValkeyAddress, ValkeyStatus } from "../../sidecar/store/valkey-connection.ts";
 import { ValkeyStore } from "../../sidecar/store/valkey-store.ts";

@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { sidecarResource } from "../../resources/index.ts";
 import { sessionTierSpec } from "../../resources/session-tier.ts";
 import type { SidecarAddresses } from "../../sidecar/process/sidecar.ts";
-import { partitionCount } from "../../sidecar/ring/engine/index.ts";
+import { partitionCount } from "../../sidecar/store/records/index.ts";
 import { createTestCluster, type TestCluster } from "./certificates.ts";
 import { eventually } from "./eventually.ts";
 import { type Json, tierManifest } from "./manifests.ts";

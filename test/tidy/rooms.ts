@@ -42,8 +42,13 @@ const engines: readonly Room[] = [
     messages,
   ),
   pureRoom("sidecar/sessions/table", ["runtime/pure"]),
-  pureRoom("sidecar/ring/engine", ["runtime/pure"]),
-  pureRoom("sidecar/sessions/engine", ["runtime/pure", "sidecar/ring/engine"]),
+  pureRoom("sidecar/store/records", ["runtime/pure"]),
+  pureRoom("sidecar/ring/engine", ["runtime/pure", "sidecar/store/records"]),
+  pureRoom("sidecar/sessions/engine", [
+    "runtime/pure",
+    "sidecar/ring/engine",
+    "sidecar/store/records",
+  ]),
   pureRoom("sidecar/peers/discovery", ["proto/gen", "runtime/pure"], messages),
   pureRoom("sidecar/peers/negotiation", ["proto/gen", "runtime/pure"], messages),
   pureRoom(
@@ -73,12 +78,8 @@ const sidecarRooms: readonly Room[] = [
     [...basics, "resources/settings", "sidecar/contract", "sidecar/peers", "sidecar/http"],
     ["@bufbuild/protobuf", "fastify"],
   ),
-  room("sidecar/store", [...basics, "sidecar/ring/engine"], ["lmdb", "iovalkey"]),
-  room(
-    "sidecar/ring",
-    [...basics, "sidecar/peers", "sidecar/store", "sidecar/ring/engine"],
-    messages,
-  ),
+  room("sidecar/store", basics, ["lmdb", "iovalkey"]),
+  room("sidecar/ring", [...basics, "sidecar/peers"]),
   room(
     "sidecar/sessions",
     [

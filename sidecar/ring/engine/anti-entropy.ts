@@ -52,8 +52,9 @@
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Membership } from "./membership.ts";
-import type { RingResponse, Cursor } from "./messages.ts";
-import { isMajority, partitionCount } from "./owners.ts";
+import type { RingResponse } from "./messages.ts";
+import { type Cursor, partitionCount } from "../../store/records/index.ts";
+import { isMajority } from "./owners.ts";
 
 /** The progress of the pass over one other owner. */
 interface Source {

@@ -5,9 +5,14 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { Hints } from "./hints.ts";
 import { Membership, type View } from "./membership.ts";
-import type { RingResponse, Entry, FoundEntries, RingRequest } from "./messages.ts";
-import { type Epoch, isMajority, type Owners, partitionOf } from "./owners.ts";
-import { newerRecord, type SessionRecord } from "./record.ts";
+import type { FoundEntries, RingRequest, RingResponse } from "./messages.ts";
+import {
+  type Entry,
+  newerRecord,
+  partitionOf,
+  type SessionRecord,
+} from "../../store/records/index.ts";
+import { type Epoch, isMajority, type Owners } from "./owners.ts";
 
 /** The inputs of a coordinator. */
 export type CoordinatorInput =

@@ -6,9 +6,7 @@
  * the order of records does not matter, and a few differences transfer only a few buckets. Values
  * are not hashed, because records with the same term, version and expiry have the same value.
  */
-import { keyHash } from "./key-hash.ts";
-import type { Entry } from "./messages.ts";
-import { latestExpiryMs } from "./record.ts";
+import { type Entry, keyHash, latestExpiryMs } from "../../store/records/index.ts";
 
 const bucketCount = 32;
 const bucketBytes = 8;

@@ -1,6 +1,7 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { View } from "./membership.ts";
-import type { Entry, RingRequest } from "./messages.ts";
+import type { Entry } from "../../store/records/index.ts";
+import type { RingRequest } from "./messages.ts";
 
 interface Hint {
   readonly entry: Entry;

@@ -12,32 +12,13 @@ export {
   mergeSearchResults,
 } from "./coordinator.ts";
 export type { View } from "./membership.ts";
-export type { RingResponse, Entry, Cursor, RingRequest } from "./messages.ts";
+export type { RingRequest, RingResponse } from "./messages.ts";
 export {
   Owner,
   type OwnerComponents,
   type OwnerEffect,
   type OwnerInput,
   type OwnerState,
-  type RecordStore,
-  type StateStore,
-  type TermStore,
 } from "./owner.ts";
-export {
-  type Epoch,
-  isMajority,
-  type Member,
-  membersOf,
-  type Owners,
-  partitionCount,
-  partitionOf,
-  ringOf,
-} from "./owners.ts";
-export {
-  compareRecords,
-  retainedUntilMs,
-  latestExpiryMs,
-  maxFormerTags,
-  type SessionRecord,
-} from "./record.ts";
+export { type Epoch, isMajority, type Member, membersOf, type Owners, ringOf } from "./owners.ts";
 export { digestBytes, type Digests } from "./digests.ts";

@@ -1,17 +1,7 @@
 /** The messages between the pods of a ring. Any of them may be lost. */
-import type { SessionRecord } from "./record.ts";
+import type { Cursor, Entry, SessionRecord } from "../../store/records/index.ts";
 import type { View } from "./membership.ts";
 import type { Digests } from "./digests.ts";
-
-/** A key and its record. */
-export type Entry = readonly [key: string, record: SessionRecord];
-
-/** A position in the order of partitions and keys. */
-export interface Cursor {
-  readonly partition: number;
-  /** Absent: the start of the partition. */
-  readonly after?: string;
-}
 
 /** Entries that have a tag, ordered by partition and then by key. */
 export interface FoundEntries {

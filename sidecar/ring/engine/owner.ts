@@ -34,9 +34,18 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { AntiEntropy, type CopyRequest } from "./anti-entropy.ts";
 import { Membership, type View } from "./membership.ts";
-import type { RingResponse, Entry, FoundEntries, Cursor, RingRequest } from "./messages.ts";
-import { type Epoch, hasMember, partitionCount, partitionOf } from "./owners.ts";
-import { compareRecords, type SessionRecord } from "./record.ts";
+import type { FoundEntries, RingRequest, RingResponse } from "./messages.ts";
+import {
+  compareRecords,
+  type Cursor,
+  type Entry,
+  partitionCount,
+  partitionOf,
+  type RecordStore,
+  type StateStore,
+  type TermStore,
+} from "../../store/records/index.ts";
+import { type Epoch, hasMember } from "./owners.ts";
 import {
   isUnwanted,
   joinDigests,
@@ -47,33 +56,10 @@ import {
   unwanted,
 } from "./digests.ts";
 
-/** An owner's records. A record that was put is visible to the next call. */
-export interface RecordStore {
-  get(key: string): SessionRecord | undefined;
-  /** @param before What `get` returns for the key. */
-  put(entry: Entry, before: SessionRecord | undefined): void;
-  /** Iterates lazily over the rest of a partition, in the order of keys. */
-  list(from: Cursor): Iterable<Entry>;
-  /**
-   * Iterates lazily over the entries that have a tag, by partition and key. Values may be left
-   * empty.
-   * @param partitions In ascending order.
-   * @param after The last key of the previous page.
-   */
-  tagged(tag: string, partitions: ReadonlySet<number>, after?: string): Iterable<Entry>;
-  /** Records that expired before this time may have been purged. In ms since 1970. */
-  readonly purgedBeforeMs: number;
-  /** Deletes up to `count` entries of a partition, and returns how many it found. */
-  drop(partition: number, count: number): number;
-}
-
-/** The highest term of each partition. It is as durable as the records. */
-export interface TermStore {
-  readonly all: ReadonlyMap<number, number>;
-  set(partition: number, term: number): void;
-}
-
-/** The state that an owner retains across restarts. Its field names are part of the file format. */
+/**
+ * The state that an owner retains across restarts. It is stored with its field names, so a change
+ * needs a new `layoutVersion` in store/saved-state.ts.
+ */
 export interface OwnerState {
   readonly generation: number;
   readonly view: View;
@@ -81,13 +67,6 @@ export interface OwnerState {
   readonly inSync: readonly number[];
   /** The last pod that all other owners have accepted with this generation. */
   readonly acceptedPod: string | undefined;
-}
-
-/** Stores an owner's state. It must not be committed before the records that were put earlier. */
-export interface StateStore {
-  /** Undefined if the store is new, or may have lost a commit. */
-  readonly saved: OwnerState | undefined;
-  save(state: OwnerState): void;
 }
 
 /** The inputs of an owner. */
@@ -113,7 +92,7 @@ export interface OwnerComponents {
   readonly epoch: Epoch;
   readonly store: RecordStore;
   readonly terms: TermStore;
-  readonly state: StateStore;
+  readonly state: StateStore<OwnerState>;
 }
 
 /** The limits of a page: entries, and bytes of their values. */

@@ -5,7 +5,7 @@
  * Source: D. Thaler, C. Ravishankar, "A Name-Based Mapping Scheme for Rendezvous", 1996.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { keyHash } from "./key-hash.ts";
+import { hashLatin1, partitionCount } from "../../store/records/index.ts";
 
 /** A relief pod. */
 export interface Member {
@@ -15,10 +15,7 @@ export interface Member {
   readonly zone?: string;
 }
 
-/**
- * One version of the membership. A single authority numbers the epochs: the operator, or `spillway
- * up`.
- */
+/** One version of the membership. Only the operator, or `spillway up`, creates epochs. */
 export interface Epoch {
   /** At least 1. A later epoch has a higher number. */
   readonly number: number;
@@ -45,35 +42,17 @@ export interface Owners {
   readonly next: readonly NodeId[];
 }
 
-/** Keys are divided into partitions. A partition moves between pods as a whole. */
-export const partitionCount = 1_024;
-
 const partitions = Array.from({ length: partitionCount }, (_, partition) => partition);
 
 /** The replication factor, if there are enough members. */
 export const replicaCount = 3;
-
-function encodeLatin1(text: string): Uint8Array {
-  const bytes = new Uint8Array(text.length);
-  for (let at = 0; at < text.length; at += 1) bytes[at] = text.charCodeAt(at);
-  return bytes;
-}
-
-/** Caches the last result, because each key is looked up several times in a row. */
-let last = { key: "", partition: keyHash(new Uint8Array(0)).low % partitionCount };
-
-/** @param key A Latin-1 string, one character for each byte. */
-export function partitionOf(key: string): number {
-  if (last.key !== key) last = { key, partition: keyHash(encodeLatin1(key)).low % partitionCount };
-  return last.partition;
-}
 
 interface ScoredMember extends Required<Member> {
   readonly hash: number;
 }
 
 function scored({ nodeId, zone = nodeId }: Member): ScoredMember {
-  return { nodeId, zone, hash: keyHash(encodeLatin1(nodeId)).low };
+  return { nodeId, zone, hash: hashLatin1(nodeId) };
 }
 
 /** A 32-bit hash of a member and a partition. Source: MurmurHash3, `fmix32`. */

@@ -1,6 +1,7 @@
 /** The port through which a relief pod reaches the records of its tier. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { RingResponse, Entry, SessionRecord, View } from "../../ring/engine/index.ts";
+import type { RingResponse, View } from "../../ring/engine/index.ts";
+import type { Entry, SessionRecord } from "../../store/records/index.ts";
 import type { CallResult, SearchCall } from "./messages.ts";
 
 /** A request of the primary. Each gets one `loaded` or `stored`, but never during its own call. */

@@ -6,7 +6,7 @@
  * it was sent* has ended. Later renewals do not count, because they follow the invalidation on the
  * channel. A channel that breaks keeps its lease, because the programs of its pod read on.
  */
-import { partitionOf } from "../../ring/engine/index.ts";
+import { partitionOf } from "../../store/records/index.ts";
 import type { ReliefMessage } from "./messages.ts";
 import { driftFactor, leaseMs } from "./timing.ts";
 

@@ -6,7 +6,7 @@ import {
   type Stamp,
   stampAfter,
 } from "../../../runtime/pure/stamp.ts";
-import type { SessionRecord } from "../../ring/engine/index.ts";
+import type { SessionRecord } from "../../store/records/index.ts";
 
 /** The record that is to be stored, or why there is none. */
 export type NextRecord =

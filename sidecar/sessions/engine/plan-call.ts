@@ -1,6 +1,6 @@
 /** Decides what one call does to the record of its key. */
 import { compareStamps, stampMs } from "../../../runtime/pure/stamp.ts";
-import { latestExpiryMs, maxFormerTags, type SessionRecord } from "../../ring/engine/index.ts";
+import { latestExpiryMs, maxFormerTags, type SessionRecord } from "../../store/records/index.ts";
 import {
   tombstoneOf,
   isAlive,

@@ -11,7 +11,7 @@
  * The calls that use the backend at once are limited. One that waits for a holder does not count.
  */
 import { laterStamp, noStamp } from "../../../runtime/pure/stamp.ts";
-import { partitionOf } from "../../ring/engine/index.ts";
+import { partitionOf } from "../../store/records/index.ts";
 import type { RecordContext } from "./next-record.ts";
 import type { BackendClient, BackendRequest, Loaded, Stored } from "./backend.ts";
 import type { Election } from "./election.ts";

@@ -7,11 +7,9 @@ import {
   type CoordinatorInput,
   mergeSearchResults,
   type Owner,
-  partitionOf,
-  type RecordStore,
   type RingRequest,
-  type SessionRecord,
 } from "../../ring/engine/index.ts";
+import { partitionOf, type RecordStore, type SessionRecord } from "../../store/records/index.ts";
 import type {
   Backend,
   BackendClient,

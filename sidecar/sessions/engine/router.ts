@@ -17,7 +17,8 @@
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
-import { type Epoch, membersOf, partitionOf, ringOf } from "../../ring/engine/index.ts";
+import { type Epoch, membersOf, ringOf } from "../../ring/engine/index.ts";
+import { partitionOf } from "../../store/records/index.ts";
 import type { Call, CallResult, FrontMessage, ReliefMessage } from "./messages.ts";
 import { driftFactor, leaseMs } from "./timing.ts";
 

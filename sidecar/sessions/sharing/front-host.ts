@@ -11,7 +11,8 @@ import {
   ReconnectingChannel,
   type ReconnectingChannelComponents,
 } from "../../peers/named-channels.ts";
-import { isMajority, membersOf, partitionOf } from "../../ring/engine/index.ts";
+import { isMajority, membersOf } from "../../ring/engine/index.ts";
+import { partitionOf } from "../../store/records/index.ts";
 import { MemberChannels } from "../../ring/member-channels.ts";
 import type { Call, FrontMessage } from "../engine/messages.ts";
 import {

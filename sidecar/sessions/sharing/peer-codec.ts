@@ -19,15 +19,13 @@
  *     view    a value: epoch member… next… (name generation)…, where a member is two names
  */
 import {
-  type RingResponse,
-  type Entry,
-  type Member,
-  partitionCount,
-  type Cursor,
-  type RingRequest,
   digestBytes,
+  type Member,
+  type RingRequest,
+  type RingResponse,
   type View,
 } from "../../ring/engine/index.ts";
+import { type Cursor, type Entry, partitionCount } from "../../store/records/index.ts";
 import { keyBytes, recordSize } from "../../store/record-bytes.ts";
 import type { Claim, ElectionMessage } from "../engine/election.ts";
 import type { PeerMessage } from "../engine/relief-engine.ts";

@@ -15,10 +15,10 @@ import {
   type Epoch,
   isMajority,
   membersOf,
-  partitionCount,
-  partitionOf,
+  type OwnerState,
   ringOf,
 } from "../../ring/engine/index.ts";
+import { partitionCount, partitionOf } from "../../store/records/index.ts";
 import { MemberChannels } from "../../ring/member-channels.ts";
 import { AgreedClock } from "../../store/agreed-clock.ts";
 import type { RecordFile } from "../../store/record-file.ts";
@@ -61,7 +61,7 @@ export interface ReliefHostOptions {
   readonly self: NodeId;
   /** The node id of this pod. */
   readonly pod: string;
-  readonly file: RecordFile;
+  readonly file: RecordFile<OwnerState>;
   /** Called once. The host has closed its channels by then, but not the file. */
   readonly onFailure: (error: unknown) => void;
 }

@@ -2,6 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Health } from "../../../runtime/index.ts";
+import type { OwnerState } from "../../ring/engine/index.ts";
 import { RecordFile } from "../../store/record-file.ts";
 import { memberAt, type SharedTierResource, type TierState } from "../tier-state.ts";
 import { ReliefHost, type ReliefHostComponents } from "./relief-host.ts";
@@ -29,7 +30,7 @@ export class Relief {
   readonly #components: ReliefComponents;
   #tier: SharedTierResource;
   /** Undefined after a failure, until the next start. */
-  #running: { readonly host: ReliefHost; readonly file: RecordFile } | undefined;
+  #running: { readonly host: ReliefHost; readonly file: RecordFile<OwnerState> } | undefined;
   /** When the next start is due. Infinity: none is. */
   #restartAtMs = Infinity;
   #closingFile: Promise<void> = Promise.resolve();
@@ -82,7 +83,7 @@ export class Relief {
     const { nodeId, folder } = this.#location;
     const tier = this.#tier;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    const file = new RecordFile(join(folder, `${tier.name}.mdb`));
+    const file = new RecordFile<OwnerState>(join(folder, `${tier.name}.mdb`));
     // Deferred, because it may be called before the constructor has returned.
     const onFailure = (error: unknown): void => queueMicrotask(() => this.#fail(error));
     const options = { tier, self: memberAt(nodeId, tier.sharing), pod: nodeId, file, onFailure };

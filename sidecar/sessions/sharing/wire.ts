@@ -1,6 +1,6 @@
 /** The fields of the binary messages about sessions. channel-codec.ts describes their format. */
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
-import type { SessionRecord } from "../../ring/engine/index.ts";
+import type { SessionRecord } from "../../store/records/index.ts";
 import { keyBytes, decodeRecord, recordSize, writeRecord } from "../../store/record-bytes.ts";
 import { tableLimits } from "../table/index.ts";
 

@@ -83,7 +83,7 @@ export const ringBreaks: readonly SourceBreak[] = [
   {
     name: "later-expiry-is-not-newer",
     checker: "linearizable",
-    file: `${ring}record.ts`,
+    file: "sidecar/store/records/record.ts",
     from: "one.expiresAtMs - other.expiresAtMs",
     to: "0",
     firstSeed: 6,
@@ -91,7 +91,7 @@ export const ringBreaks: readonly SourceBreak[] = [
   {
     name: "no-record-wins",
     checker: "linearizable",
-    file: `${ring}record.ts`,
+    file: "sidecar/store/records/record.ts",
     from: "return one ?? other;",
     to: "return one && other;",
   },

@@ -193,7 +193,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
   {
     name: "version-before-term",
     checker: "linearizable",
-    file: `${ring}record.ts`,
+    file: "sidecar/store/records/record.ts",
     from: "(one.term ?? 0) - (other.term ?? 0) ||",
     to: "",
     firstSeed: 1_004,

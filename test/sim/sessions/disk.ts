@@ -1,14 +1,10 @@
 /** The volume of a simulated relief pod. */
-import type {
-  Epoch,
-  OwnerState,
-  StateStore,
-  TermStore,
-} from "../../../sidecar/ring/engine/index.ts";
+import type { Epoch, OwnerState } from "../../../sidecar/ring/engine/index.ts";
+import type { StateStore, TermStore } from "../../../sidecar/store/records/index.ts";
 import type { MemoryStore } from "./memory-store.ts";
 
 /** Everything is committed at once: a kill between two commits is the same as a lost input. */
-export class Disk implements TermStore, StateStore {
+export class Disk implements TermStore, StateStore<OwnerState> {
   readonly records: MemoryStore;
   readonly all: Map<number, number>;
   saved: OwnerState | undefined;

@@ -1,5 +1,6 @@
 /** A simulated pod that uses the tier: its sidecar, and the shared memory that outlives it. */
-import { membersOf, partitionOf } from "../../../sidecar/ring/engine/index.ts";
+import { membersOf } from "../../../sidecar/ring/engine/index.ts";
+import { partitionOf } from "../../../sidecar/store/records/index.ts";
 import type { Call, FrontMessage } from "../../../sidecar/sessions/engine/messages.ts";
 import {
   type CacheEntry,

@@ -1,13 +1,13 @@
 /** Records of a simulated pod, as its disk has them. */
 import {
   compareRecords,
-  type Entry,
-  retainedUntilMs,
-  partitionOf,
   type Cursor,
+  type Entry,
+  partitionOf,
   type RecordStore,
+  retainedUntilMs,
   type SessionRecord,
-} from "../../../sidecar/ring/engine/index.ts";
+} from "../../../sidecar/store/records/index.ts";
 
 /** Tells when an older record takes the place of a newer one. */
 export class MemoryStore implements RecordStore {

@@ -1,5 +1,5 @@
 /** Watches who is elected. Its checkers see a broken rule long before a program meets the harm. */
-import { partitionOf } from "../../../sidecar/ring/engine/index.ts";
+import { partitionOf } from "../../../sidecar/store/records/index.ts";
 import type { CacheEntry } from "../../../sidecar/sessions/engine/router.ts";
 
 /** The latest primary of each partition. */

@@ -1,5 +1,5 @@
 /** Races the write of a reserved key against the revocation of its tag. */
-import { partitionOf } from "../../../sidecar/ring/engine/index.ts";
+import { partitionOf } from "../../../sidecar/store/records/index.ts";
 import type { Call } from "../../../sidecar/sessions/engine/messages.ts";
 import type { RouterResult } from "../../../sidecar/sessions/engine/router.ts";
 import type { Front } from "./front.ts";

@@ -1,5 +1,5 @@
 /** A simulated Valkey, and the connections of the relief pods to it. */
-import type { SessionRecord } from "../../../sidecar/ring/engine/index.ts";
+import type { SessionRecord } from "../../../sidecar/store/records/index.ts";
 import type {
   ServerEffect,
   ServerInput,

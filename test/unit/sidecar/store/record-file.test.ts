@@ -5,7 +5,7 @@ import {
   partitionCount,
   partitionOf,
   type SessionRecord,
-} from "../../../../sidecar/ring/engine/index.ts";
+} from "../../../../sidecar/store/records/index.ts";
 import { encodeRecord, decodeRecord } from "../../../../sidecar/store/record-bytes.ts";
 import { RecordFile } from "../../../../sidecar/store/record-file.ts";
 import { smallVolume } from "../../../support/shm-folder.ts";
@@ -36,7 +36,7 @@ const keys = fc.constantFrom("a", "b", "\u0000\u00ff", "the fourth key of twenty
 
 const allPartitions = new Set(Array.from({ length: partitionCount }, (_, index) => index));
 
-function openFile(folder: string): RecordFile {
+function openFile(folder: string): RecordFile<unknown> {
   const file = new RecordFile(join(folder, "x.mdb"));
   onTestFinished(() => file.close());
   return file;

@@ -13,14 +13,14 @@ const record = { firstVersion: version, version, expiresAtMs: 1, hardExpiresAtMs
 /** A file with a record and a state, and a function that opens it again. */
 function savedFile() {
   const path = join(temporaryFolder(), "x.mdb");
-  let file = new RecordFile(path, "first boot");
+  let file = new RecordFile<OwnerState>(path, "first boot");
   onTestFinished(() => file.close());
   file.put(["key", record], undefined);
   file.state.save(state);
   file.commit();
-  const reopen = async (boot = "first boot"): Promise<RecordFile> => {
+  const reopen = async (boot = "first boot"): Promise<RecordFile<OwnerState>> => {
     await file.close();
-    return (file = new RecordFile(path, boot));
+    return (file = new RecordFile<OwnerState>(path, boot));
   };
   return { file, reopen };
 }

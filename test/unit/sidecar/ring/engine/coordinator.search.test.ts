@@ -1,10 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import {
-  type Entry,
-  mergeSearchResults,
-  partitionOf,
-} from "../../../../../sidecar/ring/engine/index.ts";
+import { type Entry, partitionOf } from "../../../../../sidecar/store/records/index.ts";
+import { mergeSearchResults } from "../../../../../sidecar/ring/engine/index.ts";
 
 const keys = Array.from({ length: 40 }, (_, index) => `session ${String(index)}`).toSorted(
   (one, other) => partitionOf(one) - partitionOf(other) || (one < other ? -1 : 1),

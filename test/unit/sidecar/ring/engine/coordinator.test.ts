@@ -3,11 +3,8 @@ import {
   Coordinator,
   type CoordinatorEffect,
 } from "../../../../../sidecar/ring/engine/coordinator.ts";
-import type {
-  RingResponse,
-  Entry,
-  RingRequest,
-} from "../../../../../sidecar/ring/engine/messages.ts";
+import type { RingRequest, RingResponse } from "../../../../../sidecar/ring/engine/messages.ts";
+import type { Entry } from "../../../../../sidecar/store/records/index.ts";
 import type { Epoch } from "../../../../../sidecar/ring/engine/owners.ts";
 
 const members = ["a", "b", "c"].map((nodeId) => ({ nodeId }));

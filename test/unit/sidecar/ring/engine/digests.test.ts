@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Entry } from "../../../../../sidecar/ring/engine/index.ts";
+import type { Entry } from "../../../../../sidecar/store/records/index.ts";
 import { diffDigests, digestBytes, digestOf } from "../../../../../sidecar/ring/engine/digests.ts";
 
 const version = { low: 1, high: 1 };

@@ -1,12 +1,10 @@
 import { expect, test } from "vitest";
 import {
   type Entry,
-  type Epoch,
-  Owner,
-  type OwnerState,
   partitionOf,
   type RecordStore,
-} from "../../../../../sidecar/ring/engine/index.ts";
+} from "../../../../../sidecar/store/records/index.ts";
+import { type Epoch, Owner, type OwnerState } from "../../../../../sidecar/ring/engine/index.ts";
 
 const members = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ nodeId: `relief-${String(index)}` }));

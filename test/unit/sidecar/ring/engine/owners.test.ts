@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { keyHash } from "../../../../../sidecar/ring/engine/key-hash.ts";
-import { type Member, partitionCount, Ring } from "../../../../../sidecar/ring/engine/owners.ts";
+import { keyHash, partitionCount } from "../../../../../sidecar/store/records/index.ts";
+import { type Member, Ring } from "../../../../../sidecar/ring/engine/owners.ts";
 
 const hex = (text: string): string =>
   Object.values(keyHash(new TextEncoder().encode(text)))

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compareRecords, type SessionRecord } from "../../../../../sidecar/ring/engine/record.ts";
+import { compareRecords, type SessionRecord } from "../../../../../sidecar/store/records/index.ts";
 import {
   tombstoneOf,
   type NextRecord,

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import {
-  retainedUntilMs,
   maxFormerTags,
+  retainedUntilMs,
   type SessionRecord,
-} from "../../../../../sidecar/ring/engine/index.ts";
+} from "../../../../../sidecar/store/records/index.ts";
 import type { KeyCall } from "../../../../../sidecar/sessions/engine/messages.ts";
 import { planCall } from "../../../../../sidecar/sessions/engine/plan-call.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { partitionOf } from "../../../../../sidecar/ring/engine/index.ts";
+import { partitionOf } from "../../../../../sidecar/store/records/index.ts";
 import type { BackendRequest } from "../../../../../sidecar/sessions/engine/backend.ts";
 import { Leases } from "../../../../../sidecar/sessions/engine/leases.ts";
 import type { KeyCall } from "../../../../../sidecar/sessions/engine/messages.ts";

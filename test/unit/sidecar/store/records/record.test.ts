@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { newerRecord, type SessionRecord } from "../../../../../sidecar/ring/engine/record.ts";
+import { newerRecord, type SessionRecord } from "../../../../../sidecar/store/records/index.ts";
 
 function recordOf(term: number, version: number, expiresAtMs: number): SessionRecord {
   const stamp = { high: 1, low: version };

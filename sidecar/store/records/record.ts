@@ -33,6 +33,9 @@ export interface SessionRecord {
   readonly isRevoked?: boolean | undefined;
 }
 
+/** A key and its record. */
+export type Entry = readonly [key: string, record: SessionRecord];
+
 /**
  * The limit of `formerTags`. It is at least that of `tags`, because one write may remove them all.
  */

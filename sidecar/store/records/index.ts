@@ -1,0 +1,17 @@
+/**
+ * The data model that the ring and the stores share: the record of a session, the partition of a
+ * key, and the interfaces of a store.
+ * Invariant: PURE. It knows nothing of members, replication or files.
+ */
+export { keyHash } from "./key-hash.ts";
+export { hashLatin1, partitionCount, partitionOf } from "./partitions.ts";
+export {
+  compareRecords,
+  type Entry,
+  latestExpiryMs,
+  maxFormerTags,
+  newerRecord,
+  retainedUntilMs,
+  type SessionRecord,
+} from "./record.ts";
+export type { Cursor, RecordStore, StateStore, TermStore } from "./stores.ts";
