@@ -116,7 +116,7 @@ export class AntiEntropy {
 
   /**
    * Call `review` next.
-   * @param saved Only for a store that has lost nothing since they were saved.
+   * @param saved The partitions that were in sync before a restart, if the store has lost nothing.
    */
   constructor(self: NodeId, membership: Membership, saved?: SyncedPartitions) {
     this.#self = self;

@@ -12,15 +12,15 @@
  * the new generation. From then on no majority can include the former store. Generations are
  * ordered so that two new stores of one member cannot each be accepted by another owner.
  *
- * **A restart with the old store** is like a pause. The owner's state is committed with its records:
- * its generation, its view, and the partitions in which it is in sync. It counts for these again
- * without hearing anybody, unless it has missed an epoch. So a restart does not stop the tier while
- * another owner is dead. A store that may have lost a commit has no state, and is a new store.
+ * **A restart with the old store** is like a pause. The owner's state is committed with its
+ * records: its generation, its view, and the partitions in which it is in sync. It counts for these
+ * again at once, unless it has missed an epoch. So a restart does not stop the tier while another
+ * owner is dead. A store that may have lost a commit has no state, and is a new store.
  *
  * **A higher generation of the own member** means one of two things.
  * - All other owners have accepted this pod before. Then it has been *replaced*. It deletes its
  *   records and takes no further part, also after a restart. If it came back with a new generation,
- *   it would evict its successor, and so lose a store at a moment that nobody has chosen.
+ *   it would evict its successor, and so lose a store at an uncontrolled moment.
  * - Otherwise this pod is the successor, and its clock is behind or its volume is an old one. It
  *   takes a generation above the other, and starts as a new store.
  *

@@ -71,7 +71,7 @@ export interface ReliefHostComponents extends ReconnectingChannelComponents {
   readonly channels: ReconnectingChannelComponents["channels"] & Pick<Channels, "flush">;
   readonly clock: Clock;
   readonly random: Random;
-  /** This machine's own clock. */
+  /** The local wall clock, not the agreed one. */
   readonly wallClock: WallClock;
   /** Undefined: the relief pods store the records. */
   readonly openServer: OpenServer | undefined;

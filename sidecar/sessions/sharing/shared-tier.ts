@@ -212,7 +212,7 @@ export class SharedTier implements TierSessions {
     if (before !== undefined) return before;
     const key = this.#keyOf(id);
     const tags = session.tags?.map((tag) => this.#tagOf(tag)) ?? [];
-    // A reservation needs a tag. Nobody searches for the end of a key.
+    // A reservation needs a tag. The key's last bytes are one that is never searched for.
     if (tags.length === 0) tags.push(key.slice(-tagBytes));
     const reserved = await this.#front.call({ type: "reserve", key, tags });
     const refused =

@@ -89,7 +89,7 @@ const hugePageBytes = 2_097_152;
 export interface Mapping {
   readonly buffer: ArrayBuffer;
   /**
-   * Moves the file into huge pages for all processes, if the kernel has any (`MADV_COLLAPSE`, Linux
+   * Moves the file into huge pages for all processes, if the kernel has any (MADV_COLLAPSE, Linux
    * 6.1). Random reads then have fewer TLB misses. The content is unchanged.
    */
   useHugePages(): Promise<void>;
@@ -174,7 +174,7 @@ export function tryLockByte(descriptor: number, byte: number): boolean {
   return wasLockGranted(control(descriptor, command.setLock, byteLock, lockOn(byte)));
 }
 
-/** Other errors, such as a file system without locks, do not mean that the lock is held. */
+/** Any other error throws: a file system without locks must not look like a lock that is held. */
 function wasLockGranted(result: number): boolean {
   if (result === 0) return true;
   const errno = koffi.errno();

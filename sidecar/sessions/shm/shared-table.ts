@@ -268,7 +268,7 @@ export class SharedTable {
     return table.getCached(key, isView, staleMs);
   }
 
-  /** About how long the session that `getCached` returned last lives if nobody touches it. */
+  /** The approximate remaining lifetime of the session that `getCached` returned last. */
   get readCachedTtlMs(): number {
     // An entry expires early, in case this host's clock is slow.
     return Math.min(this.#attachment.table.readRemainingMs * driftFactor, maxDurationMs);

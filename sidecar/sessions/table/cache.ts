@@ -14,7 +14,7 @@
  * come back before 2^24 others, so a lease word can be given to another pod.
  *
  * **Order.** The writer drops entries before it renews a lease. A reader loads the lease word, then
- * the grant, then the set's seqlock. So whoever sees a renewal also sees every drop before it.
+ * the grant, then the set's seqlock. So a reader that sees a renewal sees every earlier drop.
  *
  * **Locks.** A drop never waits and never fails. If a program holds the lock of the entry's set,
  * the whole partition is dropped instead.

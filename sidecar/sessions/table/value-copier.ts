@@ -1,7 +1,7 @@
 /**
  * Copies values out of the table. Allocating an ArrayBuffer for each value would cost more than the
  * rest of a read, so copies are cut from slabs. Up to 512 bytes, a loop over words is faster than
- * `TypedArray.set`.
+ * a typed array's `set`.
  */
 import type { TableMemory } from "./table-memory.ts";
 
